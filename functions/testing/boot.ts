@@ -16,6 +16,17 @@ export interface Surroundings {
   readonly networked: () => boolean;
   /** Called when a request of Lightsout has reached a machine's BMC or Talos, just before it takes effect. */
   readonly reached: (sent: Sent) => void;
+  /** Called when a disk is wiped or installed on. */
+  readonly written: (written: Written) => void;
+}
+
+/** A write to the whole of a disk. */
+export interface Written {
+  readonly machine: string;
+  readonly serial: string;
+  readonly what: "wiped" | "installed on";
+  /** The version of Talos that is installed. */
+  readonly version?: string;
 }
 
 /** A request of Lightsout that has reached a machine. */
@@ -48,7 +59,7 @@ export function start(machine: FakeMachine, how: "firmware" | "kexec", around: S
 
   const fromDisk = () => {
     const slot = system.slots[system.next];
-    if (!slot || host.neverBoots) return;
+    if (!slot || host.neverBoots || system.unbootable) return;
     if (system.staged !== undefined) system.configuration = system.staged;
     system.staged = undefined;
     system.active = system.next;
@@ -124,10 +135,10 @@ export function install(machine: FakeMachine, configuration: string, around: Sur
   const slot = slotOf(lineOf(configuration, "installer") ?? "") ?? booted;
   starting.later(system.faults.installMs, () => {
     if (system.faults.installerExit !== 0) return;
-    judgeDisk(machine, disk, around, "installed on");
+    overwrite(machine, disk, around, { what: "installed on", version: slot.version });
     did.install += 1;
     for (const one of system.disks) one.system = one === disk;
-    Object.assign(system, { slots: { a: slot, b: undefined }, next: "a", active: "a", upgradePending: false });
+    Object.assign(system, { slots: { a: slot, b: undefined }, next: "a", active: "a", upgradePending: false, unbootable: false });
     system.configuration = configuration;
     system.configuredAt = around.timeline.now();
     starting.restart("kexec");
@@ -140,18 +151,16 @@ export function wipeSystem(machine: FakeMachine, around: Surroundings): void {
   did.wipe += 1;
   around.etcd.wiped(machine.name);
   for (const disk of system.disks.filter((one) => one.system)) {
-    judgeDisk(machine, disk, around, "wiped");
+    overwrite(machine, disk, around, { what: "wiped" });
     disk.system = false;
   }
   Object.assign(system, { slots: { a: undefined, b: undefined }, configuration: undefined, staged: undefined, upgradePending: false });
 }
 
-/** Records a violation if the disk is not the declared one, or if somebody else's data is on it. */
-function judgeDisk(machine: FakeMachine, disk: FakeDisk, around: Surroundings, what: string): void {
-  const { name, violations } = machine;
-  const { disk: declared } = around.configs.declared(name);
-  const is = declared === undefined || ("serial" in declared ? declared.serial === disk.serial : declared.wwid === disk.wwid);
-  if (!is) violations.push(`${name}: disk ${disk.serial} was ${what}, which is not the declared one`);
+/** Reports the write, and records a violation if somebody else's data is on the disk. */
+function overwrite({ name, violations }: FakeMachine, disk: FakeDisk, around: Surroundings, how: Pick<Written, "what" | "version">): void {
+  const { what } = how;
+  around.written({ machine: name, serial: disk.serial, ...how });
   if (disk.found.length > 0) violations.push(`${name}: disk ${disk.serial} was ${what} although it contained ${disk.found.join(", ")}`);
   disk.found = [];
 }

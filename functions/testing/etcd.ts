@@ -18,6 +18,8 @@ export interface FakeMember {
 export interface FakeEtcd {
   members: FakeMember[];
   alarms: EtcdAlarm[];
+  /** Machines that still have the data of an etcd that a restore has replaced. They do not join until they are wiped. */
+  readonly replaced: Set<string>;
   /** Things that happened but must never happen, as messages. */
   readonly violations: string[];
   /** Increases whenever a member is added or removed. A snapshot contains it. */
@@ -97,6 +99,7 @@ export function createFakeEtcd(options: {
       members = set;
     },
     alarms: [],
+    replaced: new Set(),
     violations: [],
     revision: 1,
     of: (machine) => etcd.members.findLast((member) => member.machine === machine && !member.lost),
@@ -122,6 +125,7 @@ export function createFakeEtcd(options: {
       if (recover ? etcd.quorate() : other !== undefined) {
         etcd.violations.push(`etcd was bootstrapped on ${machine} while it ${recover ? "had a majority" : `lived on ${other?.machine}`}`);
       }
+      for (const member of etcd.members) if (member.machine !== machine && !member.lost) etcd.replaced.add(member.machine);
       etcd.members = [];
       add(machine, false);
       etcd.came();
@@ -134,6 +138,7 @@ export function createFakeEtcd(options: {
       if (before && !etcd.quorate()) etcd.violations.push(`etcd lost its majority: ${member.machine} was taken out of etcd`);
     },
     wiped(machine) {
+      etcd.replaced.delete(machine);
       const member = etcd.of(machine);
       if (!member) return;
       if (etcd.quorate()) etcd.violations.push(`${machine} was wiped while it was still a member of etcd`);
@@ -141,7 +146,7 @@ export function createFakeEtcd(options: {
     },
     came() {
       if (etcd.members.length === 0) return;
-      for (const machine of options.controlPlanes().filter((name) => runs(name) && !joining.has(name))) {
+      for (const machine of options.controlPlanes().filter((name) => runs(name) && !joining.has(name) && !etcd.replaced.has(name))) {
         if (etcd.of(machine)?.learner ?? true) join(machine);
       }
     },

@@ -3,7 +3,8 @@ import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Os } from "#adapters/os/port.ts";
 import { type Clock, type Duration, LightsoutError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
-import type { Sent, Surroundings } from "./boot.ts";
+import { isDisk } from "../fragments/disks.ts";
+import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";
 import { createFakeConfigs, type FakeConfigs } from "./configs.ts";
@@ -80,6 +81,8 @@ export interface FakeWorldOptions {
   readonly etcd?: boolean;
   /** Called for each request of Lightsout when it reaches a machine, before it takes effect. */
   readonly onReached?: (sent: Sent) => void;
+  /** Called when a disk is wiped or installed on. By default it is a violation unless the disk is the declared one at that moment. */
+  readonly onWritten?: (written: Written) => void;
 }
 
 /**
@@ -107,7 +110,14 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     return options.etcd !== true || etcd.quorate();
   });
   const reached = options.onReached ?? (() => undefined);
-  const around: Surroundings = { timeline, netboot, configs, etcd, networked: () => !api.needsCni || api.hasCni, reached };
+  const mustBeDeclared = ({ machine, serial, what }: Written) => {
+    const { disk: declared } = configs.declared(machine);
+    const { system, violations } = find(machine);
+    if (declared && !system.disks.some((disk) => disk.serial === serial && isDisk(disk, declared)))
+      violations.push(`${machine}: disk ${serial} was ${what}, which is not the declared one`);
+  };
+  const written = options.onWritten ?? mustBeDeclared;
+  const around: Surroundings = { timeline, netboot, configs, etcd, networked: () => !api.needsCni || api.hasCni, reached, written };
   const machines = all.map((facts, index) =>
     createFakeMachine(facts, around, given[index]?.blank ? "blank" : given[index]?.off ? "off" : "on"),
   );

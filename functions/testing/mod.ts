@@ -1,5 +1,6 @@
 /** The entry point for tests of users' own functions: `import { testRun, createFakeWorld } from "lightsout/testing"`. */
 export * from "../../events/testing/mod.ts";
+export type { Written } from "./boot.ts";
 export type { FakeConfigs } from "./configs.ts";
 export type { FakeEtcd, FakeMember } from "./etcd.ts";
 export { createFakeWorld, type FakeMachineOptions, type FakeWorld, type FakeWorldOptions } from "./fakes.ts";

@@ -25,6 +25,8 @@ export interface FakeSystem {
   disks: FakeDisk[];
   /** The systems on the disk; none on a blank machine. */
   slots: { a: FakeSlot | undefined; b: FakeSlot | undefined };
+  /** The firmware cannot start the system on the disk, until Talos is installed again. */
+  unbootable: boolean;
   /** The slot that starts next. */
   next: "a" | "b";
   /** The slot that started last. */
@@ -108,6 +110,7 @@ export function createFakeSystem(name: string, installed: { slot: FakeSlot; conf
     faults: honestTalos(),
     disks: [{ device: "/dev/nvme0n1", serial: `S-${name}`, size: 480_103_981_056, found: [], system: installed !== undefined }],
     slots: { a: installed?.slot, b: undefined },
+    unbootable: false,
     next: "a",
     active: "a",
     running: installed?.slot,

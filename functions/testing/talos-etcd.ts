@@ -35,7 +35,7 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
 
   return {
     etcd: {
-      running: () => read("etcd service", () => etcd.of(name) !== undefined),
+      running: () => read("etcd service", () => etcd.of(name) !== undefined || etcd.replaced.has(name)),
       members: () =>
         read("etcd members", () => {
           quorate("etcd members");

@@ -1,5 +1,6 @@
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byTheWorld } from "./faults.ts";
+import { inMaintenance } from "./maintenance.ts";
 import { byPeople } from "./people.ts";
 import { machineNames } from "./process.ts";
 import type { Scene } from "./scene.ts";
@@ -28,7 +29,8 @@ export interface Kind {
   tell(happening: Happening): string;
 }
 
-const kinds = { ...byTheWorld, ...byPeople };
+const everyDay = { ...byTheWorld, ...byPeople };
+const kinds = { ...everyDay, ...inMaintenance };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];
@@ -46,19 +48,27 @@ const sizeOf = (seed: number): number => {
   return drawn === 0 ? 100 : drawn < 20 ? 25 : small;
 };
 
-/** The history of a seed: its place, and what happens there. */
+/** The history of a seed: its place, and what happens there. Every fourth seed has days of maintenance. */
 export function historyOf(seed: number, days: number): History {
   const dice = createDice(seed);
   const processes = 1 + dice(3);
   const machines = sizeOf(seed);
-  return { seed, days, machines, processes, happenings: draw(dice, days, machineNames(machines)) };
+  const maintenance = seed % 4 === 0;
+  return {
+    seed,
+    days,
+    machines,
+    processes,
+    maintenance,
+    happenings: draw(dice, days, machineNames(machines), maintenance ? kinds : everyDay),
+  };
 }
 
-function draw(dice: Dice, days: number, machines: readonly string[]): readonly Happening[] {
-  const all = Object.entries<Kind>(kinds).flatMap(([what, { larger, weight }]) =>
+function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {
+  const all = Object.entries(from).flatMap(([what, { larger, weight }]) =>
     Array.from({ length: larger && machines.length <= small ? 0 : weight }, () => what as What),
   );
-  const pick = <One>(from: readonly One[]): One => from[dice(from.length)] as One;
+  const pick = <One>(among: readonly One[]): One => among[dice(among.length)] as One;
   const happenings: Happening[] = [];
   let machine = pick(machines);
   // People and machines are given some time first.

@@ -27,7 +27,7 @@ export interface Down {
   readonly seenTo: number;
 }
 
-const takesAway = new Set(["force-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
+export const takesAway = new Set(["force-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
 const switches = new Set([...takesAway, "power-on"]);
 const recoveries: readonly string[] = ["node-lost", "recover"];
 /** They keep the cluster's books, and take no machine away. */

@@ -12,6 +12,8 @@ export interface Sent {
   readonly boot: number;
   /** How often it went off so far. */
   readonly offs: number;
+  /** Its Node was Ready. */
+  readonly served: boolean;
 }
 
 /** A run, as far as judges need to know it. */
@@ -35,6 +37,8 @@ export interface SeenRun {
   failed: boolean;
   /** What it asked people, and was told yes. */
   readonly yes: string[];
+  /** What it has done to the disks of its machine. */
+  readonly wrote: Set<string>;
 }
 
 /** A word of a person on what a machine should be. */
@@ -146,6 +150,7 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
     "power-on-requested": "on",
     "drill-requested": "on",
     "rebuild-requested": "on",
+    "install-requested": "on",
     "power-off-requested": "off",
     "upgrade-requested": undefined,
     "recovery-requested": undefined,
@@ -171,6 +176,7 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
         function: runs.get(run)?.function ?? "?",
         boot: bootOf(world(), machine),
         offs: world().machine(machine).did.off,
+        served: world().machine(machine).isReady(),
       };
       sent.push(one);
       return one;
@@ -193,6 +199,7 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
           ended: undefined,
           failed: false,
           yes: [],
+          wrote: new Set(),
         });
       }
       const one = runs.get(run);

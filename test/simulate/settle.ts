@@ -3,6 +3,7 @@ import {
   createAttention,
   createLedger,
   createSettings,
+  etcdRestoreRequested,
   freezeReleased,
   holdReleased,
   powerCycle,
@@ -11,6 +12,8 @@ import {
   runCancelRequested,
 } from "#events";
 import { createClaims } from "#events/claims.ts";
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import { clearEtcd, controlPlanesIn, declareSystemDisk, firstSnapshot } from "./maintenance.ts";
 import { answer, sayWhatHappened } from "./people.ts";
 import { stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
@@ -80,6 +83,13 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
       if (commands.some((command) => command.startsWith("kubectl taint"))) node.taintedAt = undefined;
     }
   }
+  if (
+    await reinstall(
+      scene,
+      listed.flatMap(({ commands }) => commands),
+    )
+  )
+    return;
   // Whoever is not back in an hour is switched on, or started anew by hand, one after the other.
   if (tenMinutes % 6 !== 5) return;
   const still = world.machines().filter(({ node, up }) => !up() || node.unschedulable || !node.exists);
@@ -96,11 +106,48 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   later(5, () => {
     // One that serves under a cordon of ours needs no new start.
     if (next.up() && next.node.exists) say(powerOnRequested.type, { machine: next.name });
-    else if (listed.some(({ commands }) => commands.includes(`lightsout rebuild ${next.name}`)))
-      say(rebuildRequested.type, { machine: next.name });
     // Who cuts a control plane with etcd down names it again.
     else say(powerCycle.type, { machine: next.name, ...(next.up() ? {} : { hard: true, confirm: next.name }) });
   });
+}
+
+/**
+ * Restores an etcd that has lost its majority for good. Otherwise rebuilds the machines that the list names, or whose console shows that
+ * they have no system. Returns true while etcd is being restored.
+ */
+async function reinstall({ say, unfinished, world }: Scene, commands: readonly string[]): Promise<boolean> {
+  const { configs, etcd } = world;
+  const runs = await unfinished();
+  const starts = ({ system }: FakeMachine) => !system.unbootable && system.configuration !== undefined;
+  const voters = etcd.members.filter(({ learner }) => !learner);
+  if (voters.filter(({ lost, machine }) => !lost && starts(world.machine(machine))).length * 2 <= voters.length) {
+    for (const machine of controlPlanesIn(world)) {
+      clearEtcd(world, machine);
+      if (!machine.up()) machine.press("off");
+      if (starts(machine)) machine.press("on", 3000);
+    }
+    const machine = controlPlanesIn(world).find(starts)?.name;
+    for (const { function: name, key, run } of runs)
+      if (key.startsWith("cp-") && name !== "etcd-bootstrap") say(runCancelRequested.type, { run, confirm: key });
+    if (!runs.some((run) => run.function === "etcd-restore")) say(etcdRestoreRequested.type, { machine, snapshot: firstSnapshot });
+    return true;
+  }
+  // talosctl etcd remove-member
+  if (etcd.quorate()) etcd.members = etcd.members.filter(({ lost }) => !lost);
+  for (const machine of world.machines()) {
+    const { facts, name, system } = machine;
+    declareSystemDisk(world, machine);
+    configs.declare(name, { kubernetes: "v1.36.7" });
+    // Somebody installs a machine without a BMC by hand.
+    if (!facts.bmc) system.unbootable = false;
+    const isWanted = !starts(machine) || commands.includes(`lightsout rebuild ${name}`);
+    if (!isWanted || runs.some((run) => run.key === name && run.function === "rebuild")) continue;
+    const confirmed = `lightsout power on ${name} --confirm ${name}`;
+    if (starts(machine) && !etcd.replaced.has(name) && commands.includes(confirmed))
+      say(powerOnRequested.type, { machine: name, confirm: name });
+    else say(rebuildRequested.type, { machine: name });
+  }
+  return false;
 }
 
 /** What is not as on a quiet day, in words. */
@@ -113,6 +160,7 @@ async function standing({ observed, store, unfinished, world }: Scene): Promise<
     if (marks) left.push(`${machine} bears ${marks.obligations.map(({ kind }) => kind).join(", ")}`);
   }
   for (const { name, node, power, up } of world.machines()) {
+    if (world.etcd.replaced.has(name)) left.push(`${name} has the data of an etcd that was replaced`);
     if (!up()) left.push(`${name} does not serve, its power is ${power()}`);
     if (node.taintedAt !== undefined) left.push(`${name} is tainted out of service`);
     if (node.unschedulable && !observed.cordoned.has(name)) left.push(`${name} is cordoned by ${node.cordonedBy ?? "nobody"}`);

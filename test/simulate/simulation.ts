@@ -14,9 +14,11 @@ import {
 import { hardwareOf } from "#functions/drills.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
+import { createVersionJudge, ofDisks, ofMaintenance } from "./agreed.ts";
 import { askedAbout, createListJudge, type Shown } from "./attention.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { type Down, isSeenTo, ofLooks, ofRequests } from "./invariants.ts";
+import { prepareMaintenance } from "./maintenance.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
@@ -31,6 +33,8 @@ export interface History {
   /** How many processes share the store from the beginning. */
   readonly processes: number;
   readonly happenings: readonly Happening[];
+  /** The site has replicated storage, second disks and a snapshot, for rebuilds, installs, restores and upgrades. */
+  readonly maintenance?: boolean;
   /** How often its processes look at the site. Default `quick`. */
   readonly pace?: keyof typeof paces;
 }
@@ -101,9 +105,13 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
       const sent = observed.reached(request);
-      for (const [name, judge] of Object.entries(ofRequests)) wrong(name, judge(sent, { world, observed }));
+      for (const [name, judge] of Object.entries({ ...ofRequests, ...ofMaintenance })) wrong(name, judge(sent, { world, observed }));
+    },
+    onWritten(written) {
+      for (const [name, judge] of Object.entries(ofDisks)) wrong(name, judge(written, { world, observed }));
     },
   });
+  if (history.maintenance) await prepareMaintenance(world);
   const pace = paces[history.pace ?? "quick"];
   world.api.watchMs = pace.lookMs.nodes;
   await passDrills(world, store, clock, config);
@@ -234,6 +242,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
   const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
+  const judgeVersions = createVersionJudge();
   let attendedSince = 0;
   const down = new Map<string, Down>();
   const foundOff = new Map<string, number>();
@@ -288,6 +297,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
       const isTold = askedAbout(machine, shown, one.since) !== undefined;
       down.set(machine, { ...one, ...(isTold && { told: now }), ...(isSeenTo(machine, shown) && { seenTo: now }) });
     }
+    wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
     for (const [name, judge] of Object.entries(ofLooks)) wrong(name, judge(shown, [...down.values()], { world, observed }));
   }

@@ -1,0 +1,89 @@
+import { componentsOf, lineOf } from "#functions/testing/configs.ts";
+import type { Written } from "#functions/testing/mod.ts";
+import { type Site, takesAway } from "./invariants.ts";
+import { storageGroup } from "./maintenance.ts";
+import type { Sent } from "./observed.ts";
+
+const usedOnce = "a yes is used once, for what it was said to";
+
+/** Functions that take a serving machine down although nothing is urgent. */
+const planned: readonly string[] = ["rebuild", "upgrade", "drill", "power-cycle"];
+
+/** The run that last sent something to the machine. */
+function runOn(machine: string, { observed }: Site) {
+  const id = observed.sent.findLast((sent) => sent.machine === machine)?.run;
+  return observed.runs.get(id ?? "");
+}
+
+/** What must hold whenever a disk is wiped or installed on. */
+export const ofDisks: Readonly<Record<string, (written: Written, site: Site) => string | undefined>> = {
+  "no disk is written unless a person said yes to its serial"({ machine, serial, what }, site) {
+    if (runOn(machine, site)?.yes.some((question) => question.includes(`serial ${serial}`))) return undefined;
+    return `disk ${serial} of ${machine} is ${what}, and nobody agreed to that`;
+  },
+
+  [usedOnce]({ machine, version, what }, site) {
+    const run = runOn(machine, site);
+    if (run?.wrote.has(what)) return `a disk of ${machine} is ${what} twice for one yes`;
+    run?.wrote.add(what);
+    const isAgreed = version === undefined || run?.yes.some((question) => question.includes(`nstall Talos ${version} `));
+    return isAgreed ? undefined : `Talos ${version} is installed on ${machine}, and nobody agreed to this version`;
+  },
+};
+
+/** What must hold of each request of rebuilds, restores and upgrades, in the moment in which it reaches a machine. */
+export const ofMaintenance: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
+  "there is one etcd cluster at any time"({ machine, verb }, { world }) {
+    const { members, replaced } = world.etcd;
+    const isOn = (name: string) => name !== machine && world.machine(name).power() === "on";
+    const member = members.find(({ lost, machine: name }) => !lost && isOn(name));
+    if (verb === "bootstrap" && member) return `etcd is started on ${machine} while ${member.machine} runs with its data`;
+    const other = verb === "power-on" && replaced.has(machine) ? [...replaced].find(isOn) : undefined;
+    return other && `${machine} is switched on beside ${other}, and both have the data of the etcd that a restore has replaced`;
+  },
+
+  "no storage group loses two members to us"(sent, { observed, world }) {
+    const isPlanned = ({ function: name, machine, run, served, verb }: Sent) =>
+      served && takesAway.has(verb) && storageGroup.includes(machine) && planned.includes(name) && !observed.runs.get(run)?.hard;
+    // A run that has started a dead machine may take it down again.
+    const hasStarted = observed.sent.some(({ run, verb }) => run === sent.run && verb === "power-on");
+    if (!world.storage.replicated || !isPlanned(sent) || hasStarted) return undefined;
+    const other = storageGroup.find((name) => {
+      const taken = observed.sent.findLast((one) => one.machine === name && isPlanned(one));
+      return name !== sent.machine && taken && !world.machine(name).up() && world.machine(name).lastUp() - taken.at < 30_000;
+    });
+    return other && `${sent.function} takes ${sent.machine} down, and ${other} is not back since a run took it down`;
+  },
+
+  [usedOnce]({ machine, verb }, { observed, world }) {
+    if (verb !== "bootstrap") return undefined;
+    const uploaded = Buffer.from(world.machine(machine).system.uploaded ?? []);
+    const names = [...world.snapshots.kept].filter(([, { bytes }]) => uploaded.equals(bytes)).map(([name]) => name);
+    const isAgreed = [...observed.runs.values()].some(
+      ({ ended, yes }) => ended === undefined && names.some((name) => yes.at(-1)?.includes(`on ${machine} from ${name} `)),
+    );
+    return isAgreed ? undefined : `etcd is restored on ${machine}, and no restore that is under way has a yes to this snapshot`;
+  },
+};
+
+/** Compares the versions of each machine with those that it had at the last look. Only a rebuild that says so may install an older Talos. */
+export function createVersionJudge(): (site: Site) => string | undefined {
+  const last = new Map<string, string>();
+  return ({ observed, world }) => {
+    for (const { facts, name, node, system } of world.machines()) {
+      const parts = componentsOf(facts.role).map((part) => [part, lineOf(system.configuration, part)] as const);
+      for (const [part, now] of [["Talos", system.slots[system.active]?.version], ...parts] as const) {
+        const before = last.get(`${name} ${part}`);
+        // Without its Node, nothing says what a machine ran.
+        if (!node.exists) last.delete(`${name} ${part}`);
+        if (!node.exists || now === undefined || now === before) continue;
+        last.set(`${name} ${part}`, now);
+        if (before === undefined || now.localeCompare(before, "en", { numeric: true }) > 0) continue;
+        const questions = [...observed.runs.values()].flatMap(({ machine, yes }) => (machine === name ? yes : []));
+        if (part !== "Talos" || !questions.some((question) => question.includes(`older than ${before}`)))
+          return `${part} on ${name} goes from ${before} back to ${now}`;
+      }
+    }
+    return undefined;
+  };
+}
