@@ -4,7 +4,7 @@ import { checkMachineConfig } from "./check.ts";
 import { composeMachineConfig, type InstallerImage, installerImage } from "./compose.ts";
 import { type ConfigDifference, diffConfig } from "./diff.ts";
 import { type Document, printDocuments } from "./documents.ts";
-import { kubernetesComponents, kubernetesImage, withImage, withKubernetes } from "./kubernetes.ts";
+import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
 import type { ConfigProblem, Declared, MachineConfigs, Rendered } from "./port.ts";
 import { error } from "./rules/rule.ts";
 
@@ -111,6 +111,7 @@ export function createMachineConfigs(
     },
     withKubernetes,
     kubernetesImage,
+    kubernetesVersion,
   };
 }
 

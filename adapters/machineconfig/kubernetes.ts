@@ -66,6 +66,12 @@ export function kubernetesImage(running: string, component: KubernetesComponent,
   return imagesIn(parseDocuments(running, "the running configuration"), component, version)?.after;
 }
 
+/** The version of a component that a running configuration names; `undefined` if it names none. */
+export function kubernetesVersion(running: string, component: KubernetesComponent): string | undefined {
+  const image = imagesIn(parseDocuments(running, "the running configuration"), component, "")?.before ?? "";
+  return /:(v[^/:@]+?)(?:-fat|-slim)?(?:@|$)/.exec(image)?.[1];
+}
+
 /** `withImage` for a configuration as text; `undefined` if there is nothing to change. Throws `LO_MACHINE_CONFIG` for unreadable text. */
 export function withKubernetes(running: string, component: KubernetesComponent, version: string): string | undefined {
   const documents = parseDocuments(running, "the running configuration");

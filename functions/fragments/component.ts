@@ -1,7 +1,8 @@
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Act, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { isOlderMinor, oldestOf } from "../rules/kubernetes-path.ts";
+import { isOlderMinor } from "../rules/kubernetes-path.ts";
+import { isOlder } from "../rules/versions.ts";
 import { asRefusal } from "./refusal.ts";
 
 type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs">;
@@ -33,8 +34,12 @@ export async function demandNotOlder(
   signal: AbortSignal,
 ) {
   const now = (await ports.cluster.components(machine, signal)).find((one) => one.component === component)?.version;
-  if (now === undefined || now === version || oldestOf([now, version]) === now) return;
-  throw new RefusedError(`${component} on ${machine} runs ${now}, which is newer than ${version}`, { hint: "Nothing was changed" });
+  refuseOlder(machine, component, version, now);
+}
+
+function refuseOlder(machine: string, component: KubernetesComponent, version: string, now: string | undefined): void {
+  if (now === undefined || !isOlder(version, now)) return;
+  throw new RefusedError(`${component} on ${machine} has ${now}, which is newer than ${version}`, { hint: "Nothing was changed" });
 }
 
 /**
@@ -55,7 +60,10 @@ export function withVersion(machine: string, component: KubernetesComponent, ver
     },
     async perform(permit) {
       try {
-        const next = ports.configs.withKubernetes(await talos().configuration(permit.signal), component, version);
+        const running = await talos().configuration(permit.signal);
+        // Somebody may have upgraded it while the act waited.
+        refuseOlder(machine, component, version, ports.configs.kubernetesVersion(running, component));
+        const next = ports.configs.withKubernetes(running, component, version);
         if (next === undefined) return "its configuration names it already";
         const { mode } = await talos().applyConfiguration(permit, next, { mode: "no-reboot" });
         return `applied, ${mode}`;

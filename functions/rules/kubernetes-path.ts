@@ -1,4 +1,5 @@
 import { kubernetesOf } from "./upgrade-path.ts";
+import { isOlder } from "./versions.ts";
 
 export interface KubernetesUpgrade {
   /** The oldest version that the control planes run, and the version to upgrade to, both with `v`. */
@@ -23,7 +24,7 @@ export function kubernetesObstacle({ from, machines, to }: KubernetesUpgrade): s
   const [now, next] = [read(from), read(to)];
   if (!now) return `the control planes run ${from}, which is not a version of Kubernetes 1`;
   if (!next) return `${to} is not a version of Kubernetes 1`;
-  if (next.minor < now.minor || (next.minor === now.minor && next.patch < now.patch)) return `${to} is older than ${from}`;
+  if (isOlder(to, from)) return `${to} is older than ${from}`;
   if (next.minor > now.minor + 1)
     return `an upgrade from ${from} to ${to} would skip minor versions: upgrade to the latest 1.${now.minor + 1} first`;
   for (const { kubelet, name, talos } of machines) {

@@ -1,3 +1,5 @@
+import { isOlder } from "./versions.ts";
+
 /**
  * The minor versions of Talos 1 that a release can be installed over, and the minor versions of Kubernetes 1 that it runs. Both ends are
  * included.
@@ -36,7 +38,7 @@ export function upgradeObstacle({ from, to, kubernetes, gpus, extensions }: Upgr
   const release = releases[next];
   if (!release) return `Lightsout does not know Talos 1.${next}, so it cannot check whether the upgrade is supported`;
   if (next < now) return `${to} is older than ${from} and may not be able to read its data. Use lightsout rebuild`;
-  if (next === now && patchOf(to) < patchOf(from)) return `${to} is older than ${from}`;
+  if (isOlder(to, from)) return `${to} is older than ${from}`;
   if (next > now + 1) return `an upgrade from ${from} to ${to} would skip minor versions: upgrade to the latest 1.${now + 1} first`;
   if (now < release.over[0] || now > release.over[1]) return `${to} cannot be installed over ${from}`;
   const cluster = kubernetes === undefined ? undefined : minorOf(kubernetes);
@@ -62,5 +64,3 @@ function minorOf(version: string): number | undefined {
   const match = /^v?1\.(\d+)(?:\.|$)/.exec(version);
   return match ? Number(match[1]) : undefined;
 }
-
-const patchOf = (version: string): number => Number(/^v?1\.\d+\.(\d+)/.exec(version)?.[1] ?? 0);

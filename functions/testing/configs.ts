@@ -98,6 +98,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     async diff(machine, running) {
       return configs.differs.get(machine) ?? differences(running, text(machine));
     },
+    kubernetesVersion: lineOf,
     kubernetesImage(running, component, version) {
       const registry = component === "kubelet" ? "ghcr.io/siderolabs" : "registry.k8s.io";
       return lineOf(running, component) === undefined ? undefined : `${registry}/${component}:${version}`;

@@ -4,7 +4,7 @@ import { createMachineConfigs, diffConfig, parseDocuments, patchDocuments, print
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { generated } from "#test/lab/generated-config.ts";
 
-const { kubernetesImage, withKubernetes } = createMachineConfigs(() => undefined);
+const { kubernetesImage, kubernetesVersion, withKubernetes } = createMachineConfigs(() => undefined);
 const components: KubernetesComponent[] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"];
 const controls = generated("control-plane");
 const patched = (patch: string, base = controls) => printDocuments(patchDocuments(parseDocuments(base), parseDocuments(patch)));
@@ -61,6 +61,14 @@ describe("changing the Kubernetes version of a running configuration", () => {
     expect(kubernetesImage(controls, "kube-apiserver", "v1.37.0")).toBe("registry.k8s.io/kube-apiserver:v1.37.0");
     expect(kubernetesImage(generated("worker"), "kube-apiserver", "v1.37.0")).toBeUndefined();
     expect(kubernetesImage(patched("cluster: {proxy: {disabled: true}}"), "kube-proxy", "v1.37.0")).toBeUndefined();
+  });
+
+  it("reads the version back, without registry, variant and digest", () => {
+    for (const component of components)
+      expect(kubernetesVersion(withKubernetes(controls, component, "v1.37.0") ?? "", component)).toBe("v1.37.0");
+    const pinned = patched("machine: {kubelet: {image: 'mirror:5000/kubelet:v1.37.0-rc.1-slim@sha256:ab'}}");
+    expect(kubernetesVersion(pinned, "kubelet")).toBe("v1.37.0-rc.1");
+    expect(kubernetesVersion(generated("worker"), "kube-apiserver")).toBeUndefined();
   });
 
   it("changes nothing the second time", () => {
