@@ -1,11 +1,19 @@
-import { DeniedError, upgradeRequested } from "#events";
+import { upgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { forfeitLeadership } from "./fragments/leadership.ts";
+import { startNewSystem } from "./fragments/new-system.ts";
 import { empty, uncordon, untaint } from "./fragments/service.ts";
-import { installSystem, reboot, runningNow } from "./fragments/talos.ts";
-import { demandServing, demandUpgradable, demandUpgraded, isThere, targetOf, waitForOutcome } from "./fragments/upgraded.ts";
-import { restartsByItself } from "./rules/upgrade-path.ts";
+import { runningNow } from "./fragments/talos.ts";
+import {
+  demandServing,
+  demandUpgradable,
+  demandUpgraded,
+  isThere,
+  notStartedCold,
+  targetOf,
+  waitForOutcome,
+} from "./fragments/upgraded.ts";
 
 /**
  * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.
@@ -21,11 +29,11 @@ export default defineFunction(
     timeout: "4h",
   },
   async ({ event, step, ports }) => {
-    const { machine, cold, confirm } = event.data;
+    const { machine, cold, confirm, schematic } = event.data;
     const target = await step.read("what it should run", () => ({ ...targetOf(machine, event.data.version, ports) }));
     const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal));
-    if (isThere(before, target)) return;
-    const request = { target, again: confirm === machine };
+    if (isThere(before, target)) return cold ? notStartedCold : undefined;
+    const request = { target, again: confirm === machine, schematic };
     await step.read("see that it may go there", (signal) => demandUpgradable(machine, before, request, ports, signal));
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
@@ -33,28 +41,17 @@ export default defineFunction(
     await empty(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await forfeitLeadership(machine, step, ports);
-    // Somebody may have restarted it during the drain. That must not count as the restart into the new system.
-    const drained = await step.read("what it runs after the drain", (signal) => runningNow(machine, ports, signal), { attempts: 60 });
-    const from = isThere(drained, target) ? before : drained;
-    await step.act("install beside what runs", installSystem(machine, image, from, ports), { attempts: 1 });
-    if (!restartsByItself(from.version)) {
-      try {
-        await step.act("restart", reboot(machine, from.bootId, cold ? "power-cycle" : "default", ports));
-      } catch (error) {
-        // The machine stays on, so it may serve again. The new system is still installed, and the list says so.
-        if (error instanceof DeniedError && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
-        throw error;
-      }
-    }
+    const started = await startNewSystem(machine, { before, target, image, cold }, step, ports);
 
-    const outcome = await waitForOutcome(machine, from, target, step, ports);
-    if (outcome.bootId !== null && outcome.bootId !== from.bootId)
+    const outcome = await waitForOutcome(machine, started, target, step, ports);
+    if (outcome.bootId !== null && outcome.bootId !== started.from.bootId)
       await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
-    if (outcome.is === "upgraded" || outcome.is === "rolled-back") {
+    if (["upgraded", "rolled-back", "interrupted"].includes(outcome.is)) {
       await demandServing(machine, step, ports);
       await untaint(machine, step, ports);
       await uncordon(machine, step, ports);
     }
     await demandUpgraded(machine, outcome, target, step);
+    return cold && started.restart !== "ours" ? notStartedCold : undefined;
   },
 );

@@ -11,6 +11,11 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
   schema: z.strictObject({
     machine,
     version: version.optional(),
+    /** Refuse the upgrade unless this is the declared schematic. A rollout names the one of its plan. */
+    schematic: z
+      .string()
+      .regex(/^[0-9a-f]{64}$/)
+      .optional(),
     /** Reboot through the firmware instead of by kexec. This proves that the machine starts from cold. */
     cold: z.boolean().default(false),
     reason,

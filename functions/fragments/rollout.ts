@@ -6,7 +6,7 @@ import { dispatch } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 import { isServing } from "./service.ts";
 import { runningNow } from "./talos.ts";
-import { demandFit, isThere, targetOf } from "./upgraded.ts";
+import { demandFit, isThere, notStartedCold, targetOf } from "./upgraded.ts";
 
 type Rolling = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy">;
 
@@ -15,6 +15,8 @@ export type RolloutPlan = {
   readonly order: readonly (Pick<Placed, "machine" | "role" | "profile" | "canary" | "soaks"> & {
     readonly from: string;
     readonly to: string;
+    /** Absent in the journals of earlier versions. */
+    readonly schematic?: string;
   })[];
   /** The machines that already run the version. */
   readonly there: readonly string[];
@@ -48,7 +50,9 @@ export async function planRollout(
   }
   const due = found.filter(({ is }) => is === "due");
   const order = wavesOf(due.map(({ machine, role }) => ({ machine, role, profile: ports.configs.declared(machine).profile })));
-  const versions = new Map(due.map(({ from, machine, to }) => [machine, { from, to }]));
+  const versions = new Map(
+    due.map(({ from, machine, to }) => [machine, { from, to, schematic: ports.configs.declared(machine).schematic }]),
+  );
   return {
     order: order.map((one) => ({ ...one, ...(versions.get(one.machine) ?? { from: "", to: "" }) })),
     there: found.flatMap(({ is, machine }) => (is === "there" ? [machine] : [])),
@@ -93,6 +97,7 @@ function namedOnly(machine: string, { inventory }: Rolling): string | undefined 
  */
 export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rolling): Promise<void> {
   const done: Planned[] = [];
+  const canaries: Planned[] = [];
   for (const [index, next] of order.entries()) {
     const stop = (why: string): never => {
       const rest = order.slice(index + 1).map(({ machine }) => machine);
@@ -100,22 +105,25 @@ export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rolling
         hint: "Fix this, then start the rollout again: it continues from there",
       });
     };
-    const { machine, to } = next;
+    const { machine, schematic, to } = next;
     const like = (one: Planned) => one.profile === next.profile && one.role === next.role;
-    const canary = !done.some(like);
-    const soaks = canary && order.slice(index + 1).some(like);
+    const canary = !canaries.some(like);
+    const soaks = order.slice(index + 1).some(like);
     const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.against(machine)) ?? null);
     if (against !== null) continue;
     const obstacle = await waitUntilFit(next, done, step, ports);
     if (obstacle !== undefined) stop(`the upgrade of ${machine} was not started: ${obstacle}`);
     const child = { name: `upgrade ${machine}`, event: upgradeRequested, within: perMachine };
     const { reason, run, status } = await dispatch(
-      { ...child, data: { machine, version: to, cold: canary, reason: "rollout" } },
+      { ...child, data: { machine, version: to, schematic, cold: canary, reason: "rollout" } },
       step,
       ports,
     );
     if (status !== "ok") stop(`${machine}: ${status}: ${reason} (lightsout show ${run})`);
     done.push(next);
+    // If somebody else has upgraded the canary, the next machine like it becomes the canary.
+    if (!canary || reason === notStartedCold) continue;
+    canaries.push(next);
     if (soaks && !(await soaked(next, step, ports))) stop(`${machine} did not stay healthy after its upgrade to ${to}`);
   }
 }

@@ -95,17 +95,20 @@ export const reboot = (machine: string, boot: string, mode: RebootMode, ports: A
  * Installs a system into the inactive slot and makes it the next one to boot. Below Talos 1.13 the machine restarts by itself. A system
  * that somebody else has installed there is replaced, because nobody can tell its version.
  */
-export const installSystem = (machine: string, image: string, found: Running, ports: Asking): Act => ({
+export const installSystem = (machine: string, image: string, found: Running, mode: "default" | "power-cycle", ports: Asking): Act => ({
   machine,
   verb: "upgrade",
-  before: async (signal) =>
-    !found.pending && (await ports.talos.of(machine).upgradePending(signal)) ? armed : stillIn(machine, found.bootId, ports, signal),
+  async before(signal) {
+    const os = ports.talos.of(machine);
+    const [bootId, pending] = await Promise.all([os.bootId(signal), os.upgradePending(signal)]);
+    return bootId !== found.bootId || (pending && !found.pending) ? changedMeanwhile : { is: "not-done", seen: "boot id unchanged" };
+  },
   observe: async (signal) => {
     const left = await leftBoot(machine, found.bootId, ports, signal);
-    return left.is === "done" || !(await ports.talos.of(machine).upgradePending(signal)) ? left : armed;
+    return left.is === "done" || !(await ports.talos.of(machine).upgradePending(signal)) ? left : installed;
   },
   perform: async (permit) => {
-    const receipt = await ports.talos.of(machine).upgrade(permit, image);
+    const receipt = await ports.talos.of(machine).upgrade(permit, image, restartsByItself(found.version) ? { reboot: mode } : {});
     return receipt.api === "legacy" ? begun(machine, receipt, ports, permit) : receipt.answer;
   },
   // On a slow disk the installer unpacks for minutes.
@@ -118,4 +121,7 @@ export const installSystem = (machine: string, image: string, found: Running, po
   }),
 });
 
-const armed: Observation = { is: "done", seen: "installed next to the running system, and starts at the next boot" };
+/** Ends `installSystem` before anything is sent, because the machine is no longer as it was found. */
+export const changedMeanwhile: Observation = { is: "done", seen: "nothing was sent: somebody has restarted or upgraded it meanwhile" };
+
+export const installed: Observation = { is: "done", seen: "installed next to the running system, and starts at the next boot" };

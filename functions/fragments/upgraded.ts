@@ -30,6 +30,8 @@ interface UpgradeRequest {
   readonly target: Target;
   /** A person wants this version although the machine did not come up with it before. */
   readonly again: boolean;
+  /** The schematic that was declared when the upgrade was planned. */
+  readonly schematic?: string | undefined;
 }
 
 const notUpgraded = (machine: string, { version }: Target, why: string, hint: string): RefusedError =>
@@ -57,19 +59,20 @@ export async function demandUpgradable(
 }
 
 /**
- * Refuses an upgrade path that Talos does not support, a version that the machine did not come up with before, and a machine that is not
- * healthy.
+ * Refuses another schematic than the planned one, an upgrade path that Talos does not support, a version that the machine did not come up
+ * with before, and a machine that is not healthy.
  */
 export async function demandFit(
   machine: string,
   now: Running,
-  { again, target }: UpgradeRequest,
+  { again, target, schematic = target.schematic }: UpgradeRequest,
   ports: Pick<Ports, "inventory" | "cluster" | "configs" | "history">,
   signal: AbortSignal,
 ): Promise<void> {
   const refuse = (why: string, hint: string): never => {
     throw notUpgraded(machine, target, why, hint);
   };
+  if (schematic !== target.schematic) refuse("another schematic has been declared since the plan was made", "Request it again");
   const { gpus } = ports.inventory.machine(machine);
   const node = await ports.cluster.node(machine, signal);
   const { extensions } = ports.configs.declared(machine);
@@ -88,15 +91,25 @@ export async function demandFit(
   if (node?.ready !== "true") refuse("its Node is not Ready", `kubectl describe node ${node?.name ?? machine}`);
 }
 
+/** What a machine ran before its restart, and who restarted it. `early`: it restarted before the installation was seen to be complete. */
+export interface Started {
+  readonly from: Running;
+  readonly restart: "ours" | "theirs" | "early";
+}
+
+/** The reason of a successful upgrade that has not shown that the machine starts from cold, although that was requested. */
+export const notStartedCold = "it runs this version, but this run has not started it from cold";
+
 /** How an upgrade ended, with what the machine ran and its boot id at that time. */
 export type Outcome = {
-  readonly is: "upgraded" | "rolled-back" | "wrong-image" | "never-restarted" | "lost";
+  readonly is: "upgraded" | "rolled-back" | "interrupted" | "wrong-image" | "never-restarted" | "lost";
   readonly seen: string;
   readonly bootId: string | null;
 };
 
 /** Waits until the machine runs in a new boot, and returns what it runs there. */
-export async function waitForOutcome(machine: string, before: Running, target: Target, step: Step, ports: Upgrading): Promise<Outcome> {
+export async function waitForOutcome(machine: string, started: Started, target: Target, step: Step, ports: Upgrading): Promise<Outcome> {
+  const { from: before, restart } = started;
   const came = await step.until("it runs in a new boot", (signal) => settledIn(machine, before, ports, signal), {
     every: "5s",
     within: ports.policy.upgrade.within,
@@ -105,7 +118,8 @@ export async function waitForOutcome(machine: string, before: Running, target: T
   const { version, schematic, bootId } = came;
   const seen = `${version}, schematic ${schematic?.slice(0, 12) ?? "none"}`;
   if (version === target.version) return { is: schematic === target.schematic ? "upgraded" : "wrong-image", seen, bootId };
-  return { is: version === before.version ? "rolled-back" : "wrong-image", seen, bootId };
+  if (version !== before.version) return { is: "wrong-image", seen, bootId };
+  return { is: restart === "early" ? "interrupted" : "rolled-back", seen, bootId };
 }
 
 async function settledIn(machine: string, before: Running, ports: Upgrading, signal: AbortSignal): Promise<Running | undefined> {
@@ -136,6 +150,8 @@ async function whyNot(machine: string, before: Running, ports: Upgrading, signal
 export async function demandUpgraded(machine: string, outcome: Outcome, target: Target, step: Step): Promise<void> {
   const { is, seen, bootId } = outcome;
   if (is === "upgraded") return;
+  if (is === "interrupted")
+    throw new TerminalError(`${machine} restarted during the installation, and still runs ${seen}`, { hint: "Request the upgrade again" });
   if (is === "rolled-back") {
     await step.emit("tell that it went back", upgradeRolledBack, { machine, running: seen, wanted: target.version, bootId: bootId ?? "" });
     throw new TerminalError(

@@ -33,9 +33,9 @@ export const disrupts = (intent: Observed): boolean => !gentle(intent) && !bring
 /** Like `disrupts`, but without the out-of-service taint: a machine that gets this taint is already off, and nothing runs on it. */
 export const mayStopWork = (intent: Observed): boolean => disrupts(intent) && intent.verb !== "taint-out-of-service";
 
-/** Acts that take a running machine down in an orderly way, after a drain. */
+/** Acts that take a running machine down in an orderly way, after a drain. Below Talos 1.13 an upgrade does so by itself. */
 export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>
-  ["os-shutdown", "power-off", "os-reboot", "os-reset"].includes(verb);
+  ["os-shutdown", "power-off", "os-reboot", "os-reset", "upgrade"].includes(verb);
 
 /** The id of the incident in an event's data, if there is one. */
 export const incidentOf = ({ data }: { readonly data?: unknown }): string | undefined =>

@@ -1,0 +1,53 @@
+import { DeniedError, RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
+import { uncordon } from "./service.ts";
+import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow } from "./talos.ts";
+import { isThere, type Started, type Target } from "./upgraded.ts";
+
+type Starting = Pick<Ports, "inventory" | "cluster" | "talos">;
+
+interface NewSystem {
+  /** What the machine ran when the run began. */
+  readonly before: Running;
+  readonly target: Target;
+  readonly image: string;
+  readonly cold: boolean;
+}
+
+/** Installs the new system on a drained machine and restarts it. If a person says no, the machine serves again. */
+export async function startNewSystem(machine: string, system: NewSystem, step: Step, ports: Starting): Promise<Started> {
+  try {
+    for (let times = 1; ; times += 1) {
+      const started = await unlessChanged(machine, system, times === 1 ? "" : ` (${times})`, step, ports);
+      if (started) return started;
+    }
+  } catch (error) {
+    if (error instanceof DeniedError) await leaveAsFound(machine, step, ports);
+    throw error;
+  }
+}
+
+/** Sends nothing and returns `undefined` if somebody has restarted or upgraded the machine while the installation waited. */
+async function unlessChanged(machine: string, system: NewSystem, again: string, step: Step, ports: Starting): Promise<Started | undefined> {
+  const { before, cold, image, target } = system;
+  const from = await step.read(`what it runs after the drain${again}`, (signal) => runningNow(machine, ports, signal), { attempts: 60 });
+  if (isThere(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
+  const obstacle = upgradeObstacle({ from: from.version, to: target.version, gpus: 0 });
+  if (obstacle !== undefined) {
+    await leaveAsFound(machine, step, ports);
+    throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
+  }
+  const mode = cold ? "power-cycle" : "default";
+  const { seen } = await step.act(`install beside what runs${again}`, installSystem(machine, image, from, mode, ports), { attempts: 1 });
+  if (seen === changedMeanwhile.seen) return undefined;
+  if (restartsByItself(from.version)) return { from, restart: "ours" };
+  const { result } = await step.act("restart", reboot(machine, from.bootId, mode, ports));
+  if (result === "done") return { from, restart: "ours" };
+  return { from, restart: seen === installed.seen ? "theirs" : "early" };
+}
+
+/** Takes back the cordon of this run. One that an earlier run has left stays. */
+async function leaveAsFound(machine: string, step: Step, ports: Starting): Promise<void> {
+  if (!step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
+}
