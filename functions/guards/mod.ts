@@ -101,7 +101,7 @@ export function createGuards(
     repeatGuard({ incidents: lately(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
     budgetGuard({ reservations, now }),
     burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
-    storageGuard({ storage: ports.storage, node, reservations, runs, clock }),
+    storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ inventory: ports.inventory, talos: ports.talos, node, reservations, runs, now }),
   ];

@@ -4,16 +4,18 @@ import type { ActIntent, Clock, Guard, Reservations, Runs } from "#events";
 import { insists, mayStopWork, recovers } from "../rules/acts.ts";
 import { lately } from "./lately.ts";
 import { createSlot } from "./slot.ts";
-import { allow, wait } from "./verdict.ts";
+import { type Answer, allow, ask, wait } from "./verdict.ts";
 
 /**
  * If the cluster has replicated storage, runs take down one serving machine at a time, and only while the storage is healthy: the data of a
  * second one could be the last copy. A run reserves the only slot before it asks the storage, and keeps it until it ends. A recovery does
- * not wait, because its machine is away already. Nor does a person who switches a machine off, or cuts its power with `--hard`.
+ * not wait, because its machine is away already. Nor does a person who switches a machine off, or cuts its power with `--hard`. If another
+ * machine goes away in the middle of a run and the storage is not healthy, a person decides whether the run goes on.
  */
 export function storageGuard(options: {
   storage: Storage;
   node: (machine: string) => Promise<NodeView | undefined>;
+  nodes: () => Promise<readonly NodeView[]>;
   reservations: Reservations;
   runs: Runs;
   clock: Clock;
@@ -30,6 +32,17 @@ export function storageGuard(options: {
   const unhealthy = (machine: string, why: string) => wait(`the storage is not healthy, and may need ${machine}: ${why}`);
   // A list shows this for each machine.
   const shown = lately(clock, () => storage.health());
+
+  /** The run's own drain may be why the storage is not healthy. So only Nodes count that have gone away since the run began. */
+  const afterDrain = async ({ machine, run }: ActIntent, why: string): Promise<Answer> => {
+    const began = Date.parse((await options.runs.get(run))?.startedAt ?? "");
+    const gone = (await options.nodes())
+      .filter((other) => other.machine !== machine && other.ready !== "true" && Date.parse(other.readySince ?? "") >= began)
+      .map(({ name }) => name)
+      .toSorted();
+    if (gone.length === 0) return allow("no other machine has gone away since this run began, and no other run takes one down");
+    return { ...ask(`${gone.join(", ")} went away after this run began, and the storage may need ${machine}: ${why}`), about: gone };
+  };
 
   return {
     name: "storage",
@@ -51,8 +64,7 @@ export function storageGuard(options: {
       const holder = await slot.take(intent.run);
       if (holder !== undefined)
         return wait(`run ${holder} takes another machine down, and the storage can do without one at a time`, holder);
-      // The drain has already stopped what the storage runs on this machine, so the storage cannot be healthy.
-      if (!intent.first) return allow("the storage was healthy when this run began, and no other run takes a machine down");
+      if (!intent.first) return first.healthy ? allow(first.why) : afterDrain(intent, first.why);
       // Another run may have taken a machine down, and ended, since the storage was asked.
       const { healthy, why } = await storage.health();
       if (healthy) return allow(why);
