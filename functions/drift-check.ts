@@ -1,6 +1,7 @@
 import { canonical, driftCheckRequested, driftFound, driftGone, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { compare } from "./fragments/drift.ts";
+import type { Drift } from "./history.ts";
 
 /**
  * Compare what is declared with what runs, and report new differences. Known differences are reported again only if the policy allows
@@ -17,12 +18,15 @@ export default defineFunction(
     const { machine: only } = event.data;
     const names = ports.inventory.machines().map(({ name }) => name);
     const machines = only === undefined ? names.filter((name) => ports.configs.has(name)) : [only];
+    const mayRepair = ({ of }: Drift) => ports.policy.drift.repair.some((may) => may === of);
+    // Another wrong value needs the same repair, so it is no news.
+    const newsIn = (drift: readonly Drift[]) => canonical(drift.map((one) => (mayRepair(one) ? { ...one, running: "" } : one)));
     const unread: Record<string, string> = {};
     for (const machine of machines) {
       const found = await step.read(`compare ${machine}`, (signal) => compare(machine, ports, signal), { timeout: "2m" });
       const { before, drift } = found;
-      const repairable = drift.some(({ of }) => ports.policy.drift.repair.some((may) => may === of));
-      const isNew = canonical(drift) !== canonical(before);
+      const repairable = drift.some(mayRepair);
+      const isNew = newsIn(drift) !== newsIn(before);
       // While a repair waits for a person, or after a person has refused it, another one would ask the same.
       const isSettled = async () => (await ports.history.repairs(machine)).isSettled;
       const again = repairable && !isNew && (await step.read(`see whether ${machine} may be repaired`, isSettled));

@@ -1,6 +1,6 @@
 import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { inTaints } from "./fragments/drift.ts";
+import { agreeToEvict, evictsMore, unlessItEvictsMore } from "./fragments/evicting.ts";
 import { settleNode } from "./fragments/settle.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
@@ -19,32 +19,18 @@ export default defineFunction(
     const repair = settleNode(machine, allowed, ports);
     const { is } = await step.read("see whether it still differs", async (signal) => ({ ...(await repair.observe(signal)) }));
     if (is === "done") return;
-    await agreeToEvict(machine, allowed, step, ports);
-    await agreeToRepeat(machine, allowed, step, ports);
-    await step.act(`put ${allowed.join(" and ")} right`, repair, { attempts: 5 });
+    for (let times = 1; ; times += 1) {
+      const again = times === 1 ? "" : ` (${times})`;
+      const act = allowed.includes("taints") ? unlessItEvictsMore(repair, await agreeToEvict(machine, again, step, ports), ports) : repair;
+      if (times === 1) await agreeToRepeat(machine, allowed, step, ports);
+      const { seen } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
+      if (seen !== evictsMore) return;
+    }
   },
 );
 
-type Repairing = Pick<Ports, "cluster" | "configs" | "history">;
+type Repairing = Pick<Ports, "cluster" | "history">;
 type Aspects = readonly ("labels" | "taints")[];
-
-/** A taint with NoExecute stops every pod that does not tolerate it, so a person decides about it. */
-async function agreeToEvict(machine: string, what: Aspects, step: Step, ports: Repairing): Promise<void> {
-  if (!what.includes("taints")) return;
-  const { taints } = ports.configs.declared(machine);
-  const found = await step.read("see which pods a taint would stop", async (signal) => {
-    const node = await ports.cluster.node(machine, signal);
-    const evicting = Object.fromEntries(Object.entries(taints).filter(([, taint]) => taint.endsWith(":NoExecute")));
-    const missing = node && inTaints({ taints: evicting }, node)?.declared;
-    if (missing === undefined) return null;
-    const pods = (await ports.cluster.pods(machine, signal)).filter(({ daemonSet, mirror }) => !daemonSet && !mirror);
-    return { missing, pods: pods.map(({ name, namespace }) => `${namespace}/${name}`) };
-  });
-  if (!found) return;
-  const { missing, pods } = found;
-  const ask = `Set the taint ${missing} on ${machine}? It stops every pod that does not tolerate it. Pods on it: ${pods.join(", ") || "none"}`;
-  await step.approve("stop pods by a taint", { ask, plan: { machine, ...found }, within: "24h" });
-}
 
 /** So often in a day the Node is put right without a question. */
 const repairsADay = 3;
