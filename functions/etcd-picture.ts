@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { EtcdAlarm, EtcdMember, EtcdStatus, TalosEtcd, TalosMachines } from "#adapters/os/port.ts";
 import { LightsoutError } from "#events";
 import type { Ports } from "./define.ts";
+import { plainAddress } from "./rules/addresses.ts";
 
 /** The control planes, in the order of the inventory. */
 export const controlPlanesOf = (ports: Pick<Ports, "inventory">): string[] =>
@@ -19,7 +20,7 @@ export function memberNameOf({ address, node }: Pick<Machine, "address" | "node"
   const hostOf = (url: string) => URL.parse(url)?.hostname;
   const found =
     started.find(({ name }) => name === node) ??
-    started.find(({ peerUrls }) => address !== undefined && peerUrls.some((url) => hostOf(url) === address)) ??
+    started.find(({ peerUrls }) => address !== undefined && peerUrls.some((url) => hostOf(url) === (plainAddress(address) ?? address))) ??
     started.find(({ name }) => name === node.split(".")[0]);
   return found?.name ?? node;
 }

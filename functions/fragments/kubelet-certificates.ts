@@ -44,10 +44,13 @@ async function judgeOf(machine: string, ports: Approving, signal: AbortSignal): 
   const { node, ...inventory } = ports.inventory.machine(machine);
   const talos = ports.talos.of(machine);
   const [system, kubelet] = await Promise.all([talos.system(signal), talos.node(signal)]);
-  const { differs } = compareIdentity(inventory, system);
+  // Without a uuid or a serial to compare, only the name of its kubelet shows another machine.
+  const otherName = kubelet && kubelet.name !== node ? `the name ${kubelet.name}` : undefined;
+  const differs = compareIdentity(inventory, system).differs ?? otherName;
   if (differs !== undefined)
     return () => ({ approve: false, why: `another machine answers at the address of ${machine}: it has ${differs}` });
-  return (request) => judgeServing(request, { node, names: kubelet ? [kubelet.name] : [], addresses: kubelet?.addresses ?? [] });
+  const taken = ports.inventory.machines().flatMap(({ address, name }) => (name === machine ? [] : (address ?? [])));
+  return (request) => judgeServing(request, { node, taken, names: kubelet ? [kubelet.name] : [], addresses: kubelet?.addresses ?? [] });
 }
 
 /** Approves one request. If somebody else has decided it, or the machine no longer confirms it, there is nothing to do. */

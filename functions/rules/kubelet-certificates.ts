@@ -1,5 +1,5 @@
-import { isIP } from "node:net";
 import type { ServingRequest } from "#adapters/cluster/port.ts";
+import { plainAddress } from "./addresses.ts";
 
 /** What is known about a machine from sources other than the requester. */
 export interface ServingFacts {
@@ -8,6 +8,8 @@ export interface ServingFacts {
   /** The names and addresses that Talos on the machine gives its kubelet. */
   readonly names: readonly string[];
   readonly addresses: readonly string[];
+  /** The addresses that the inventory gives to other machines. */
+  readonly taken?: readonly string[];
 }
 
 export interface ServingAnswer {
@@ -22,7 +24,7 @@ const usages = ["digital signature", "key encipherment", "server auth"];
  * request is left pending and never denied: a person may know better.
  * https://kubernetes.io/docs/reference/access-authn-authz/certificate-signing-requests/#kubernetes-signers
  */
-export function judgeServing(request: ServingRequest, { node, names, addresses }: ServingFacts): ServingAnswer {
+export function judgeServing(request: ServingRequest, { node, names, addresses, taken = [] }: ServingFacts): ServingAnswer {
   const no = (why: string): ServingAnswer => ({ approve: false, why });
   const { csr, groups, username } = request;
   const user = `system:node:${node}`;
@@ -44,11 +46,7 @@ export function judgeServing(request: ServingRequest, { node, names, addresses }
   const address = csr.addresses.find((one) => !confirmed.includes(plainAddress(one) ?? ""));
   if (address !== undefined)
     return no(`Talos on the machine does not confirm the address ${address} (it says ${addresses.join(", ") || "none"})`);
+  const foreign = csr.addresses.find((one) => taken.some((other) => plainAddress(other) === plainAddress(one)));
+  if (foreign !== undefined) return no(`the inventory gives the address ${foreign} to another machine`);
   return { approve: true, why: `${user} for ${[...csr.dnsNames, ...csr.addresses].join(", ")}, as Talos confirms` };
-}
-
-/** Normalizes an IP address; `undefined` if the text is not an address. */
-function plainAddress(text: string): string | undefined {
-  if (isIP(text) === 4) return text;
-  return isIP(text) === 6 && !text.includes("%") ? new URL(`http://[${text}]`).hostname : undefined;
 }

@@ -1,12 +1,14 @@
 import { expect, test } from "vitest";
 import csrApprover from "#functions/csr-approver.ts";
+import { memberNameOf } from "#functions/etcd-picture.ts";
 import powerOff from "#functions/power-off.ts";
 import rebuild from "#functions/rebuild.ts";
 import { cluster, controlPlanes, endOf } from "./clusters.ts";
 import { type Rig, startRig } from "./rig.ts";
 
-const certified = async (rig: Rig) => {
-  const { name, uid } = rig.world.askServing("gpu-02");
+const certified = async (rig: Rig, change: object = {}) => {
+  const { csr, name, uid } = rig.world.askServing("gpu-02");
+  Object.assign(csr ?? {}, change);
   await rig.runtime.bus.publish(csrApprover.on, { machine: "gpu-02", request: name, uid }, { id: uid, source: "test" });
   await rig.until("it has ended", async () => (await rig.runsOf("gpu-02")).at(-1)?.status === "finished");
 };
@@ -22,6 +24,28 @@ test.each(["without a uuid", "without a uuid and a serial"])(
     expect(rig.world.api.approved).toEqual([]);
   },
 );
+
+test.each([
+  ["another Node without a serial answers at its address", { name: "stranger", addresses: ["10.9.0.77"] }],
+  ["its Talos reports the address of another machine", { name: "gpu-02", addresses: ["10.9.0.3"] }],
+])("a kubelet gets no certificate if %s", async (_, kubelet) => {
+  const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions: [csrApprover] });
+  Object.assign(rig.world.machine("gpu-03").facts, { address: "10.9.0.3" });
+  Object.assign(rig.world.machine("gpu-02").facts, { uuid: undefined });
+  const { talos } = rig.world.ports;
+  const { of } = talos;
+  Object.assign(talos, { of: (name: string) => ({ ...of(name), system: async () => ({}), node: async () => kubelet }) });
+  await certified(rig, { dnsNames: [], addresses: kubelet.addresses });
+  expect(rig.world.api.approved).toEqual([]);
+});
+
+test.each([
+  ["10.0.0.2", "https://10.0.0.2:2380"],
+  ["FD00:0::2", "https://[fd00::2]:2380"],
+])("an etcd member with another name than its Node is found by the address %s", (address, url) => {
+  const member = { id: "2", name: "talos-x7k", peerUrls: [url], clientUrls: [], learner: false };
+  expect(memberNameOf({ address, node: "cp-02.lab.example" }, [member])).toBe("talos-x7k");
+});
 
 /** With `registerWithFQDN`, Nodes have long names, and etcd members short ones. */
 function shortMembers(rig: Rig): void {
