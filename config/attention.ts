@@ -1,6 +1,7 @@
 import { hostname } from "node:os";
 import { credentialOf } from "#adapters/cluster/kubernetes/mod.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
+import { isOfSite } from "#adapters/snapshots/mod.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import { type Clock, explain, type Matter, type Source } from "#events";
 import { readCron } from "./cron.ts";
@@ -23,7 +24,11 @@ function hourly(clock: Clock, look: () => Promise<readonly Matter[]>): Source {
 }
 
 /** Reports when the last scheduled snapshot of etcd is missing. Lists the stored snapshots once an hour. */
-export function missingSnapshots({ snapshots, timezone }: Pick<Config, "snapshots" | "timezone">, kept: Snapshots, clock: Clock): Source {
+export function missingSnapshots(
+  { site, snapshots, timezone }: Pick<Config, "site" | "snapshots" | "timezone">,
+  kept: Snapshots,
+  clock: Clock,
+): Source {
   const times = snapshots?.schedule === undefined ? undefined : readCron(snapshots.schedule, timezone);
   const began = clock.now();
   return hourly(clock, async () => {
@@ -31,7 +36,7 @@ export function missingSnapshots({ snapshots, timezone }: Pick<Config, "snapshot
     // A snapshot that was due less than an hour ago may still be running.
     const due = times.last(clock.now() - hourMs);
     try {
-      const [newest] = await kept.list(AbortSignal.timeout(askMs));
+      const newest = (await kept.list(AbortSignal.timeout(askMs))).find(({ name }) => isOfSite(name, site));
       return due !== undefined && (newest?.at ?? began) < due ? [tooOld(newest?.at, due)] : [];
     } catch (error) {
       return [unreadable(error)];

@@ -28,6 +28,9 @@ function aboutOf(name: string): { readonly site: string; readonly at: number } |
   return site === undefined || Number.isNaN(at) ? undefined : { site, at };
 }
 
+/** Whether a snapshot belongs to this site. One whose name says no site belongs to every site. */
+export const isOfSite = (name: string, site: string): boolean => (aboutOf(name)?.site ?? site) === site;
+
 /** Largest checksum file that is read, in bytes. */
 const mostMark = 4096;
 /** Suffix of the checksum file, which `sha256sum -c` can read. It is written last: a snapshot without it is incomplete and is ignored. */

@@ -6,18 +6,21 @@ import { createFakeTime } from "#events/testing/mod.ts";
 
 const hourMs = 3_600_000;
 
-test("a missing snapshot needs a person until there is one", async () => {
+test("a missing snapshot needs a person until this site has one", async () => {
   const clock = createFakeTime().clock();
   onTestFinished(() => clock.kill());
-  const kept: { at: number }[] = [];
+  const kept: { name: string; at: number }[] = [];
   const list = async () => kept as unknown as Awaited<ReturnType<Snapshots["list"]>>;
-  const config = { snapshots: { schedule: "0 3 * * *" }, timezone: "UTC" } as Parameters<typeof missingSnapshots>[0];
+  const config = { site: "lab", snapshots: { schedule: "0 3 * * *" }, timezone: "UTC" } as Parameters<typeof missingSnapshots>[0];
   const find = missingSnapshots(config, { list } as Snapshots, clock);
   // Nothing was due since it began.
   expect(await find()).toEqual([]);
   await clock.sleep(30 * hourMs);
   expect(await find()).toMatchObject([{ id: "snapshots", what: "No snapshot of etcd has been taken since the start" }]);
-  kept.unshift({ at: clock.now() });
+  kept.unshift({ name: "hall-2026-11-28T03-00-00Z-cp-01.db", at: clock.now() });
+  await clock.sleep(2 * hourMs);
+  expect(await find()).toMatchObject([{ id: "snapshots" }]);
+  kept.unshift({ name: "lab-2026-11-28T05-00-00Z-cp-01.db", at: clock.now() });
   await clock.sleep(2 * hourMs);
   expect(await find()).toEqual([]);
 });
