@@ -118,13 +118,14 @@ export async function decommission(
   const able = await step.read("see what it can do by itself", (signal) => abilities(machine, ports, signal));
   if (member && able.leave) {
     await forfeitLeadership(machine, step, ports);
-    await leaveSoonAfter(snapshot, whileAgreed(leaveEtcd(machine, member, ports), disks, ports), step, ports);
+    await leaveSoonAfter(snapshot, "leave etcd", whileAgreed(leaveEtcd(machine, member, ports), disks, ports), step, ports);
   }
   if (able.wipe) await step.act("wipe its system disk", whileAgreed(wipeBySelf(machine, ports), disks, ports));
   else await step.act("power off", whileAgreed(forceOff(machine, ports), disks, ports));
   await stayOff(machine, step, ports, able.wipe ? "wipe its system disk" : "power off");
   if (!member || able.leave) return;
-  await step.act("take its dead member out of etcd", { ...removeDeadMember(machine, member, ports), leaves: halfInstalled(machine) });
+  const remove = { ...removeDeadMember(machine, member, ports), leaves: halfInstalled(machine) };
+  await leaveSoonAfter(snapshot, "take its dead member out of etcd", remove, step, ports);
 }
 
 /**
@@ -144,13 +145,13 @@ async function restartToRead(machine: string, step: Step, ports: Wiping): Promis
 /** A snapshot that is older than this is taken again before a member leaves etcd. */
 const oldMs = 3_600_000;
 
-/** Has a member leave etcd. Guards may hold the act back until the snapshot is old. Then another one is taken first. */
-async function leaveSoonAfter(snapshot: Taken | undefined, leave: Act, step: Step, ports: Wiping): Promise<void> {
+/** Takes a member out of etcd. Guards may hold the act back until the snapshot is old. Then another one is taken first. */
+async function leaveSoonAfter(snapshot: Taken | undefined, name: string, leave: Act, step: Step, ports: Wiping): Promise<void> {
   let at = snapshot?.at;
   for (let times = 1; ; times += 1) {
     const again = times === 1 ? "" : ` (${times})`;
     const old = "the snapshot has become too old";
-    const { seen } = await step.act(`leave etcd${again}`, {
+    const { seen } = await step.act(`${name}${again}`, {
       ...leave,
       async before(signal) {
         // Snapshots of earlier versions do not say when they were taken.

@@ -45,8 +45,15 @@ test("two sites that share a folder keep their own snapshots", async () => {
   expect(await left(folder)).toHaveLength(6);
 });
 
-test("the snapshot before a rebuild is not hours old when the member leaves etcd", async () => {
+test("a site does not apply its retention to the snapshots of another site", async () => {
+  const folder = place();
+  await storeAll(folder, "hall", [1, 2, 3, 4]);
+  expect(await createFolderSnapshots({ folder, keep, clock: systemClock, site: "lab" }).prune()).toEqual([]);
+});
+
+test.each(["works", "is broken"])("the snapshot before a rebuild is not hours old when a member that %s is removed", async (state) => {
   const rig = await cluster();
+  if (state === "is broken") rig.world.etcd.of("cp-02")?.errors.push("database is corrupt");
   const run = await rig.say("rebuild-requested", { machine: "cp-02" });
   const { snapshots } = rig.world;
   await rig.answer(run, true);
@@ -57,7 +64,7 @@ test("the snapshot before a rebuild is not hours old when the member leaves etcd
   let leftAt = 0;
   await rig.until("it has left", () => {
     leftAt = rig.clock.now();
-    return rig.world.machine("cp-02").did.etcdRemove === 1;
+    return rig.world.etcd.of("cp-02") === undefined;
   });
   const newest = Math.max(...[...snapshots.kept.values()].map(({ record }) => record.at));
   await endOf(rig, run);
