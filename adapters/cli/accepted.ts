@@ -79,13 +79,17 @@ export async function tell(
 }
 
 /** Prints what would be done, step by step, and where it would stop. Returns `ok` if everything would complete. */
-export function showPlan(shell: Shell, answer: { readonly plan: readonly PlannedRun[] }, type?: string): Exit {
+export function showPlan(
+  shell: Shell,
+  answer: { readonly plan: readonly (PlannedRun & { readonly machine?: string })[] },
+  type?: string,
+): Exit {
   const atOnce = actsAtOnce(type);
   shell.show(answer, () =>
     answer.plan.length === 0
       ? [atOnce ? "It would take effect at once; no function listens to it" : "No function listens to this: nothing would follow"]
-      : answer.plan.flatMap(({ function: name, steps, stops }) => [
-          paint("bold", `${name} would:`),
+      : answer.plan.flatMap(({ function: name, machine, steps, stops }) => [
+          paint("bold", `${machine === undefined ? "" : `${machine}: `}${name} would:`),
           ...steps.flatMap(({ step, what, verdicts = [] }, index) => [
             `  ${index + 1}. ${step}: ${what}`,
             ...verdicts.map((verdict) => `       ${verdictText(verdict)}`),

@@ -1,8 +1,9 @@
 import { type Command, InvalidArgumentError } from "commander";
-import type { InventoryEntry, PlannedRun } from "#adapters/operator/port.ts";
+import type { PlannedRun } from "#adapters/operator/port.ts";
 import { listed, lookAtEach } from "#events";
 import { type Accepted, actsAtOnce, showPlan, tell } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
+import { chooseMachines, type GroupOptions } from "./scope.ts";
 import type { Shell } from "./shell.ts";
 import { watch } from "./watch.ts";
 
@@ -51,16 +52,8 @@ export function readVersion(given: string, example: string): string {
   throw new Failure("usage", `"${given}" is not a version`, { hint: `Write the full version, such as ${example}` });
 }
 
-/** Returns the machine's name; throws if it is empty. */
-export function readMachine(given: string): string {
-  if (given !== "") return given;
-  throw new Failure("usage", "The machine's name is empty", { hint: "`lightsout machines` lists them" });
-}
-
 /** The options of commands that can be about several machines. */
-export interface Choosing {
-  readonly pool?: string;
-  readonly rack?: string;
+export interface Choosing extends GroupOptions {
   readonly atOnce?: number;
   readonly yes?: boolean;
 }
@@ -76,22 +69,6 @@ export const choosingOptions = (command: Command): Command =>
 function readCount(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);
   throw new InvalidArgumentError("It must be a whole number from 1.");
-}
-
-/** The machines that a command is about: those that are named, or all of a pool or a rack. */
-async function chooseMachines(shell: Shell, names: readonly string[], { pool, rack }: Choosing): Promise<readonly string[]> {
-  const all = Object.entries({ pool, rack }).flatMap(([what, name]) => (name === undefined ? [] : [`${what} ${name}`]));
-  if (names.length > 0 && all.length > 0) {
-    throw new Failure("usage", `${names[0]} and ${all[0]} contradict each other`, { hint: "Give names, or --pool and --rack" });
-  }
-  if (all.length === 0) {
-    if (names.length > 0) return [...new Set(names.map(readMachine))];
-    throw new Failure("usage", "No machine is named", { hint: "Name machines, or give --pool <pool> or --rack <rack>" });
-  }
-  const { machines } = await shell.client.get<{ machines: readonly InventoryEntry[] }>("/v1/inventory");
-  const found = machines.filter((one) => (pool === undefined || one.pool === pool) && (rack === undefined || one.rack === rack));
-  if (found.length > 0) return found.map(({ name }) => name);
-  throw new Failure("failed", `No machine is in ${all.join(" and ")}`, { hint: "`lightsout machines --wide` shows pools" });
 }
 
 const plansAtOnce = 8;
@@ -112,7 +89,8 @@ export async function sendToEach(shell: Shell, names: readonly string[], order: 
   const { data, type, what, ...more } = order;
   const { plan, reason, wait, ...choosing } = options;
   const machines = await chooseMachines(shell, names, choosing);
-  const [first] = machines;
+  const [first] = names;
+  // A pool or a rack is confirmed and followed in the same way whatever its size, because scripts cannot know that.
   if (first !== undefined && machines.length === 1) {
     return send(shell, `${what} ${first}`, { type, data: { machine: first, ...data } }, { ...options, ...more });
   }
@@ -122,7 +100,7 @@ export async function sendToEach(shell: Shell, names: readonly string[], order: 
     await lookAtEach(machines, plansAtOnce, async (machine) => {
       plans.set(machine, (await shell.client.post<{ plan: readonly PlannedRun[] }>("/v1/events?plan=true", body(machine))).plan);
     });
-    return showPlan(shell, { plan: machines.flatMap((machine) => plans.get(machine) ?? []) }, type);
+    return showPlan(shell, { plan: machines.flatMap((machine) => (plans.get(machine) ?? []).map((run) => ({ machine, ...run }))) }, type);
   }
   const post = (machine: string) => shell.client.post<Accepted>("/v1/events", body(machine));
   return oneAfterTheOther(shell, machines, { ...choosing, type, what, post });
@@ -139,8 +117,12 @@ async function oneAfterTheOther(
   const stop = new AbortController();
   const ends: { readonly machine: string; readonly exit: Exit; readonly run?: string; readonly reason: string }[] = [];
   const one = async (machine: string) => {
-    const [run] = (await post(machine)).runs;
-    if (run !== undefined) return { machine, run, ...(await follow(shell, machine, run)) };
+    const { runs, waits = [] } = await post(machine);
+    const [run] = runs;
+    if (run !== undefined) {
+      shell.say(`${machine}: run ${run}`, ...waits.map((wait) => `${machine}: it waits: ${wait}`));
+      return { machine, run, ...(await follow(shell, machine, run)) };
+    }
     if (actsAtOnce(type)) return { machine, exit: "ok" as const, reason: "ok" };
     return { machine, exit: "failed" as const, reason: "no function listens to this" };
   };
@@ -165,7 +147,7 @@ async function oneAfterTheOther(
 }
 
 async function follow(shell: Shell, machine: string, run: string): Promise<{ readonly exit: Exit; readonly reason: string }> {
-  // Of several machines only the end of each is printed.
+  // The steps are not printed, because those of several machines would be mixed.
   const silent: Shell = Object.assign(Object.create(shell) as Shell, { say: () => undefined });
   let followed = await watch(silent, run, { untilPerson: true });
   if (followed.exit === "person") {
@@ -178,8 +160,8 @@ async function follow(shell: Shell, machine: string, run: string): Promise<{ rea
 }
 
 async function confirm({ terminal }: Shell, what: string, machines: readonly string[]): Promise<void> {
-  const about = `${what}: ${machines.length} machines (${listed(machines)})`;
-  if (!terminal) throw new Failure("usage", `${about} need a confirmation`, { hint: "Check the list, then add --yes" });
+  const about = `${what}: ${machines.length} ${machines.length === 1 ? "machine" : "machines"} (${listed(machines)})`;
+  if (!terminal) throw new Failure("usage", `${about} must be confirmed`, { hint: "Check the list, then add --yes" });
   if (/^y(es)?$/i.test((await terminal.ask(`${about}. Go on? [y/N] `)).trim())) return;
   throw new Failure("failed", "Nothing was done");
 }

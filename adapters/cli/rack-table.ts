@@ -16,7 +16,7 @@ export function rackLines(machines: readonly MachineRow[], { columns = Number.PO
   return [...rackTable(machines, wide), ...against(machines, columns)];
 }
 
-export function rackTable(machines: readonly MachineRow[], wide: boolean): string[] {
+function rackTable(machines: readonly MachineRow[], wide: boolean): string[] {
   const [heads, cells] = wide ? [wideHeads, wideCells] : [narrowHeads, narrowCells];
   return table(heads, machines.map(cells));
 }
@@ -34,12 +34,13 @@ const narrowCells = (machine: MachineRow) => [
 ];
 
 const wideHeads = [
-  ...["MACHINE", "POOL", "ROLE", "NODE", "READY", "BMC", "POWER", "WANT", "IDENTITY"],
+  ...["MACHINE", "POOL", "RACK", "ROLE", "NODE", "READY", "BMC", "POWER", "WANT", "IDENTITY"],
   ...["OFF?", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN"],
 ];
 const wideCells = (machine: MachineRow) => [
   machine.name,
   machine.pool,
+  machine.rack,
   machine.role,
   machine.node,
   readiness(machine),
@@ -78,22 +79,26 @@ const trustText = ({ trust, trustInForce }: MachineRow): string => (trust === tr
 const shownElsewhere = ["trust", "freeze"];
 const mostNames = 6;
 
-/** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's own name count as the same. */
+/** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's name or its BMC's address count as the same. */
 function against(machines: readonly MachineRow[], columns: number): string[] {
-  const said = new Map<string, { readonly first: string; readonly names: string[] }>();
+  const groups = new Map<string, { readonly first: string; readonly names: string[] }>();
   for (const machine of machines) {
+    const placeholders = new Map([
+      [machine.bmc.split(" ")[1], "<its BMC>"],
+      [machine.name, "<machine>"],
+    ]);
     for (const text of remarks(machine)) {
-      const ofAnybody = text.replace(/[\w-]+(\.[\w-]+)*/g, (word) => (word === machine.name ? "<machine>" : word));
-      const same = said.get(ofAnybody);
+      const pattern = text.replace(/[\w-]+(\.[\w-]+)*/g, (word) => placeholders.get(word) ?? word);
+      const same = groups.get(pattern);
       if (same) same.names.push(machine.name);
-      else said.set(ofAnybody, { first: text, names: [machine.name] });
+      else groups.set(pattern, { first: text, names: [machine.name] });
     }
   }
-  if (said.size === 0) return [];
-  const lines = [...said].flatMap(([ofAnybody, { first, names }]) => {
+  if (groups.size === 0) return [];
+  const lines = [...groups].flatMap(([pattern, { first, names }]) => {
     const more = names.length - mostNames;
     const who = more > 1 ? `${names.slice(0, mostNames).join(", ")} and ${more} more` : names.join(", ");
-    return wrapped(`  ${who}: ${names.length === 1 ? first : ofAnybody}`, { columns, indent: 4 });
+    return wrapped(`  ${who}: ${names.length === 1 ? first : pattern}`, { columns, indent: 4 });
   });
   return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
 }

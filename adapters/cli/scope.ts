@@ -1,12 +1,98 @@
+import type { InventoryEntry } from "#adapters/operator/port.ts";
+import { listed } from "#events";
 import { Failure } from "./failure.ts";
+import type { Shell } from "./shell.ts";
 
-/** Reads what a command applies to: `<scope> <name>`, or a machine's name alone. */
-export function readScope(first: string, second: string | undefined, scopes: readonly string[]): { scope: string; name: string } {
-  const name = second ?? first;
-  const scope = second === undefined ? "machine" : first;
-  if (name === "") throw new Failure("usage", "The name is empty", { hint: "`lightsout machines` lists names and pools" });
-  if (scopes.includes(scope)) return { scope, name };
-  throw new Failure("usage", `"${scope}" is not one of ${scopes.join(", ")}`, {
-    hint: `Write it like: ${scopes.join("|")} <name>, or a machine's name alone`,
+/** The options `--pool` and `--rack`. */
+export interface GroupOptions {
+  readonly pool?: string;
+  readonly rack?: string;
+}
+
+/** The machine, pool or rack that a hold or a trust level applies to. */
+export interface Scope {
+  readonly scope: string;
+  readonly name: string;
+}
+
+/** Reads the name, pool and rack of every machine. */
+export const readInventory = async (shell: Shell): Promise<readonly InventoryEntry[]> =>
+  (await shell.client.get<{ machines: readonly InventoryEntry[] }>("/v1/inventory")).machines;
+
+/** Returns the machine's name; throws if it is empty. */
+export function readMachine(given: string): string {
+  if (given !== "") return given;
+  throw new Failure("usage", "The machine's name is empty", { hint: "`lightsout machines` lists them" });
+}
+
+/** Returns the named machines, or all machines of a pool or a rack. */
+export async function chooseMachines(shell: Shell, names: readonly string[], options: GroupOptions): Promise<readonly string[]> {
+  const groups = groupsOf(names, options);
+  if (groups.length === 0) return checkNames(shell, names);
+  const { pool, rack } = options;
+  const machines = await readInventory(shell);
+  const found = machines.filter((one) => (pool === undefined || one.pool === pool) && (rack === undefined || one.rack === rack));
+  if (found.length > 0) return found.map(({ name }) => name);
+  throw new Failure("failed", `No machine is in ${groups.map(scopeText).join(" and ")}`, {
+    hint: "`lightsout machines --wide` shows pools and racks",
+  });
+}
+
+/**
+ * Returns what a setting applies to: the named machines, or one pool or rack as a whole, which includes machines that join it later.
+ *
+ * @param scopes the words that may precede a name: `pool gpu` means the same as `--pool gpu`
+ */
+export async function chooseScopes(
+  shell: Shell,
+  words: readonly string[],
+  options: GroupOptions,
+  scopes: readonly string[],
+): Promise<readonly Scope[]> {
+  const groups = groupsOf(words, options);
+  if (groups.length > 1)
+    throw new Failure("usage", "--pool and --rack cannot be combined here", { hint: "Give one of them, or name the machines" });
+  if (groups.length === 1) return groups;
+  const [scope = "", name] = words;
+  if (name && words.length === 2 && scopes.includes(scope)) return [{ scope, name }];
+  return (await checkNames(shell, words)).map((machine) => ({ scope: "machine", name: machine }));
+}
+
+/** Applies a setting to each scope and prints the result. With `--json`, the answers for several scopes are listed under `results`. */
+export async function applyToEach(
+  shell: Shell,
+  scopes: readonly Scope[],
+  apply: (scope: Scope) => Promise<{ readonly answer: object; readonly lines: readonly string[] }>,
+): Promise<"ok"> {
+  const results: object[] = [];
+  for (const scope of scopes) {
+    const { answer, lines } = await apply(scope);
+    results.push(scopes.length === 1 ? answer : { ...scope, ...answer });
+    shell.say(...lines);
+  }
+  shell.show(scopes.length === 1 ? results[0] : { results }, () => []);
+  return "ok";
+}
+
+/** A scope as people type it, such as `pool gpu`. */
+export const scopeText = ({ scope, name }: Scope): string => `${scope} ${name}`;
+
+function groupsOf(names: readonly string[], { pool, rack }: GroupOptions): Scope[] {
+  const groups = Object.entries({ pool, rack }).flatMap(([scope, name]) => (name === undefined ? [] : [{ scope, name }]));
+  if (names.length === 0 || !groups[0]) return groups;
+  throw new Failure("usage", `${names[0]} and ${scopeText(groups[0])} contradict each other`, { hint: "Give only one of them" });
+}
+
+/** Checks several names before the first is used, so that a typo does not leave a command half done. The server checks a single name. */
+async function checkNames(shell: Shell, given: readonly string[]): Promise<readonly string[]> {
+  const names = [...new Set(given.map(readMachine))];
+  if (names.length === 0) throw new Failure("usage", "No machine is named", { hint: "Name machines, or a group such as --pool <pool>" });
+  if (names.length === 1) return names;
+  const known = new Set((await readInventory(shell)).map(({ name }) => name));
+  const unknown = names.filter((name) => !known.has(name)).map((name) => `"${name}"`);
+  if (unknown.length === 0) return names;
+  throw new Failure("failed", `No machine is called ${listed(unknown)}; nothing was done`, {
+    code: "LO_UNKNOWN_MACHINE",
+    hint: "`lightsout machines` lists them",
   });
 }

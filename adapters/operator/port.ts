@@ -258,6 +258,7 @@ export interface MachineRow extends Trusted {
   readonly name: string;
   readonly role: string;
   readonly pool: string;
+  readonly rack?: string;
   readonly node: string;
   /** The Node's Ready condition as last seen; `unknown` while the API cannot be read. */
   readonly ready: string;

@@ -81,6 +81,7 @@ async function rowOf(
     name,
     role,
     pool,
+    ...(machine.rack !== undefined && { rack: machine.rack }),
     node: nodeName,
     ready: nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
     bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",

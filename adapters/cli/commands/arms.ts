@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { ArmRow } from "#adapters/operator/port.ts";
 import { segment } from "../client.ts";
-import { readMachine } from "../orders.ts";
+import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 

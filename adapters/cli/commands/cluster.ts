@@ -1,5 +1,6 @@
 import type { Command } from "commander";
-import { goingOptions, readMachine, readVersion, type Sending, send, sendingOptions } from "../orders.ts";
+import { goingOptions, readVersion, type Sending, send, sendingOptions } from "../orders.ts";
+import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
 /** Orders for the cluster as a whole: `bootstrap`, `cold-start`, `restore`, `kubernetes-upgrade` and `drift`. */

@@ -1,11 +1,11 @@
 import { Argument, type Command, type Option } from "commander";
-import type { InventoryEntry } from "#adapters/operator/port.ts";
+import { readInventory } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
 /** What each shell needs to ask `lightsout complete` for the words that fit. */
 const scripts = {
   bash: `_lightsout() { local IFS=$'\\n'; COMPREPLY=($(lightsout complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)); }
-complete -F _lightsout lightsout`,
+complete -o default -F _lightsout lightsout`,
   zsh: `_lightsout() { compadd -- \${(f)"$(lightsout complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"}; }
 compdef _lightsout lightsout`,
   fish: `complete -c lightsout -f -a '(lightsout complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)'`,
@@ -27,7 +27,9 @@ export function completionCommands(program: Command, shell: Shell): void {
     .command("complete", { hidden: true })
     .argument("[words...]")
     .action(
-      shell.action(async (words: readonly string[]) => {
+      shell.action(async (typed: readonly string[]) => {
+        const words = rejoin(typed);
+        if (words.slice(0, -2).includes("--site")) program.setOptionValue("site", words[words.indexOf("--site") + 1]);
         const last = words.at(-1) ?? "";
         const fitting = (await candidates(program, words.slice(0, -1), last, shell)).filter((word) => word.startsWith(last));
         shell.show({ words: fitting }, () => fitting);
@@ -35,6 +37,14 @@ export function completionCommands(program: Command, shell: Shell): void {
       }),
     );
 }
+
+/** Bash splits words at `=` and `:`. This turns `--pool = gpu` into `--pool gpu`, and joins the parts of a URL. */
+const rejoin = (words: readonly string[]): string[] =>
+  words
+    .join("\n")
+    .replace(/\n=(\n|$)/g, "\n")
+    .replaceAll("\n:\n", ":")
+    .split("\n");
 
 /** The words that can follow `before`. `last` is the beginning of the next one. */
 async function candidates(program: Command, before: readonly string[], last: string, shell: Shell): Promise<readonly string[]> {
@@ -55,6 +65,9 @@ async function candidates(program: Command, before: readonly string[], last: str
       .createHelp()
       .visibleCommands(command)
       .map((one) => one.name());
+  // `hold pool …` means `hold --pool …`.
+  const group = given === 1 ? before.at(-1) : undefined;
+  if (group === "pool" || group === "rack") return names(group, shell);
   const all = command.registeredArguments;
   const argument = all[given] ?? (all.at(-1)?.variadic ? all.at(-1) : undefined);
   return argument ? (argument.argChoices ?? names(argument.name(), shell)) : [];
@@ -62,11 +75,11 @@ async function candidates(program: Command, before: readonly string[], last: str
 
 const optionsOf = (command: Command): readonly Option[] => [...command.options, ...(command.parent ? optionsOf(command.parent) : [])];
 
-/** The names that an option or an argument takes, by what it is called. A server that does not answer knows none. */
+/** The names that an option or an argument takes, by what it is called. Returns none if the server does not answer. */
 async function names(what: string, shell: Shell): Promise<readonly string[]> {
   const kinds = (["machine", "pool", "rack"] as const).filter((kind) => what.includes(kind));
   if (kinds.length === 0) return [];
-  const { machines } = await shell.client.get<{ machines: readonly InventoryEntry[] }>("/v1/inventory").catch(() => ({ machines: [] }));
+  const machines = await readInventory(shell).catch(() => []);
   const found = machines.flatMap(({ name, pool, rack }) => kinds.flatMap((kind) => ({ machine: name, pool, rack })[kind] ?? []));
   return [...new Set(found)];
 }

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { humanDuration, isDuration } from "#events";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { readMachine } from "../orders.ts";
+import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
 interface Given {

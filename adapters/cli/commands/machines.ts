@@ -2,7 +2,8 @@ import type { Command } from "commander";
 import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import { type AttentionEntry, humanDuration } from "#events";
 import { segment } from "../client.ts";
-import { rackLines, rackTable } from "../rack-table.ts";
+import { Failure } from "../failure.ts";
+import { rackLines } from "../rack-table.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 import { attentionHead } from "./attention.ts";
@@ -41,7 +42,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
     .option("--rack <rack>", "only the machines in this rack")
     .option("--live", "ask their BMCs now")
     .option("--watch", "keep running, and print each machine that changes")
-    .option("--wide", "with Node names, addresses, measured times and GPUs")
+    .option("--wide", "with pools, racks, Node names, addresses, measured times and GPUs")
     .addHelpText("after", columnsHelp)
     .action(
       shell.action(async (names: readonly string[], { watch = false, wide = false, ...only }: Given) => {
@@ -73,19 +74,27 @@ function ageLines({ now, readAt }: MachineList): string[] {
   return age < oldMs ? [] : [paint("yellow", `The BMCs were last asked ${humanDuration(age)} ago`)];
 }
 
-/** Prints the row of each machine that changes, until the program is ended. */
+/** Prints each machine that changes, until the program is ended. Continues after a restart of the server. */
 async function printChanges(
   shell: Shell,
   machines: readonly MachineRow[],
   read: () => Promise<readonly MachineRow[]>,
   wide: boolean,
 ): Promise<never> {
-  const shown = new Map(machines.map((machine) => [machine.name, JSON.stringify(machine)]));
+  const textOf = (machine: MachineRow) => JSON.stringify(shell.json ? machine : rackLines([machine], { wide }));
+  const shown = new Map(machines.map((machine) => [machine.name, textOf(machine)]));
+  let reachable = true;
   for (;;) {
     await shell.clock.sleep(watchMs);
-    const changed = (await read()).filter((machine) => shown.get(machine.name) !== JSON.stringify(machine));
-    for (const machine of changed) shown.set(machine.name, JSON.stringify(machine));
+    const now = await read().catch((error: unknown) => {
+      if (!(error instanceof Failure) || error.exit !== "unreachable") throw error;
+      if (reachable) shell.hooks.err(`${error.message}; trying again`);
+    });
+    if (now && !reachable) shell.hooks.err("Lightsout answers again");
+    reachable = now !== undefined;
+    const changed = (now ?? []).filter((machine) => shown.get(machine.name) !== textOf(machine));
+    for (const machine of changed) shown.set(machine.name, textOf(machine));
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));
-    else if (changed.length > 0) shell.say("", ...rackTable(changed, wide));
+    else if (changed.length > 0) shell.say("", ...rackLines(changed, { wide, columns: shell.columns }));
   }
 }

@@ -3,7 +3,8 @@ import type { Outage } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { type Accepted, showPlan, tell } from "../accepted.ts";
 import { Failure } from "../failure.ts";
-import { readMachine, type Sending, sendingOptions } from "../orders.ts";
+import { type Sending, sendingOptions } from "../orders.ts";
+import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
 

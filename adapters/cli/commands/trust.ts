@@ -4,7 +4,7 @@ import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { trustLine } from "../journal.ts";
-import { readScope } from "../scope.ts";
+import { applyToEach, chooseScopes, type GroupOptions, readMachine, scopeText } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
@@ -15,30 +15,31 @@ export function trustCommand(program: Command, shell: Shell): void {
   program
     .command("trust")
     .description("let Lightsout only observe, ask before it acts, or act by itself; without a level, show what it may do to a machine now")
-    .usage("[options] <machine|pool> <name> <observe|ask|auto>")
-    .argument("<machine|pool>", "what to set it for; for a machine its name alone is enough")
-    .argument("[name]", "after a machine's name alone: the level")
-    .argument("[level]", "observe, ask or auto")
+    .usage("[options] [machines...] [observe|ask|auto]")
+    .argument("[machines...]", "their names, then the level: observe, ask or auto; `pool <pool>` means the same as the option")
+    .option("--pool <pool>", "the whole pool")
     .action(
-      shell.action(async (first: string, second: string | undefined, third: string | undefined) => {
-        if (second === undefined) return show(shell, first);
-        const trust = third ?? second;
+      shell.action(async (words: readonly string[], group: GroupOptions) => {
+        const trust = words.at(-1);
+        if (trust === undefined) throw new Failure("usage", "A machine or a level is missing", { hint: "See: lightsout trust --help" });
+        if (words.length === 1 && group.pool === undefined) return show(shell, readMachine(trust));
         if (!levels.includes(trust))
           throw new Failure("usage", `"${trust}" is not one of ${levels.join(", ")}`, { hint: "Write the level last" });
-        const about = readScope(first, third === undefined ? undefined : second, ["machine", "pool"]);
-        const accepted = await shell.client.post<Accepted>("/v1/trust", { ...about, trust });
-        const why = about.scope === "machine" ? await readWhy(shell, about.name) : undefined;
-        const less = why && why.trustInForce !== why.trust ? [paint("yellow", `For now it is ${trustLine(why)}`)] : [];
-        shell.show(accepted, () => [`${about.scope} ${about.name}: ${trust}`, ...less]);
-        return "ok";
+        const scopes = await chooseScopes(shell, words.slice(0, -1), group, ["machine", "pool", "rack"]);
+        if (scopes[0]?.scope === "rack") throw new Failure("usage", "A rack has no trust level", { hint: "Set it for machines or a pool" });
+        return applyToEach(shell, scopes, async (about) => {
+          const accepted = await shell.client.post<Accepted>("/v1/trust", { ...about, trust });
+          const why = about.scope === "machine" ? await readWhy(shell, about.name) : undefined;
+          const less = why && why.trustInForce !== why.trust ? [paint("yellow", `For now it is ${trustLine(why)}`)] : [];
+          return { answer: accepted, lines: [`${scopeText(about)}: ${trust}`, ...less] };
+        });
       }),
     );
 }
 
 const readWhy = (shell: Shell, machine: string) => shell.client.get<Why>(`/v1/machines/${segment(machine)}/why`);
 
-async function show(shell: Shell, given: string) {
-  const { name } = readScope(given, undefined, ["machine"]);
+async function show(shell: Shell, name: string) {
   const why = await readWhy(shell, name);
   const { trust, trustInForce, trustWhy } = why;
   shell.show({ machine: name, trust, trustInForce, ...(trustWhy === undefined ? {} : { trustWhy }) }, () => [`${name}: ${trustLine(why)}`]);

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { Failure } from "../failure.ts";
-import { readMachine, readVersion, type Sending, send, sendingOptions } from "../orders.ts";
+import { readVersion, type Sending, send, sendingOptions, sendToEach } from "../orders.ts";
+import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
 interface Given extends Sending {
@@ -11,24 +12,28 @@ interface Given extends Sending {
   readonly confirm?: string;
 }
 
-/** `upgrade`: upgrades Talos to a version on one machine, a pool or all machines. */
+/** `upgrade`: upgrades Talos to a version on named machines, a pool or all machines. */
 export function upgradeCommand(program: Command, shell: Shell): void {
   const command = program
     .command("upgrade")
-    .description("upgrade Talos to the declared version or to another, on one machine, a pool, or all, one at a time")
-    .argument("[machine]")
+    .description("upgrade Talos to the declared version or to another, on named machines, a pool, or all, one at a time")
+    .argument("[machines...]", "several are done one at a time, until one fails")
     .option("--pool <pool>", "every machine of a pool, a canary of each hardware profile first")
     .option("--all", "every machine")
     .option("--to <version>", "the version, such as v1.13.9 (default: the declared one)")
-    .option("--cold", "for one machine: restart it through the firmware, which proves that it starts from cold")
+    .option("--cold", "for named machines: restart them through the firmware, which proves that they start from cold")
     .option("--confirm <machine>", "for one machine: its name again; needed if it runs Lightsout or is the only control plane");
   sendingOptions(command).action(
-    shell.action(async (machine: string | undefined, { pool, all, to, cold, confirm, ...rest }: Given) => {
+    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, ...rest }: Given) => {
+      const [machine] = names;
       if ([machine, pool, all].filter((one) => one !== undefined).length !== 1) {
         throw new Failure("usage", "It is not clear what to upgrade", { hint: "Give one of these: a machine, --pool <pool> or --all" });
       }
       const version = to === undefined ? undefined : readVersion(to, "v1.13.9");
       const goal = version === undefined ? "" : ` to ${version}`;
+      if (names.length > 1) {
+        return sendToEach(shell, names, { what: "upgrade", type: "upgrade-requested", data: { version, cold, confirm } }, rest);
+      }
       if (machine !== undefined) {
         const data = { machine: readMachine(machine), version, cold, confirm };
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);

@@ -29,7 +29,7 @@ function lines(why: Why, { columns, now }: { readonly columns: number; readonly 
   return [
     // `answer` repeats the first attention entry, so it is printed only if there are no entries.
     ...(attention.length === 0 ? [paint("bold", answer)] : attention.flatMap((entry) => attentionLines(entry, { now, columns }))),
-    ...silent.map((whom) => `  no answer    ${whom}: its information is missing here`),
+    ...silent.map((whom) => `  no answer    ${whom}; this report may be incomplete`),
     `  meant to be  ${wanted}`,
     `  trust        ${trustLine(trusted)}`,
     `  drill        ${drillLine(drill)}`,

@@ -52,6 +52,7 @@ export const machineRow = component<MachineRow>()(
       name: z.string(),
       role: z.string(),
       pool: z.string(),
+      rack: text,
       node: z.string(),
       ready: z.string().describe("the Node's Ready as last seen"),
       bmc: z.string(),

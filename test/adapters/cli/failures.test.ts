@@ -50,7 +50,7 @@ describe("exit codes", () => {
     ["runs", "--url"],
     ["hold", "r740-01", "--reason", "--for"],
     ["hold", "r740-01"],
-    ["hold", "planet", "earth", "--reason", "x"],
+    ["hold", "--pool", "gpu", "--rack", "a", "--reason", "x"],
     ["hold", "r740-01", "--reason", "x", "--for", "soon"],
     ["hold", "", "--reason", "x"],
     ["identify", ""],
@@ -163,7 +163,7 @@ describe("exit codes", () => {
 
   it("hold without arguments first reports that its target is missing", async () => {
     const { run } = await createRig();
-    expect((await run("hold")).err).toContain("missing required argument 'machine|pool|rack'");
+    expect((await run("hold")).err).toContain("No machine is named");
     expect((await run("hold", "r740-01")).err).toContain("--reason is missing");
   });
 

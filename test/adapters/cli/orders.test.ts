@@ -4,10 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { finishedFact } from "#test/adapters/http/operator.ts";
+import { systemClock } from "#events";
+import { finishedFact, machineRow } from "#test/adapters/http/operator.ts";
 import { createRig } from "./rig.ts";
 
-/** Machines of which only r740-01 is there: an order for another is refused. */
+/** The inventory has three machines, but the server accepts orders only for r740-01. */
 async function rack(answers?: readonly string[]) {
   const rig = await createRig(answers && { answers });
   rig.operator.begin("run-1", { status: "finished", reason: "ok" });
@@ -20,9 +21,9 @@ const orders = ({ operator }: Awaited<ReturnType<typeof rack>>) =>
 
 test("an order for several machines is carried out one at a time, until one fails", async () => {
   const rig = await rack();
-  const { exit, out } = await rig.run("power", "cycle", "r740-01", "r740-02", "r740-03");
+  const { exit, out } = await rig.run("power", "cycle", "r740-01", "r740-02", "cp-01");
   expect(exit).toBe(1);
-  expect(out).toBe('r740-01: ok\nr740-02: No machine is called "r740-02"\nNot started: r740-03');
+  expect(out).toBe('r740-01: run run-1\nr740-01: ok\nr740-02: No machine is called "r740-02"\nNot started: cp-01');
   expect(orders(rig)).toEqual(["r740-01"]);
 });
 
@@ -32,14 +33,66 @@ test("the result of the run and its questions are shown for each machine", async
   rig.operator.write("run-1", { is: "finished", status: "failed", reason: "it has not come back" });
   rig.operator.starts("run-1");
   const { exit, out } = await rig.run("power", "cycle", "r740-01", "r740-02");
-  expect([exit, out]).toEqual([1, "r740-01: failed: it has not come back\nNot started: r740-02"]);
+  expect([exit, out]).toEqual([1, "r740-01: run run-1\nr740-01: failed: it has not come back\nNot started: r740-02"]);
 });
 
-test.each(["rebuild", "install", "drill", "retire"])("%s accepts several machines", async (command) => {
+test.each(["rebuild", "install", "drill", "retire", "upgrade"])("%s accepts several machines", async (command) => {
   const rig = await rack();
   if (command === "retire") rig.operator.starts();
   const { exit, out } = await rig.run(command, "r740-01", "r740-02");
-  expect([exit, out]).toEqual([1, 'r740-01: ok\nr740-02: No machine is called "r740-02"']);
+  expect([exit, out]).toEqual([1, expect.stringContaining('r740-01: ok\nr740-02: No machine is called "r740-02"')]);
+});
+
+test.each(["power cycle", "hold --reason fans", "release"])("%s does nothing if one of several names is misspelt", async (command) => {
+  const rig = await rack();
+  const ran = await rig.run(...command.split(" "), "r740-01", "r740-2");
+  expect(ran).toMatchObject({ exit: 1, err: expect.stringContaining('No machine is called "r740-2"; nothing was done') });
+  expect(rig.operator.accepted).toEqual([]);
+});
+
+test.each([
+  ["hold r740-01 cp-01 --reason fans", ["machine r740-01", "machine cp-01"]],
+  ["hold --rack a --reason fans", ["rack a"]],
+  ["release --pool gpu", ["pool gpu"]],
+  ["trust --pool gpu ask", ["pool gpu"]],
+])("%s applies to %j", async (line, scopes) => {
+  const { operator, run } = await rack();
+  expect((await run(...line.split(" "))).exit).toBe(0);
+  const sent = operator.accepted.map(({ data }) => data as { scope: string; name: string });
+  expect(sent.map(({ scope, name }) => `${scope} ${name}`)).toEqual(scopes);
+});
+
+test("each plan of a pool or a rack names its machine", async () => {
+  expect((await (await rack()).run("power", "cycle", "--rack", "a", "--plan")).out).toMatch(/^r740-01: power-cycle would:/);
+});
+
+test("machines --watch shows each change once, and keeps trying while the server is down", async () => {
+  const changed = { machines: [{ ...machineRow, incident: "no lease" }], more: false, now: "2026-01-01T00:02:00.000Z" };
+  const nothing = () => undefined;
+  const pauses: (() => unknown)[] = [
+    nothing,
+    () => Object.assign(rig.operator, { machines: async () => changed }),
+    nothing,
+    () => rig.served.close(),
+    nothing,
+  ];
+  const sleep = async () => {
+    const next = pauses.shift();
+    if (!next) throw new Error("the test is over");
+    await next();
+  };
+  const rig = await createRig({ hooks: { clock: { ...systemClock, sleep } } });
+  const { out, err } = await rig.run("machines", "--watch");
+  expect(out.match(/r740-01: it is lost: no lease/g)).toHaveLength(1);
+  expect(err.match(/trying again/g)).toHaveLength(1);
+  expect(err).toContain("the test is over");
+});
+
+test("machines whose BMCs fail in the same way share one line", async () => {
+  const { operator, run } = await rack();
+  const machines = ["a1", "a2"].map((name) => ({ ...machineRow, name, bmc: `redfish ${name}.bmc`, incident: `${name}.bmc is silent` }));
+  Object.assign(operator, { machines: async () => ({ machines, more: false, now: "2026-01-01T00:02:00.000Z" }) });
+  expect((await run("machines")).out).toContain("a1, a2: it is lost: <its BMC> is silent");
 });
 
 test("a whole pool or rack is switched only after a confirmation", async () => {
@@ -50,8 +103,9 @@ test("a whole pool or rack is switched only after a confirmation", async () => {
   });
   expect(orders(alone)).toEqual([]);
   const [no, yes] = [await rack(["n"]), await rack(["y"])];
-  expect((await no.run("power", "off", "--rack", "a")).exit).toBe(0);
+  expect((await no.run("power", "off", "--rack", "a")).exit).toBe(1);
   expect((await no.run("power", "off", "--pool", "gpu")).exit).toBe(1);
+  expect(orders(no)).toEqual([]);
   expect((await yes.run("power", "off", "--pool", "gpu")).out).toContain("r740-01: ok");
   expect(yes.asked).toEqual(["power off: 2 machines (r740-01, r740-02). Go on? [y/N] "]);
 });
@@ -77,6 +131,11 @@ test.each([
     ["gpu", "control"],
   ],
   [["--url", "http://127.0.0.1:1", "why", "cp"], ["cp-01"]],
+  [["--url", "http", ":", "//127.0.0.1", ":", "1", "why", "cp"], ["cp-01"]],
+  [["machines", "--pool", "=", "c"], ["control"]],
+  [["hold", "pool", "c"], ["control"]],
+  [["hold", "c"], ["cp-01"]],
+  [["--site", "unknown", "why", "cp"], []],
   [["runs", "--status", "par"], ["parked"]],
 ])("%j is completed", async (words, expected) => {
   expect(JSON.parse((await (await rack()).run("--json", "complete", "--", ...words)).out)).toEqual({ words: expected });
