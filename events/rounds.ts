@@ -11,7 +11,7 @@ import { askGuards, foreseen, previews } from "./runtime/run/ask-guards.ts";
 import { sweepOrders } from "./runtime/run/orders.ts";
 import type { Stop } from "./store.ts";
 
-const sourceOf = (runtime: RuntimeContext) => `lightsout/${runtime.site}/incidents`;
+const sourceOf = (runtime: Pick<RuntimeContext, "site">) => `lightsout/${runtime.site}/incidents`;
 
 /** Emits the event for an incident's current round. The same round never starts two runs. */
 export async function emitRound(runtime: RuntimeContext, incident: Incident): Promise<void> {
@@ -33,7 +33,8 @@ async function begun(runtime: RuntimeContext, incident: Incident): Promise<boole
   return false;
 }
 
-const acts = (runtime: RuntimeContext, run: RunSummary) => runtime.specs.some((spec) => spec.id === run.function && spec.acts.length > 0);
+const acts = (runtime: Pick<RuntimeContext, "specs">, run: RunSummary) =>
+  runtime.specs.some((spec) => spec.id === run.function && spec.acts.length > 0);
 
 /**
  * Whether a run that another program's hint began waits for the run that holds its machine. Unlike a run that Lightsout began for a loss
@@ -158,7 +159,11 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
 }
 
 /** Whether a person, who could see that the machine is lost, has ordered to install it anew instead. That run may wait for their yes. */
-async function isInstalledAnew({ claims, specs }: RuntimeContext, runs: Runs, { machine, openedAt }: Incident): Promise<boolean> {
+async function isInstalledAnew(
+  { claims, specs }: Pick<RuntimeContext, "claims" | "specs">,
+  runs: Runs,
+  { machine, openedAt }: Incident,
+): Promise<boolean> {
   const holder = await claims.holder(machine);
   const installs = specs.some(({ acts, id }) => id === holder?.function && acts.includes("configure"));
   const run = holder && installs ? await runs.unfinished(holder.run) : undefined;
@@ -203,7 +208,11 @@ async function isHeldBack(runtime: RuntimeContext, { machine }: Incident): Promi
 }
 
 /** Updates the incident when its recovery has ended: why it failed, or that a person ended it and no other may start. Idempotent. */
-export async function endRound(runtime: RuntimeContext, { key: machine, run }: RunName, entries: readonly Entry[]): Promise<void> {
+export async function endRound(
+  runtime: Pick<RuntimeContext, "incidents">,
+  { key: machine, run }: RunName,
+  entries: readonly Entry[],
+): Promise<void> {
   const end = entries.at(-1);
   if (end?.is !== "finished" || end.status === "ok" || end.status === "superseded") return;
   const { at, position = Number.POSITIVE_INFINITY, reason = end.status, status } = end;
@@ -214,4 +223,5 @@ export async function endRound(runtime: RuntimeContext, { key: machine, run }: R
 }
 
 /** Closes the machine's incident, because its Node proves that the machine is back. */
-export const endLoss = (runtime: RuntimeContext, machine: string): Promise<void> => runtime.incidents.close(machine, runtime.clock.now());
+export const endLoss = (runtime: Pick<RuntimeContext, "clock" | "incidents">, machine: string): Promise<void> =>
+  runtime.incidents.close(machine, runtime.clock.now());

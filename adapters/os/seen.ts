@@ -48,7 +48,12 @@ export async function tellChanges(machine: string, before: Seen | undefined, now
 }
 
 /** Publishes nothing while an upgrade run holds the machine: that run reports the rollback itself, with more detail. */
-async function publishRollback(machine: string, { bootId, version }: Boot, source: string, { bus, claims }: RuntimeContext): Promise<void> {
+async function publishRollback(
+  machine: string,
+  { bootId, version }: Boot,
+  source: string,
+  { bus, claims }: Pick<RuntimeContext, "bus" | "claims">,
+): Promise<void> {
   if ((await claims.holder(machine))?.function === "upgrade") return;
   if ((await bus.since(upgradeRolledBack, machine, 0)).some(({ event }) => event.data.bootId === bootId)) return;
   await bus.publish(upgradeRolledBack, { machine, running: version, bootId }, { id: stableId("rolled back", machine, bootId), source });

@@ -121,7 +121,10 @@ function createLasting(clock: Clock) {
 }
 
 /** The records of the site in the store. */
-async function readSite({ clock, picture, specs }: RuntimeContext, placeOf: SiteRecords["placeOf"]): Promise<Omit<SiteRecords, "told">> {
+async function readSite(
+  { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
+  placeOf: SiteRecords["placeOf"],
+): Promise<Omit<SiteRecords, "told">> {
   const [runs, ledger, incidents, seen, settings] = await Promise.all([
     picture.records<RunSummary>("runs"),
     picture.records<LedgerEntry>("ledger"),

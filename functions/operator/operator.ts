@@ -154,7 +154,10 @@ const patienceMs = 20_000;
 
 /** Blinks locator lights and records who asked. This is not an act on the machine: it needs no permit, and no guard checks it. */
 const identifyOver =
-  ({ bus, site }: RuntimeContext, { inventory, power }: Pick<Ports, "inventory" | "power">): OperatorApi["identify"] =>
+  (
+    { bus, site }: Pick<RuntimeContext, "bus" | "site">,
+    { inventory, power }: Pick<Ports, "inventory" | "power">,
+  ): OperatorApi["identify"] =>
   async (name, seconds, by) => {
     const machine = inventory.machine(name).name;
     await power.of(machine).identify(seconds, AbortSignal.timeout(patienceMs));

@@ -42,7 +42,11 @@ async function orderEnded({ event, journal, runtime: { site, store } }: RunConte
 }
 
 /** Cancels the runs that a cancelled run has ordered, except those that must bring their machine back. Idempotent. */
-export async function cancelOrdered(runtime: RuntimeContext, { run }: RunName, reason: string | undefined): Promise<void> {
+export async function cancelOrdered(
+  runtime: Pick<RuntimeContext, "bus" | "picture" | "site" | "store">,
+  { run }: RunName,
+  reason: string | undefined,
+): Promise<void> {
   const { bus, picture, site, store } = runtime;
   const source = sourceOfRun(site, run);
   for (const { value } of (await picture.records<RunSummary>("runs")).values()) {

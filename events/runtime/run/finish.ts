@@ -48,7 +48,8 @@ export async function epilogue(
 }
 
 /** The machine that a run still holds, if the run's function no longer exists. */
-const heldBy = async ({ claims }: RuntimeContext, { key, run }: RunName) => ((await claims.holder(key))?.run === run ? key : undefined);
+const heldBy = async ({ claims }: Pick<RuntimeContext, "claims">, { key, run }: RunName) =>
+  (await claims.holder(key))?.run === run ? key : undefined;
 
 /**
  * Records in the ledger what a finished run left on its machine, for the next run there, and quarantines the machine if nobody understands
@@ -87,7 +88,7 @@ export async function leave(runtime: RuntimeContext, name: RunName, machine: str
 }
 
 /** Stores a failed run's event as a dead letter with the reason, so that people can inspect and replay it. */
-async function deadLetter(runtime: RuntimeContext, name: RunName, entries: readonly Entry[], reason: string): Promise<void> {
+async function deadLetter(runtime: Pick<RuntimeContext, "store">, name: RunName, entries: readonly Entry[], reason: string): Promise<void> {
   const started = entries[0];
   if (started?.is !== "started") return;
   const content = { reason, function: name.function, run: name.run, event: started.event };

@@ -32,7 +32,7 @@ export function isDoubtful(entries: readonly Entry[], status: RunStatus, keeps: 
  * reminded. Does nothing while a run holds the machine, because that run handles its own marks.
  */
 export async function forgetMarks(
-  runtime: RuntimeContext,
+  runtime: Pick<RuntimeContext, "claims" | "ledger">,
   machine: string,
   gone: readonly Obligation["kind"][],
   left: string,
@@ -51,7 +51,11 @@ export async function forgetMarks(
  * Refuses an order that would leave a machine half installed: to cancel the run that installs it, or to switch it off meanwhile, also for a moment. The error
  * says what would be left. To confirm the order, a person repeats the machine's name.
  */
-export async function refuseHalfDone(runtime: RuntimeContext, definition: EventDefinition, data: unknown): Promise<void> {
+export async function refuseHalfDone(
+  runtime: Pick<RuntimeContext, "claims" | "store">,
+  definition: EventDefinition,
+  data: unknown,
+): Promise<void> {
   const { confirm, run, word } = data as { readonly confirm?: string; readonly run?: string; readonly word?: string };
   const cancels = run !== undefined && (definition.type === runCancelRequested.type || word === "abandon");
   if (!cancels && definition.intends !== "off" && definition.type !== powerCycle.type) return;

@@ -8,7 +8,12 @@ import type { ActVerb } from "../permit.ts";
  * Settles the order that started the run when the run has ended: keeps it in the ledger, or reverts it if the run ended before it did
  * anything. An order that was carried out in part is kept with the reason in `partly`. Idempotent.
  */
-export async function settleOrder(runtime: RuntimeContext, name: RunName, machine: string, entries: readonly Entry[]): Promise<void> {
+export async function settleOrder(
+  runtime: Pick<RuntimeContext, "bus" | "ledger" | "specs">,
+  name: RunName,
+  machine: string,
+  entries: readonly Entry[],
+): Promise<void> {
   const [started] = entries;
   const finished = entries.at(-1);
   if (started?.is !== "started" || finished?.is !== "finished") return;
@@ -36,7 +41,7 @@ export async function settleOrder(runtime: RuntimeContext, name: RunName, machin
 }
 
 /** Whether an order's event is in the store, or was there and has a run. */
-async function isStored({ bus, store }: RuntimeContext, machine: string, event: string): Promise<boolean> {
+async function isStored({ bus, store }: Pick<RuntimeContext, "bus" | "store">, machine: string, event: string): Promise<boolean> {
   const orders = [...bus.known.values()].filter(({ intends }) => intends !== undefined);
   const found = await Promise.all(orders.map((definition) => bus.since(definition, machine, 0)));
   return (
@@ -69,7 +74,12 @@ const offVerbs: readonly ActVerb[] = ["force-off", "power-off", "os-shutdown"];
  * Records in the ledger what the run has done to its machine's power, and when. If the run restarted the machine, orders given before that
  * are fulfilled, unless the run failed. If the run left the machine off, people can see which run did it. Idempotent.
  */
-export async function notePower({ ledger }: RuntimeContext, { run, function: by }: RunName, machine: string, entries: readonly Entry[]) {
+export async function notePower(
+  { ledger }: Pick<RuntimeContext, "ledger">,
+  { run, function: by }: RunName,
+  machine: string,
+  entries: readonly Entry[],
+) {
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
   const verbs = new Map(entries.flatMap((entry) => (entry.is === "intent" ? [[entry.step, entry.verb] as const] : [])));

@@ -117,7 +117,12 @@ async function waitsOf(runtime: RuntimeContext, specs: readonly FunctionSpec[], 
  * Whether an operator's event was accepted before. A release that arrives a second time must not remove what was set in the meantime. The
  * store detects repeated ids for minutes only, and an event may be repeated later than that.
  */
-async function isKnown({ bus }: RuntimeContext, definition: EventDefinition, key: string, { id, source }: Incoming): Promise<boolean> {
+async function isKnown(
+  { bus }: Pick<RuntimeContext, "bus">,
+  definition: EventDefinition,
+  key: string,
+  { id, source }: Incoming,
+): Promise<boolean> {
   // An event without a sender's id is always new.
   if (id === undefined || definition.origin !== "operator") return false;
   return (await bus.since(definition, key, 0)).some(({ event }) => event.id === id && event.source === source);
@@ -134,7 +139,7 @@ function refuseConfirm(type: string, data: unknown): void {
 }
 
 /** Refuses an `until` in the past, because the setting would expire immediately. */
-function refusePast(runtime: RuntimeContext, data: unknown): void {
+function refusePast(runtime: Pick<RuntimeContext, "clock">, data: unknown): void {
   const { until } = data as { until?: string };
   if (until === undefined || Date.parse(until) > runtime.clock.now()) return;
   throw new LightsoutError("LO_EVENT_INVALID", `until ${until} is in the past`, {

@@ -35,7 +35,8 @@ export async function tidyEveryHour(runtime: RuntimeContext, runs: Runs, keep: K
   }
 }
 
-const tidyReleases = ({ clock, settings }: RuntimeContext): Promise<void> => settings.forgetReleases(clock.now() - dayMs);
+const tidyReleases = ({ clock, settings }: Pick<RuntimeContext, "clock" | "settings">): Promise<void> =>
+  settings.forgetReleases(clock.now() - dayMs);
 
 const atOnce = 50;
 
@@ -43,7 +44,7 @@ const atOnce = 50;
  * Removes runs that finished long ago. The last journal entry of each run stays, so that sending its event again still starts nothing.
  * Journals of unfinished runs are never touched, however old. The index has finished runs in the order in which they finished.
  */
-async function tidyRuns({ store: { log }, clock }: RuntimeContext, { finishedMs }: Keeping): Promise<void> {
+async function tidyRuns({ store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">, { finishedMs }: Keeping): Promise<void> {
   const before = clock.now() - finishedMs;
   for (;;) {
     const records = await log.read("runs", ">", { limit: atOnce });
@@ -56,7 +57,7 @@ async function tidyRuns({ store: { log }, clock }: RuntimeContext, { finishedMs 
 }
 
 /** Removes index entries whose run has not started for a day: its event was lost. */
-async function tidyUnstarted({ store, clock }: RuntimeContext, _: Keeping, runs: Runs): Promise<void> {
+async function tidyUnstarted({ store, clock }: Pick<RuntimeContext, "clock" | "store">, _: Keeping, runs: Runs): Promise<void> {
   for (const { run, subject, updatedAt } of await runs.open()) {
     if (clock.now() - Date.parse(updatedAt) < dayMs) continue;
     if ((await store.log.last("journal", subject)) === undefined) await runs.drop(run);
@@ -67,7 +68,10 @@ async function tidyUnstarted({ store, clock }: RuntimeContext, _: Keeping, runs:
  * Removes the last journal entries of runs that `tidyRuns` has removed. They are at the beginning of the stream, so the only other entries
  * read are those of old unfinished runs.
  */
-async function tidyLastEntries({ store: { log }, clock }: RuntimeContext, { finishedMs, lastEntryMs }: Keeping): Promise<void> {
+async function tidyLastEntries(
+  { store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">,
+  { finishedMs, lastEntryMs }: Keeping,
+): Promise<void> {
   const before = clock.now() - Math.max(finishedMs, lastEntryMs);
   for (let after = 0; ; ) {
     const records = await log.read("journal", ">", { after, limit: atOnce });
@@ -82,7 +86,10 @@ async function tidyLastEntries({ store: { log }, clock }: RuntimeContext, { fini
 }
 
 /** Removes dead letters that are too old or too many. */
-async function tidyDeadLetters({ store: { log }, clock }: RuntimeContext, { letters, lettersMs }: Keeping): Promise<void> {
+async function tidyDeadLetters(
+  { store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">,
+  { letters, lettersMs }: Keeping,
+): Promise<void> {
   const before = clock.now() - lettersMs;
   const end = (await log.position("dead")) + 1;
   // Dead letters are sorted by time. A binary search finds the first one that is new enough to keep.

@@ -161,7 +161,7 @@ export async function summaryFromJournal(runtime: RuntimeContext, subject: strin
  * run is no longer stored, the run ended long ago and counts as done.
  */
 async function wasSeenTo(
-  { bus, store }: RuntimeContext,
+  { bus, store }: Pick<RuntimeContext, "bus" | "store">,
   run: string,
   { key, position }: { key: string; position: number },
 ): Promise<boolean> {

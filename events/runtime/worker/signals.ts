@@ -26,7 +26,11 @@ const endsWaits: ReadonlySet<string> = new Set([runFinished.type, trustChanged.t
 const remembered = 1000;
 
 /** Keeps the latest events in memory, so that a run that has just started need not read them from the store. */
-export function createRunSignals({ bus, specs }: RuntimeContext, active: ActiveRuns, orphans: OrphanScan): RunSignals {
+export function createRunSignals(
+  { bus, specs }: Pick<RuntimeContext, "bus" | "specs">,
+  active: ActiveRuns,
+  orphans: OrphanScan,
+): RunSignals {
   const words = [runCancelRequested, runSuperseded, runResumeRequested];
   const types = new Set([...words, ...specs.flatMap((spec) => spec.cancelOn ?? [])].map(({ type }) => type));
   const recent: StoredEvent[] = [];

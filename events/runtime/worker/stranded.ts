@@ -57,11 +57,12 @@ export async function keepStranded(runtime: RuntimeContext, runs: Runs, found: F
 }
 
 /** Removes the attention entry, because a worker has the run again or the run has ended. */
-export const forgetStranded = ({ attention }: RuntimeContext, run: string): Promise<void> => attention.end(attentionId(run));
+export const forgetStranded = ({ attention }: Pick<RuntimeContext, "attention">, run: string): Promise<void> =>
+  attention.end(attentionId(run));
 
 /** Returns the end that was requested for the run: a cancellation, an abandoned parked act, or a takeover of its machine by another run. */
 async function requestedEnd(
-  { bus }: RuntimeContext,
+  { bus }: Pick<RuntimeContext, "bus">,
   name: RunName,
   position: number,
 ): Promise<Extract<Fact, { is: "finished" }> | undefined> {
