@@ -97,7 +97,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   }
 }
 
-/** What to type next. Who started this with npm may have no `lightsout` on the path, but npx finds it in the same folder. */
+/** What to type next. After a start with npm there may be no `lightsout` on the path, but npx finds it in the same folder. */
 function next(): string[] {
   const [where, command] = process.env.npm_command
     ? ["another terminal in this folder", "npx lightsout"]

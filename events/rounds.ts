@@ -158,7 +158,7 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
   await lookAtEach(open, atOnce, begin);
 }
 
-/** Whether a person, who could see that the machine is lost, has ordered to install it anew instead. That run may wait for their yes. */
+/** Whether a person, who could see that the machine is lost, has ordered to reinstall it instead. That run may wait for their yes. */
 async function isInstalledAnew(
   { claims, specs }: Pick<RuntimeContext, "claims" | "specs">,
   runs: Runs,

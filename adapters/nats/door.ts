@@ -78,7 +78,7 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
     }),
   );
   await link.nc.flush().catch((cause: unknown) => {
-    throw new LightsoutError("LO_STORE_UNREACHABLE", `${link.where}: cannot subscribe to the subjects of the open door`, { cause });
+    throw new LightsoutError("LO_STORE_UNREACHABLE", `${link.where}: cannot subscribe to the subjects for incoming events`, { cause });
   });
   return {
     async close() {

@@ -41,8 +41,8 @@ const least = 96 * MiB;
 function checkRoom({ folder, freeBytes }: StorePlace): Finding {
   const seen = `${room(freeBytes)} free`;
   const todo = `Free space on ${folder}: below 64 MiB Lightsout refuses events`;
-  if (freeBytes < least) return failure("room", seen, todo);
-  return freeBytes < 1024 * MiB ? warning("room", seen, todo) : ok("room", seen);
+  if (freeBytes < least) return failure("disk space", seen, todo);
+  return freeBytes < 1024 * MiB ? warning("disk space", seen, todo) : ok("disk space", seen);
 }
 
 function readEmbedded(path: string, { machines, running, site }: Asked): StoreSeen {

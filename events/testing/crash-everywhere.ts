@@ -7,7 +7,7 @@ import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 import { createIncarnation, type Incarnation, type Point } from "./incarnation.ts";
 import { whenEnded } from "./test-run.ts";
 
-/** The setup of a history. It is created anew for each history, so that histories cannot affect each other. */
+/** The setup of a history. It is created again for each history, so that histories cannot affect each other. */
 export interface Scenario<World> {
   /**
    * The world outside the workers, which survives when they die. Its clock is never killed, and the store is the one that the workers

@@ -7,7 +7,7 @@ const rig = () => {
   return { clock, beat: createSharedTimer(clock, 1000) };
 };
 
-test("every listener hears every beat until it leaves", async () => {
+test("every listener gets every tick until it leaves", async () => {
   const { clock, beat } = rig();
   const heard = { a: 0, b: 0 };
   const leaveA = beat.join(() => void heard.a++);
@@ -23,7 +23,7 @@ test("every listener hears every beat until it leaves", async () => {
   expect(heard).toEqual({ a: 1, b: 2 });
 });
 
-test("a beat that had no listeners starts anew with the next listener", async () => {
+test("a timer that had no listeners restarts with the next listener", async () => {
   const { clock, beat } = rig();
   beat.join(() => undefined)();
   await clock.sleep(900);
@@ -36,7 +36,7 @@ test("a beat that had no listeners starts anew with the next listener", async ()
   leave();
 });
 
-test("a listener that leaves during a beat does not disturb the others", async () => {
+test("a listener that leaves during a tick does not disturb the others", async () => {
   const { clock, beat } = rig();
   const heard: string[] = [];
   const leaveFirst = beat.join(() => {

@@ -35,7 +35,7 @@ test("the index is read on request, when a worker is gone, and once in a while",
   expect([due("us"), due("us")]).toEqual([true, false]);
 });
 
-test("while no worker dies, a large index is not read at every beat", async () => {
+test("while no worker dies, a large index is not read at every heartbeat", async () => {
   const { rig, reads } = createCountingRig();
   await rig.spawn({ functions: [sleepy] });
   await rig.send(pressed, { machine: "box" });
@@ -46,7 +46,7 @@ test("while no worker dies, a large index is not read at every beat", async () =
   expect(reads.length).toBeLessThan(8);
 });
 
-test("the runs of a worker that started and died between two beats are taken over at the next beat", async () => {
+test("the runs of a worker that started and died between two heartbeats are taken over at the next one", async () => {
   const { rig } = createCountingRig();
   const stays = await rig.spawn({ functions: [sleepy] });
   await rig.clock.sleep(20_100);
