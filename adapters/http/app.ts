@@ -2,7 +2,7 @@ import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
 import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
-import { createDoorkeeper, demand, guardLoopback, nobody, type Token, type Who } from "./auth.ts";
+import { createAuthenticator, demand, guardLoopback, nobody, type Token, type Who } from "./auth.ts";
 import { fields, readJson } from "./body.ts";
 import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
@@ -68,7 +68,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");
   });
   const limits = { body: options.bodyLimitBytes ?? 256 * 1024, ms: options.requestTimeoutMs ?? 30_000 };
-  const whoIs = createDoorkeeper(tokens, clock.now);
+  const whoIs = createAuthenticator(tokens, clock.now);
   for (const spec of routes) {
     app.on(spec.method, spec.path, async (c) => {
       // Authorisation comes first. The query and the body are read only after it.
@@ -114,7 +114,7 @@ function peerOf(c: Context): string {
   return socketOf(c)?.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
 }
 
-async function admit(c: Context, spec: RouteSpec, whoIs: ReturnType<typeof createDoorkeeper>): Promise<Who> {
+async function admit(c: Context, spec: RouteSpec, whoIs: ReturnType<typeof createAuthenticator>): Promise<Who> {
   const identify = () => whoIs(c.req.header("authorization") ?? null, socketOf(c));
   if (spec.needs === "nobody") {
     try {

@@ -39,7 +39,7 @@ const how = "Send the header: Authorization: Bearer <token>";
  *
  * @param now the wall clock by which tokens expire
  */
-export function createDoorkeeper(
+export function createAuthenticator(
   tokens: readonly Token[],
   now: () => number,
 ): (authorization: string | null, socket?: Socket | undefined) => Promise<Who> {

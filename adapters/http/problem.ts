@@ -16,9 +16,9 @@ export class ProblemError extends LightsoutError {
 /** The HTTP status by error code. The first match counts. */
 const statuses: readonly (readonly [RegExp, number])[] = [
   [/^LO_UNKNOWN_|_UNKNOWN$/, 404],
-  [/_FORBIDDEN$/, 403],
+  [/_FORBIDDEN$|^LO_APPROVAL_OWN$/, 403],
   [/_INVALID$|^LO_DURATION$/, 422],
-  [/_AMBIGUOUS$|^LO_DEAD_UNUSABLE$/, 409],
+  [/_AMBIGUOUS$|^LO_(DEAD_UNUSABLE|RUN_FINISHED|RUN_NOT_PARKED|QUESTION_CLOSED)$/, 409],
   [/^LO_STORE_TOO_BIG$/, 413],
   [/^LO_(REFUSED|UNSUPPORTED|DENIED|NOT_CONFIGURED|NOT_DECLARED|MACHINE_CONFIG|CONFIG_PATCH|DNSMASQ)$/, 409],
   [/^LO_STORE_FULL$/, 507],

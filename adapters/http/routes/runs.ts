@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { type ActVerb, type Entry, lastAct, type RunSummary, runCancelRequested, runResumeRequested } from "#events";
+import { findParked, findRun } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
 import { type Ask, answer, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema } from "../schema/fleet.ts";
 import { entry } from "../schema/journal.ts";
 import { runSummary } from "../schema/run.ts";
 import { accepted, sent, submit } from "../submit.ts";
-import { findParked, findRun } from "../waiting.ts";
 
 const filters = z.strictObject({
   status: runSummary.shape.status.optional(),

@@ -1,0 +1,135 @@
+import {
+  type Accepted,
+  approvalDecided,
+  type Entry,
+  type EventDefinition,
+  type Incoming,
+  inventoryAccepted,
+  LightsoutError,
+  type RunSummary,
+  runCancelRequested,
+  runResumeRequested,
+  trustChanged,
+} from "#events";
+import type { OperatorApi, Question, Role } from "./port.ts";
+
+/**
+ * Checks an event that a person sends, and passes it to the runtime. Every interface must send events through this function, so that roles
+ * and the conditions of decisions are the same on all of them.
+ *
+ * @param requireRole throws unless the sender has this role or a higher one; `what` names the action for the error
+ */
+export async function submitEvent(
+  operator: OperatorApi,
+  event: Incoming & { readonly actor: string },
+  requireRole: (role: Role, what: string) => void,
+): Promise<Accepted> {
+  const what = Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
+  requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
+  await conditions.get(event.type)?.(operator, event.data, event.actor);
+  return operator.accept(event);
+}
+
+/** A check before an event is sent. It refuses the request at once, where the runtime would accept the event and then ignore it. */
+type Condition = (operator: OperatorApi, data: unknown, actor: string) => Promise<unknown>;
+
+const condition = <Data>(
+  event: EventDefinition<string, Data>,
+  check: (operator: OperatorApi, data: Data, actor: string) => Promise<unknown>,
+) =>
+  [
+    event.type,
+    async (operator: OperatorApi, data: unknown, actor: string) => {
+      const parsed = event.schema.safeParse(data);
+      if (parsed.success) await check(operator, parsed.data, actor);
+    },
+  ] as const;
+
+const conditions: ReadonlyMap<string, Condition> = new Map([
+  condition(approvalDecided, async (operator, decision, actor) => {
+    const { except } = await findQuestion(operator, decision);
+    if (decision.approve && except === actor) throw ownOrder(actor);
+  }),
+  condition(runResumeRequested, (operator, { run, step }) => findParked(operator, run, step)),
+  condition(runCancelRequested, (operator, { run }) => findUnfinished(operator, run)),
+  condition(inventoryAccepted, (operator, { id }) => checkUnaccepted(operator, id)),
+]);
+
+/** The event types that need the role admin, and how errors call them. */
+const adminOnly: Readonly<Record<string, string>> = {
+  [trustChanged.type]: "Changing trust",
+  [inventoryAccepted.type]: "Accepting a file that lacks machines",
+};
+
+/** The run would not count such an approval either. */
+const ownOrder = (name: string) =>
+  new LightsoutError("LO_APPROVAL_OWN", `${name} ordered this, so another person must approve it`, {
+    hint: "Ask another operator to check the plan and approve it; you may refuse it yourself",
+  });
+
+type Parked = Extract<Entry, { is: "parked" }>;
+
+/** Finds a run; throws `LO_UNKNOWN_RUN` if there is none. */
+export async function findRun(
+  operator: OperatorApi,
+  id: string,
+): Promise<{ readonly summary: RunSummary; readonly journal: readonly Entry[] }> {
+  const run = await operator.run(id);
+  if (run) return run;
+  throw new LightsoutError("LO_UNKNOWN_RUN", `No run has the id "${id}"`, { hint: "GET /v1/runs lists all runs" });
+}
+
+/** Finds a run that has not ended; throws `LO_RUN_FINISHED` if it has. */
+async function findUnfinished(operator: OperatorApi, id: string): ReturnType<typeof findRun> {
+  const run = await findRun(operator, id);
+  const last = run.journal.at(-1);
+  if (last?.is !== "finished" && run.summary.status !== "finished") return run;
+  const how = last?.is === "finished" ? ` ${last.status}` : "";
+  throw new LightsoutError("LO_RUN_FINISHED", `Run ${id} has finished${how}; it can no longer be changed`);
+}
+
+/** Finds where a run is parked; throws `LO_RUN_NOT_PARKED` if it is not parked, or not at `step`. */
+export async function findParked(operator: OperatorApi, id: string, step?: string): Promise<Parked> {
+  const { summary, journal } = await findUnfinished(operator, id);
+  const parked = journal.findLast((entry) => entry.is === "parked" || entry.is === "word");
+  if (parked?.is !== "parked") {
+    throw new LightsoutError("LO_RUN_NOT_PARKED", `Run ${id} is not parked: it is ${summary.status} (${summary.reason})`, {
+      hint: "Only a run that cannot find out what happened waits for a person's statement",
+    });
+  }
+  if (step !== undefined && step !== parked.step) {
+    throw new LightsoutError("LO_RUN_NOT_PARKED", `Run ${id} is parked at "${parked.step}", not at "${step}"`, {
+      hint: "Look at the run again: it may have continued",
+    });
+  }
+  return parked;
+}
+
+/** The open question with exactly this step, nonce and digest; throws `LO_QUESTION_CLOSED` for any other. */
+async function findQuestion(
+  operator: OperatorApi,
+  about: { readonly run: string; readonly step: string; readonly nonce: string; readonly digest: string },
+): Promise<Question> {
+  const questions = (await operator.questions()).filter((question) => question.run === about.run);
+  const same = questions.find(({ step, nonce, digest }) => step === about.step && nonce === about.nonce && digest === about.digest);
+  if (same) return same;
+  await findRun(operator, about.run);
+  const why = questions.length === 0 ? "has no open question" : "now has another question";
+  throw new LightsoutError("LO_QUESTION_CLOSED", `Run ${about.run} ${why}: this step, nonce and digest are not an open question`, {
+    hint: "GET /v1/questions lists the open questions; decide on the plan that it shows",
+  });
+}
+
+/** Throws `LO_INVENTORY_UNKNOWN` unless this worker or another one has refused the file with this id for the machines that it lacks. */
+async function checkUnaccepted(operator: OperatorApi, id: string): Promise<void> {
+  const waiting = operator.configs.unaccepted();
+  if (waiting === id) return;
+  const commands = (await operator.attention()).flatMap((entry) => entry.commands);
+  if (commands.some((command) => command.endsWith(` config accept ${id}`))) return;
+  throw new LightsoutError("LO_INVENTORY_UNKNOWN", `No file with the id "${id}" waits to be accepted`, {
+    hint:
+      waiting === undefined
+        ? "`lightsout config check` shows whether one does"
+        : `The newest is ${waiting}; first check which machines are missing from it`,
+  });
+}
