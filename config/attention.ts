@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { credentialOf } from "#adapters/cluster/kubernetes/mod.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
-import { type Clock, explain, type Matter, type Source } from "#events";
+import { type Clock, explain, type NewEntry, type Source } from "#events";
 import { readCron } from "./cron.ts";
 import { acceptCommand } from "./last-inventory.ts";
 import type { Config } from "./schema.ts";
@@ -11,9 +11,9 @@ const hourMs = 3_600_000;
 const askMs = 10_000;
 
 /** Calls `look` at most once an hour, and returns its last result in between. */
-function hourly(clock: Clock, look: () => Promise<readonly Matter[]>): Source {
+function hourly(clock: Clock, look: () => Promise<readonly NewEntry[]>): Source {
   let lookedAt = Number.NEGATIVE_INFINITY;
-  let found: readonly Matter[] = [];
+  let found: readonly NewEntry[] = [];
   return async () => {
     if (clock.mono() - lookedAt < hourMs) return found;
     lookedAt = clock.mono();
@@ -39,7 +39,7 @@ export function missingSnapshots({ snapshots, timezone }: Pick<Config, "snapshot
   });
 }
 
-const unreadable = (error: unknown): Matter => ({
+const unreadable = (error: unknown): NewEntry => ({
   id: "snapshots",
   severity: "normal",
   what: "Lightsout cannot check the snapshots of etcd: the place where they are kept does not answer",
@@ -48,7 +48,7 @@ const unreadable = (error: unknown): Matter => ({
   commands: ["lightsout doctor", "lightsout snapshot"],
 });
 
-const tooOld = (newest: number | undefined, due: number): Matter => ({
+const tooOld = (newest: number | undefined, due: number): NewEntry => ({
   id: "snapshots",
   severity: "normal",
   what: `No snapshot of etcd has been taken since ${newest === undefined ? "the start" : new Date(newest).toISOString()}`,
@@ -74,7 +74,7 @@ export function endingLogins({ cluster, talos }: Pick<Config, "cluster" | "talos
   );
 }
 
-const endingLogin = (name: string, end: number, now: number): Matter => ({
+const endingLogin = (name: string, end: number, now: number): NewEntry => ({
   id: `certificate/${name}`,
   severity: end - now > 3 * dayMs ? "normal" : "urgent",
   what: `The login in the ${name} ${end > now ? "ends" : "has ended"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
@@ -90,7 +90,7 @@ export interface RefusedConfig {
 }
 
 /** Reports a changed configuration that this process cannot use. */
-export const refusedConfiguration = (refused: RefusedConfig | undefined): readonly Matter[] =>
+export const refusedConfiguration = (refused: RefusedConfig | undefined): readonly NewEntry[] =>
   refused === undefined
     ? []
     : [

@@ -2,6 +2,7 @@ import type { Os } from "#adapters/os/port.ts";
 import { attestedPowers } from "#adapters/power/attested.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import {
+  activeSettings,
   attestationEnded,
   type Clock,
   explain,
@@ -12,7 +13,6 @@ import {
   type Settings,
   type Stop,
   spread,
-  standingWords,
   UnsupportedError,
   type Worker,
 } from "#events";
@@ -40,7 +40,7 @@ export async function lookAtAttested(machine: string, { power, settings, clock }
 export function watchAttested({ power, runtime, everyMs = 60_000 }: { power: Powers; runtime: RuntimeContext; everyMs?: number }): Stop {
   const { clock, picture } = runtime;
   const round = async (signal: AbortSignal) => {
-    const { attested } = standingWords(await picture.records("settings"), clock.now());
+    const { attested } = activeSettings(await picture.records("settings"), clock.now());
     await lookAtEach(
       [...attested],
       atOnce,

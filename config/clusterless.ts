@@ -23,7 +23,7 @@ export const clusterless: Cluster = {
   report: async () => undefined,
   settle: noCluster,
   writersOf: async () => [],
-  room: async () => ({ fits: false, why: "no cluster is configured" }),
+  spareCapacity: async () => ({ fits: false, why: "no cluster is configured" }),
   servingRequests: async () => [],
   approveServing: ({ name }) => noCluster(name),
   apply: () => noCluster("cluster"),

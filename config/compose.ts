@@ -16,9 +16,9 @@ import type { RefusedConfig } from "./attention.ts";
 import { lookAtAttested } from "./attested.ts";
 import { openCluster, openStorage } from "./cluster.ts";
 import { createDeclared } from "./declared.ts";
-import { doorHere, openNatsDoor } from "./door.ts";
 import { writableByOthers } from "./file-access.ts";
 import { limited, loadFunctions } from "./functions.ts";
+import { ingressName, openNatsIngress } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { openNetboot } from "./netboot.ts";
 import { addressesOf, createOs, openTalos } from "./os.ts";
@@ -118,7 +118,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const refused = options.shared?.refused ?? (() => undefined);
     const tokenUses = opened(createTokenUses(store, systemClock, log));
     const operator = createOperatorApi({
-      ...{ version, door: doorHere("http"), worker, ports, arms, guardsOver, drills },
+      ...{ version, door: ingressName("http"), worker, ports, arms, guardsOver, drills },
       ...createDeclared({ config, ports, arms, refused }),
       stopFile: stopped,
       clusterHealth: cluster.health,
@@ -138,7 +138,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     started(() => closeAll(afterWorker, log));
     await worker.start();
     started(() => worker.stop());
-    if (config.store.kind === "nats") started(await openNatsDoor(config.store, site, worker, log));
+    if (config.store.kind === "nats") started(await openNatsIngress(config.store, site, worker, log));
     const watchesTalos = (options.talosconfigText ?? config.talos?.talosconfig) !== undefined;
     await startWatchers(config, {
       worker,

@@ -80,7 +80,7 @@ export interface CloudEvent<Data = Json> {
 export type StoredCloudEvent = CloudEvent<unknown>;
 
 /** The sender of an event and its entry point, as they are recorded in journals. */
-export const speakerOf = ({ lsactor, lsdoor, source }: CloudEvent<unknown>) => ({
+export const senderOf = ({ lsactor, lsdoor, source }: CloudEvent<unknown>) => ({
   who: lsactor ?? source,
   ...(lsdoor === undefined ? {} : { door: lsdoor }),
 });

@@ -1,4 +1,4 @@
-import { type Attention, createAttention } from "./attention.ts";
+import { type Attention, createAttention } from "./attention/list.ts";
 import { type Claims, createClaims } from "./claims.ts";
 import type { Clock } from "./clock.ts";
 import { createIncidents, type Incidents } from "./incidents.ts";

@@ -7,12 +7,12 @@ export interface LeaseTimes {
   /** Default 15 s. */
   readonly ttlMs: number;
   /** Default 4 s. */
-  readonly beatMs: number;
+  readonly heartbeatMs: number;
   /** Returns a new name for a worker. Default: a random one. */
   readonly newName?: () => string;
 }
 
-export const leaseTimes: LeaseTimes = { ttlMs: 15_000, beatMs: 4000 };
+export const leaseTimes: LeaseTimes = { ttlMs: 15_000, heartbeatMs: 4000 };
 
 /** A worker's lease in the store, which shows that the worker is alive. */
 export interface Lease {
@@ -31,7 +31,7 @@ export async function holdLease(store: EventStore, clock: Clock, times: LeaseTim
   let revision = await store.kv.put("leases", worker, { beat: 0 }, 0);
   const renewing = (async () => {
     for (let beat = 1; !stop.signal.aborted; beat += 1) {
-      await clock.sleep(times.beatMs, stop.signal).catch(() => undefined);
+      await clock.sleep(times.heartbeatMs, stop.signal).catch(() => undefined);
       if (stop.signal.aborted) return;
       try {
         const next = await store.kv.put("leases", worker, { beat }, revision ?? 0);
@@ -73,7 +73,7 @@ export function createLeaseWatch(store: EventStore, clock: Clock, times: LeaseTi
       if (!now) return true;
       const before = seen.get(worker);
       // If this worker or the store was away, a renewal may have been missed. The time then starts again.
-      const watched = before?.revision === now.revision && asked - before.looked <= 2 * times.beatMs;
+      const watched = before?.revision === now.revision && asked - before.looked <= 2 * times.heartbeatMs;
       const at = watched ? before.at : clock.mono();
       seen.set(worker, { revision: now.revision, at, looked: clock.mono() });
       if (asked - at < times.ttlMs) return false;

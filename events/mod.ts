@@ -1,5 +1,7 @@
-export type { Attention, AttentionEntry, Matter } from "./attention.ts";
-export { createAttention } from "./attention.ts";
+export { keepAttention, type Source } from "./attention/keeper.ts";
+export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
+export { createAttention } from "./attention/list.ts";
+export { byPlace, type Found, listed, type Place, patienceMs } from "./attention/site.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus } from "./bus.ts";
 export { builtinEvents } from "./catalogue/all.ts";
@@ -68,8 +70,6 @@ export { filterAsync, keepLooking, lookAtEach, spread } from "./keep-looking.ts"
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, switchedOffBy } from "./ledger.ts";
-export { keepAttention, type Source } from "./matters/keeper.ts";
-export { byPlace, type Found, listed, type Place, patienceMs } from "./matters/site.ts";
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
@@ -77,7 +77,7 @@ export { createReservations, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, startRounds, tellLosses } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
-export { clocksMs, createRuns, readNewest } from "./runs.ts";
+export { createRuns, maxClockSkewMs, readNewest } from "./runs.ts";
 export type { RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
 export type {
   Act,
@@ -104,7 +104,7 @@ export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker } from "./runtime/worker/worker.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { covers, createSettings, standingWords } from "./settings.ts";
+export { activeSettings, covers, createSettings } from "./settings.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { checkName, decodeToken, encodeToken, matches, type Signer } from "./store.ts";

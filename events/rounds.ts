@@ -3,11 +3,11 @@ import { explain } from "./errors.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf, tookAway } from "./journal.ts";
 import { lookAtEach } from "./keep-looking.ts";
-import { clocksMs, type RunSummary, type Runs } from "./runs.ts";
+import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
 import type { ActIntent } from "./runtime/function.ts";
 import { noAnswer } from "./runtime/run/approve.ts";
-import { askGuards, foreseen, previews } from "./runtime/run/ask-guards.ts";
+import { askGuards, laterRefusals, previews } from "./runtime/run/ask-guards.ts";
 import { sweepOrders } from "./runtime/run/orders.ts";
 import type { Stop } from "./store.ts";
 
@@ -148,9 +148,9 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
     if (want === "off" || quarantine) return;
     const present = await begun(runtime, incident);
     // Read last, because a run that acts is in the index before it starts.
-    const about = (await runs.since(incident.openedAt - clocksMs, machine)).filter((run) => isRecovery(run.event.type));
+    const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(run.event.type));
     if (about.some((run) => run.status !== "finished" && !isHintThatWaits(runtime, run))) return;
-    if (await isInstalledAnew(runtime, runs, incident)) return;
+    if (await isBeingReinstalled(runtime, runs, incident)) return;
     if (look.unasked && !(await worthAnother(runtime, incident, present, about))) return;
     const next = present ? await runtime.incidents.nextRound(machine, incident.round) : incident;
     if (next) await emitRound(runtime, next);
@@ -159,7 +159,7 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
 }
 
 /** Whether a person, who could see that the machine is lost, has ordered to reinstall it instead. That run may wait for their yes. */
-async function isInstalledAnew(
+async function isBeingReinstalled(
   { claims, specs }: Pick<RuntimeContext, "claims" | "specs">,
   runs: Runs,
   { machine, openedAt }: Incident,
@@ -202,7 +202,7 @@ async function isHeldBack(runtime: RuntimeContext, { machine }: Incident): Promi
     approved: new Set(),
     observed: { is: "not-done", seen: "not looked at" },
   };
-  const never = await foreseen(runtime.guards, intent);
+  const never = await laterRefusals(runtime.guards, intent);
   const verdicts = never.length > 0 ? never : await askGuards(previews(runtime.guards), intent);
   return verdicts.some(({ quarantine, says }) => (says === "wait" || says === "refuse") && !quarantine);
 }

@@ -30,7 +30,7 @@ export interface RunSummary {
 }
 
 /** The clocks of two workers may differ by so much. Subtract it from the time of one worker that is compared with runs of others. */
-export const clocksMs = 3_600_000;
+export const maxClockSkewMs = 3_600_000;
 
 /** The index of runs. Runs that have finished are kept apart from the others, because there are months of them. */
 export interface Runs {

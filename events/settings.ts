@@ -195,7 +195,7 @@ export function createSettings(store: EventStore): Settings {
 }
 
 /** What people have set that is in force until it expires or is released. */
-export interface StandingWords {
+export interface ActiveSettings {
   readonly freeze: Awaited<ReturnType<Settings["freeze"]>>;
   readonly holds: readonly Hold[];
   /** Machines that a person attests are off. */
@@ -203,13 +203,13 @@ export interface StandingWords {
 }
 
 /** What is in force at `now` (milliseconds), according to records that were already read. */
-export function standingWords(records: ReadonlyMap<string, { readonly value: unknown }>, now: number): StandingWords {
+export function activeSettings(records: ReadonlyMap<string, { readonly value: unknown }>, now: number): ActiveSettings {
   const stands = ({ until }: { readonly until?: string }) => until === undefined || Date.parse(until) > now;
   const onAll = (records.get(everything)?.value ?? []) as readonly Hold[];
   const of = <Value extends { readonly until?: string }>(prefix: string) =>
     [...records].filter(([key, { value }]) => key.startsWith(prefix) && stands(value as Value));
   return {
-    freeze: records.get("freeze")?.value as StandingWords["freeze"],
+    freeze: records.get("freeze")?.value as ActiveSettings["freeze"],
     holds: [...onAll.filter(stands), ...of<Hold>("hold.").map(([, { value }]) => value as Hold)],
     attested: new Set(of<Attestation>("attested.").map(([key]) => decodeToken(key.slice("attested.".length)))),
   };

@@ -2,7 +2,7 @@ import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
 import type { Ports } from "./define.ts";
 
 /** What is asked to find out whether a machine is lost. */
-export type Lookers = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
+export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
 
 /**
  * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
@@ -17,7 +17,7 @@ type Finding = { readonly is: "lost" | "returned" | "alive" | "silent"; readonly
  *
  * @param seenToGo whether Lightsout saw the machine disappear: then it still counts as lost if somebody deletes its Node
  */
-export async function confirmLost(machine: string, ports: Lookers, signal?: AbortSignal, seenToGo = false): Promise<Finding> {
+export async function confirmLost(machine: string, ports: ProbePorts, signal?: AbortSignal, seenToGo = false): Promise<Finding> {
   const node = await ports.cluster.node(machine, signal);
   if (node?.ready === "true") return { is: "returned", why: `Node ${node.name} is Ready` };
   if (node?.ready === "false")

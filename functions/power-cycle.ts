@@ -1,8 +1,8 @@
 import { powerCycle, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/anew.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
+import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 

@@ -20,8 +20,8 @@ const short = (text: string): string =>
 /** A step's result, if it has one. */
 const resultText = (result: unknown): string => (result === undefined || result === null ? "" : `: ${short(JSON.stringify(result))}`);
 /** A step and its message. Many waits repeat the step's name as their reason, so it is printed once. */
-const stepText = (step: string, said: string): string =>
-  said === step || said.startsWith(`${step}:`) || said === "" ? said || step : `${step}: ${said}`;
+const stepText = (step: string, detail: string): string =>
+  detail === step || detail.startsWith(`${step}:`) || detail === "" ? detail || step : `${step}: ${detail}`;
 const good = (text: string) => paint("green", text);
 const bad = (text: string) => paint("red", text);
 const warning = (text: string) => paint("yellow", text);

@@ -48,7 +48,7 @@ export interface Cluster {
   /** Who else writes the labels or the taints of the machine's Node, by the names of the field managers. */
   writersOf(machine: string, what: "labels" | "taints", signal?: AbortSignal): Promise<readonly string[]>;
   /** Whether the machine's pods would fit on the other schedulable Nodes, by their requests, selectors and taints. */
-  room(machine: string, signal?: AbortSignal): Promise<{ readonly fits: boolean; readonly why: string }>;
+  spareCapacity(machine: string, signal?: AbortSignal): Promise<{ readonly fits: boolean; readonly why: string }>;
   /** Undecided requests for kubelet serving certificates, from any requester. */
   servingRequests(signal?: AbortSignal): Promise<readonly ServingRequest[]>;
   /** Approves exactly this request (with unchanged uid and content); `gone` when it was decided or replaced in the meantime. */

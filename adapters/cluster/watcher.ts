@@ -85,7 +85,7 @@ export function watchCluster(options: {
   /** The number of the watch in which each machine was last seen healthy, by any process. */
   let healthyIn = new Map<string, number>();
   let watch: Watch | undefined;
-  let watchSaidAt = Number.NEGATIVE_INFINITY;
+  let watchRecordedAt = Number.NEGATIVE_INFINITY;
   const stop = new AbortController();
   let picture: Picture = { reachable: false, nodes: [], changed: [] };
   /** Since when the cluster has been visible without a break; `undefined` while the API does not answer. */
@@ -190,11 +190,11 @@ export function watchCluster(options: {
 
   /** Stores that this process watches, and which machines were seen healthy for the first time in this watch. */
   const remember = async () => {
-    if (clock.mono() - watchSaidAt >= 60_000) {
+    if (clock.mono() - watchRecordedAt >= 60_000) {
       const now = await seen.watch();
       if (now.number !== watch?.number) healthyIn = await seen.all();
       watch = now;
-      watchSaidAt = clock.mono();
+      watchRecordedAt = clock.mono();
     }
     if (!watch) return;
     const { number, since } = watch;

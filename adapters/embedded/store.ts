@@ -18,7 +18,7 @@ export interface EmbeddedOptions {
   readonly clock?: Clock;
   /** How long events are kept. Default 30 days. The workers clean up journals and dead letters. */
   readonly keepEventsMs?: number;
-  readonly room?: DiskSpaceOptions;
+  readonly diskSpace?: DiskSpaceOptions;
   /** Called with messages about the file that people should see in the log. */
   readonly note?: (text: string) => void;
 }
@@ -36,7 +36,7 @@ export async function createEmbeddedStore(options: EmbeddedOptions): Promise<Eve
   const { site, clock = systemClock, keepEventsMs = 30 * DAY } = options;
   const path = resolve(options.path);
   const db = openDatabase(path, site, options.note);
-  const space = createDiskSpace(path, options.room);
+  const space = createDiskSpace(path, options.diskSpace);
   const closing = new AbortController();
   const commits = createCommits(db, path, space);
   return {

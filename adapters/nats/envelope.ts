@@ -3,7 +3,7 @@ import type { Json } from "#events";
 import { decodeToken } from "#events";
 
 /** An event from another program: its type, its key and its data. */
-export interface Knock {
+export interface Envelope {
   readonly type: string;
   /** Usually a machine. Empty if none was named. */
   readonly key: string;
@@ -12,16 +12,16 @@ export interface Knock {
   readonly origin?: { readonly source: string; readonly id: string };
 }
 
-export type Parsed = { readonly knock: Knock } | { readonly why: string };
+export type Parsed = { readonly envelope: Envelope } | { readonly why: string };
 
 const LARGEST = 256 * 1024;
 
 /**
- * Parses a message from another program: plain JSON on `<door>.<type>[.<key>]`, or a CloudEvent in either form of the NATS binding
+ * Parses a message from another program: plain JSON on `<prefix>.<type>[.<key>]`, or a CloudEvent in either form of the NATS binding
  * (structured: `Content-Type: application/cloudevents+json`; binary: `ce-` headers). Never throws.
  * Source: CloudEvents 1.0.2, NATS protocol binding, §3.
  */
-export function parseKnock(door: string, message: Pick<Msg, "subject" | "data" | "headers">): Parsed {
+export function parseEnvelope(prefix: string, message: Pick<Msg, "subject" | "data" | "headers">): Parsed {
   if (message.data.length > LARGEST) return { why: `the message has ${message.data.length} bytes; at most ${LARGEST} are accepted` };
   let body: unknown;
   try {
@@ -35,13 +35,13 @@ export function parseKnock(door: string, message: Pick<Msg, "subject" | "data" |
   if (headers.has("ce-specversion")) {
     return attributes((name) => unescaped(headers.get(`ce-${name}`)), body);
   }
-  return plain(message.subject.slice(door.length + 1), body);
+  return plain(message.subject.slice(prefix.length + 1), body);
 }
 
-function plain(said: string, body: unknown): Parsed {
-  const [type = "", ...key] = said.split(".").map(decodeToken);
+function plain(suffix: string, body: unknown): Parsed {
+  const [type = "", ...key] = suffix.split(".").map(decodeToken);
   if (type === "") return { why: "the subject names no event type, and the message is not a CloudEvent" };
-  return { knock: { type, key: key.join("."), body: body as Json } };
+  return { envelope: { type, key: key.join("."), body: body as Json } };
 }
 
 function structured(body: unknown): Parsed {
@@ -55,11 +55,11 @@ function attributes(of: (name: string) => unknown, data: unknown): Parsed {
   if (version !== "1.0") return { why: `the CloudEvent's specversion is ${JSON.stringify(version ?? null)}, must be "1.0"` };
   if (typeof type !== "string" || type === "") return { why: "the CloudEvent has no type" };
   if (subject !== undefined && typeof subject !== "string") return { why: "the CloudEvent's subject is not a text" };
-  const knock = { type, key: subject ?? "", body: data as Json };
+  const envelope = { type, key: subject ?? "", body: data as Json };
   if (typeof source !== "string" || typeof id !== "string" || source === "" || id === "")
     return { why: "the CloudEvent has no source or no id" };
   if (![source, id].every(isLine)) return { why: "the CloudEvent's source or id is not one line of at most 256 characters" };
-  return { knock: { ...knock, origin: { source, id } } };
+  return { envelope: { ...envelope, origin: { source, id } } };
 }
 
 /** Sources and ids become part of headers and keys in the store. */

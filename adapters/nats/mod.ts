@@ -1,6 +1,6 @@
 export type { NatsAddress } from "./dial.ts";
-export type { Door, DoorAnswer, DoorOptions, Knock } from "./door.ts";
-export { openDoor } from "./door.ts";
+export type { Envelope, Ingress, IngressAnswer, IngressOptions } from "./ingress.ts";
+export { openIngress } from "./ingress.ts";
 export type { NatsFound } from "./inspect.ts";
 export { askRights, lookAtNats } from "./inspect.ts";
 export type { NatsRights } from "./rights.ts";

@@ -22,4 +22,4 @@ export const natsSubject = (site: string, stream: Stream, subject: Subject): str
 export const plainSubject = (site: string, stream: Stream, subject: string): Subject => subject.slice(natsSubject(site, stream, "").length);
 
 /** The subject to which other programs publish events, and the prefix of those below it. */
-export const doorSubject = (site: string): string => `lightsout.${site}.in`;
+export const ingressSubject = (site: string): string => `lightsout.${site}.in`;

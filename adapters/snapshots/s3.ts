@@ -121,8 +121,8 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
   const explained = (what: string, error: unknown) => {
     const { code, message, name, $metadata } = error as Error & { code?: string; $metadata?: { httpStatusCode?: number } };
     const status = $metadata?.httpStatusCode;
-    const said = status === undefined ? [code, message].filter(Boolean).join(" ") : `${name} (HTTP ${status})`;
-    return failed(storage, `cannot ${what} at ${endpoint}: ${said}`, hintFor(status), status === undefined ? error : undefined);
+    const detail = status === undefined ? [code, message].filter(Boolean).join(" ") : `${name} (HTTP ${status})`;
+    return failed(storage, `cannot ${what} at ${endpoint}: ${detail}`, hintFor(status), status === undefined ? error : undefined);
   };
   return storage;
 }

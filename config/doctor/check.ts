@@ -62,5 +62,5 @@ export function judgeClock(whose: string, at: number, now: number): Finding {
 
 export const MiB = 2 ** 20;
 /** Formats a number of bytes for people. */
-export const room = (bytes: number) =>
+export const formatBytes = (bytes: number) =>
   bytes < 10_240 * MiB ? `${Math.floor(bytes / MiB)} MiB` : `${Math.floor(bytes / (1024 * MiB))} GiB`;

@@ -3,7 +3,7 @@ import type { RuntimeLog } from "#events";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { StoreConfig } from "../schema.ts";
 import { natsAddress } from "../stores.ts";
-import { broken, type Finding, failure, judgeClock, MiB, ok, room, warning } from "./check.ts";
+import { broken, type Finding, failure, formatBytes, judgeClock, MiB, ok, warning } from "./check.ts";
 import type { Running } from "./server.ts";
 
 /** What a check of the store needs. */
@@ -115,7 +115,7 @@ function streamsOf({ missing, present, servers, unsafe }: NatsFound, { replicas 
 function limitsOf({ limitBytes, usedBytes }: NatsFound): Finding {
   if (limitBytes === undefined) return ok("limits", "none: the account may fill the servers' disks");
   const left = limitBytes - usedBytes;
-  const seen = `${room(usedBytes)} of ${room(limitBytes)} of the account's limit are used`;
+  const seen = `${formatBytes(usedBytes)} of ${formatBytes(limitBytes)} of the account's limit are used`;
   return left < 64 * MiB ? failure("limits", seen, "Raise max_file of the account") : ok("limits", seen);
 }
 

@@ -1,7 +1,7 @@
 import { inspectStore, lookAtPlace, type StorePlace } from "#adapters/embedded/mod.ts";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { Config } from "../schema.ts";
-import { broken, type Finding, failure, MiB, ok, room, warning } from "./check.ts";
+import { broken, type Finding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
 import type { Asked, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";
 
@@ -13,7 +13,7 @@ export function checkStore({ store }: Pick<Config, "store">, asked: Asked): Prom
 async function checkEmbedded(path: string, asked: Asked): Promise<StoreSeen> {
   const place = lookAtPlace(path);
   const { findings, pinned } = readEmbedded(path, asked);
-  return { findings: [checkPlace(path, place), checkRoom(place), ...findings], pinned };
+  return { findings: [checkPlace(path, place), checkDiskSpace(place), ...findings], pinned };
 }
 
 function checkPlace(path: string, { folder, forgetful, shared, writable }: StorePlace): Finding {
@@ -38,8 +38,8 @@ function checkPlace(path: string, { folder, forgetful, shared, writable }: Store
 // New events are refused below 64 MiB. The reserve of 16 MiB is only created if twice its size is free on top of that.
 const least = 96 * MiB;
 
-function checkRoom({ folder, freeBytes }: StorePlace): Finding {
-  const seen = `${room(freeBytes)} free`;
+function checkDiskSpace({ folder, freeBytes }: StorePlace): Finding {
+  const seen = `${formatBytes(freeBytes)} free`;
   const todo = `Free space on ${folder}: below 64 MiB Lightsout refuses events`;
   if (freeBytes < least) return failure("disk space", seen, todo);
   return freeBytes < 1024 * MiB ? warning("disk space", seen, todo) : ok("disk space", seen);

@@ -1,7 +1,7 @@
 import type { InitMachine } from "#adapters/cli/mod.ts";
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
 import type { WrittenEntry } from "./file.ts";
-import type { Met, WrittenBmc } from "./meet.ts";
+import type { BmcReading, WrittenBmc } from "./read-bmc.ts";
 
 /** A machine as it is written to the file, and as it is reported to the user. */
 export interface Entered {
@@ -23,7 +23,7 @@ export function unsupported(address: string, server: string, name: string): Ente
 }
 
 /** An entry for a machine with the data from its BMC. A placeholder uuid or serial is left out. */
-export function known(name: string, bmc: WrittenBmc, { about, identity, state }: Met): Entered {
+export function known(name: string, bmc: WrittenBmc, { about, identity, state }: BmcReading): Entered {
   const { firmware, manufacturer, model, serial: reported, uuids } = identity;
   const uuid = uuids.find((one) => !isPlaceholderUuid(one));
   const serial = reported !== undefined && !isPlaceholderSerial(reported) ? reported : undefined;

@@ -8,9 +8,9 @@ import { withMachinesCsv } from "../schema/machines-csv.ts";
 import type { Environment } from "../secret.ts";
 import { type Entered, known, unsupported } from "./entry.ts";
 import { check, csvOf, readBefore, replaceFile, type WrittenEntry, withMachines } from "./file.ts";
-import { meet, type WrittenBmc } from "./meet.ts";
 import { type Answering, probe } from "./probe.ts";
 import { askAddresses, askLogin, askName, askTrust, type Login } from "./questions.ts";
+import { readBmc, type WrittenBmc } from "./read-bmc.ts";
 
 const withinMs = 60_000;
 
@@ -100,7 +100,7 @@ async function addressed(
     password: `\${env:${login.variable}}`,
     ...(fingerprint !== undefined && { tls: { pin: fingerprint, ...(legacy && { legacy: "true" as const }) } }),
   };
-  return known(name, bmc, await meet(name, bmc, login, withinMs));
+  return known(name, bmc, await readBmc(name, bmc, login, withinMs));
 }
 
 function readKind(given: string): BmcKind {

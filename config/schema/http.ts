@@ -89,7 +89,7 @@ const tls = z
     return { kind: "self-signed", file: selfSigned ?? "", asked: true };
   });
 
-const nothingSaid: ApiTls = { kind: "self-signed", file: "", asked: false };
+const defaultTls: ApiTls = { kind: "self-signed", file: "", asked: false };
 
 /** `http`: where the API listens, and who may use it. Listening beyond loopback requires tokens. */
 export const http = section({
@@ -123,4 +123,4 @@ export const http = section({
       }
     }
   })
-  .transform(({ tls: written, ...rest }) => ({ ...rest, tls: written ?? nothingSaid }));
+  .transform(({ tls: written, ...rest }) => ({ ...rest, tls: written ?? defaultTls }));

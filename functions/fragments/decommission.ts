@@ -83,7 +83,7 @@ export async function demandSpare(machine: string, { serves, answers }: Found, s
   // If the machine is already away, storage loses nothing more.
   if (serves || answers) await step.read("storage can do without it", (signal) => healthyStorage(machine, ports, signal));
   if (!serves) return;
-  const room = await step.read("find room for its pods", async (signal) => ({ ...(await ports.cluster.room(machine, signal)) }));
+  const room = await step.read("find room for its pods", async (signal) => ({ ...(await ports.cluster.spareCapacity(machine, signal)) }));
   if (room.fits) return;
   const ask = `The pods of ${machine} do not fit on other Nodes: ${room.why}. Stop them and continue?`;
   await step.approve("go on without room", { ask, plan: { machine, room }, within: "24h" });

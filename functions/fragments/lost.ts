@@ -1,6 +1,6 @@
 import { explain, type Json, nodeReady, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import type { Lookers } from "../lost.ts";
+import type { ProbePorts } from "../lost.ts";
 import { confirmLost, ofBmc } from "../lost.ts";
 
 /**
@@ -9,7 +9,7 @@ import { confirmLost, ofBmc } from "../lost.ts";
  *
  * @param incident the incident, if Lightsout itself saw the machine disappear
  */
-export async function makeSure(machine: string, incident: string | undefined, step: Step, ports: Lookers): Promise<"lost" | "returned"> {
+export async function makeSure(machine: string, incident: string | undefined, step: Step, ports: ProbePorts): Promise<"lost" | "returned"> {
   const look = (signal: AbortSignal) => confirmLost(machine, ports, signal, incident !== undefined);
   const sure = await step.until(
     "nothing on it answers",
@@ -30,7 +30,7 @@ export async function makeSure(machine: string, incident: string | undefined, st
 const evidenceMs = 8000;
 
 /** Collects the evidence that is lost when the power is cut. A part that cannot be read says so. */
-export async function collectEvidence(machine: string, ports: Lookers, signal?: AbortSignal): Promise<Json> {
+export async function collectEvidence(machine: string, ports: ProbePorts, signal?: AbortSignal): Promise<Json> {
   // A dead BMC must not use up the step's time, so slow parts are skipped.
   const soon = AbortSignal.any([...(signal ? [signal] : []), AbortSignal.timeout(evidenceMs)]);
   const power = () => ports.power.of(machine);
@@ -62,7 +62,7 @@ const evidenceAgeMs = 15 * 60_000;
  * in the BMC's log must show the failure, and be from the time of the loss. An entry without a date proves nothing, nor does a log that
  * cannot be read.
  */
-async function offByPowerLoss(machine: string, lostAt: string | undefined, ports: Lookers, signal?: AbortSignal): Promise<boolean> {
+async function offByPowerLoss(machine: string, lostAt: string | undefined, ports: ProbePorts, signal?: AbortSignal): Promise<boolean> {
   if (ports.inventory.machine(machine).foundOff !== "power-on") return false;
   const log = await ofBmc(() => ports.power.of(machine).eventLog({ limit: 16 }, signal));
   const last = typeof log === "string" ? undefined : log.findLast((entry) => entry.power !== undefined);
@@ -79,7 +79,7 @@ export async function askIfFoundOff(
   lostAt: string | undefined,
   evidence: Json,
   step: Step,
-  ports: Lookers & Pick<Ports, "restrictions">,
+  ports: ProbePorts & Pick<Ports, "restrictions">,
 ): Promise<void> {
   if (await step.read("was it a run of ours", async () => (await ports.restrictions.switchedOffBy(machine)) !== undefined)) return;
   if (await step.read("was it a power loss", (signal) => offByPowerLoss(machine, lostAt, ports, signal))) return;

@@ -5,6 +5,7 @@ import { DeviceError, explain, RefusedError } from "#events";
  * would get the same answer, and a parked run would only block the machine.
  */
 export function asRefusal(error: unknown): unknown {
-  const said = error instanceof DeviceError && error.effect === "none" && ["LO_CLUSTER_REFUSED", "LO_TALOS_REFUSED"].includes(error.code);
-  return said ? new RefusedError(explain(error), { cause: error }) : error;
+  const isRefusal =
+    error instanceof DeviceError && error.effect === "none" && ["LO_CLUSTER_REFUSED", "LO_TALOS_REFUSED"].includes(error.code);
+  return isRefusal ? new RefusedError(explain(error), { cause: error }) : error;
 }

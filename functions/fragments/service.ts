@@ -3,9 +3,9 @@ import type { PowerStatus } from "#adapters/power/port.ts";
 import { DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
-import { nodeUnlessAway } from "./anew.ts";
 import { untilItAnswers } from "./arm.ts";
 import { clearNextStart } from "./boot.ts";
+import { nodeIfReachable } from "./restarted.ts";
 
 type Serving = Pick<Ports, "inventory" | "cluster">;
 type Switching = Serving & Pick<Ports, "power">;
@@ -151,7 +151,7 @@ type Reading = Pick<Ports, "cluster">;
  * or off while the cluster is down.
  */
 const nodeOf = (machine: string, ports: Reading, signal: AbortSignal, { unlessAway = false } = {}) =>
-  unlessAway ? nodeUnlessAway(machine, ports, signal) : ports.cluster.node(machine, signal);
+  unlessAway ? nodeIfReachable(machine, ports, signal) : ports.cluster.node(machine, signal);
 
 /** Notes the current boot id. A different one later proves that the machine was really restarted. */
 export const noteBootId = (machine: string, step: Step, ports: Reading, options?: { unlessAway?: boolean }): Promise<string | null> =>

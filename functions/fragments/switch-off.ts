@@ -1,8 +1,8 @@
 import { type Act, type ActOutcome, LightsoutError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import type { StartedSince } from "./anew.ts";
 import { forfeitLeadership } from "./leadership.ts";
 import { forceOff, gracefulOff } from "./power.ts";
+import type { StartedSince } from "./restarted.ts";
 import { shutdownOs } from "./talos.ts";
 
 type Switching = Pick<Ports, "inventory" | "power" | "talos">;

@@ -1,12 +1,12 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
-  clocksMs,
   type Entry,
   type EventStore,
   type Guard,
   type Incident,
   isRecovery,
   lastAct,
+  maxClockSkewMs,
   milliseconds,
   outcomeOf,
   type Runs,
@@ -38,7 +38,7 @@ export function againGuard(options: {
       const open = now?.state === "open" ? now : undefined;
       const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
       if (ids.length === 0) return allow("it has no open incident");
-      const since = ids.length === 1 && now !== undefined && ids[0] === now.id ? now.openedAt - clocksMs : 0;
+      const since = ids.length === 1 && now !== undefined && ids[0] === now.id ? now.openedAt - maxClockSkewMs : 0;
       const others = (await options.runs.since(since, machine)).filter((other) => {
         if (other.run === run) return false;
         return isRecovery(other.event.type) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
-import { disrupts, insists } from "../rules/acts.ts";
+import { disrupts, isHardOrder } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 import { allow, held, refuse, wait } from "./verdict.ts";
 
@@ -38,7 +38,7 @@ export function holdGuard(options: {
       return heldByNode(await node(intent.machine), now());
     } catch (error) {
       const seen = heldAsLastSeen(intent.machine, await settings.nodeHold(intent.machine), now());
-      if (seen === undefined && disrupts(intent) && !insists(intent)) throw error;
+      if (seen === undefined && disrupts(intent) && !isHardOrder(intent)) throw error;
       return seen;
     }
   };

@@ -13,7 +13,7 @@ import {
   UnsupportedError,
   uuidByteOrders,
 } from "#events";
-import { disrupts, gentle, insists } from "../rules/acts.ts";
+import { disrupts, isHardOrder, isNonDisruptive } from "../rules/acts.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -94,7 +94,7 @@ async function bmcIdentity(
     return await power.of(intent.machine).identity();
   } catch (error) {
     const silent = error instanceof DeviceError || error instanceof UnsupportedError;
-    if (silent && (besideBmc.includes(intent.verb) || gentle(intent) || (await attested(intent.machine)))) return undefined;
+    if (silent && (besideBmc.includes(intent.verb) || isNonDisruptive(intent) || (await attested(intent.machine)))) return undefined;
     throw error;
   }
 }
@@ -130,7 +130,7 @@ export function identityGuard(options: {
       // Powering on, and a power cut that a person requests, must work while the cluster is down. Then the BMC and the inventory are
       // enough.
       const node = await options.node(intent.machine).catch((error: unknown) => {
-        if (!disrupts(intent) || insists(intent)) return undefined;
+        if (!disrupts(intent) || isHardOrder(intent)) return undefined;
         throw error;
       });
       return settled(bmc ? judgeIdentity(machine, bmc, node) : judgeNode(machine, node), intent);

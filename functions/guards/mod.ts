@@ -4,10 +4,10 @@ import type { StormLimits } from "../rules/storms.ts";
 import { againGuard } from "./again.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
+import { cached } from "./cached.ts";
 import { drillLapsed } from "./drill.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
-import { lately } from "./lately.ts";
 import { lostGuard } from "./lost.ts";
 import { petGuard, repeatGuard, selfProtectionGuard } from "./machine.ts";
 import { quorumGuard } from "./quorum.ts";
@@ -98,7 +98,7 @@ export function createGuards(
       limits: options.storm,
     }),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
-    repeatGuard({ incidents: lately(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
+    repeatGuard({ incidents: cached(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
     budgetGuard({ reservations, now }),
     burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
     storageGuard({ storage: ports.storage, node, reservations, runs, clock }),

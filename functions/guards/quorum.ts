@@ -3,7 +3,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { EtcdMember, TalosMachines } from "#adapters/os/port.ts";
 import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs } from "#events";
 import { controlPlanesOf, type EtcdPicture, memberNameOf, pictureOf } from "../etcd-picture.ts";
-import { byOperator, insists, mayStopWork } from "../rules/acts.ts";
+import { byOperator, isHardOrder, mayStopWork } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
@@ -89,10 +89,10 @@ export function quorumGuard(options: QuorumOptions): Guard {
     const self = memberNameOf(inventory.machine(intent.machine), picture.members);
     const { safe, why } = judgeQuorum(picture, self, { consent });
     if (safe) return allow(why);
-    if (consent && insists(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+    if (consent && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
     // Refuse a person's request at once. An automatic run waits, because etcd may recover, and so does a run that has already acted.
     const said = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
-    return intent.first && byOperator(intent) !== undefined ? refuse(said) : wait(insists(intent) ? said : why);
+    return intent.first && byOperator(intent) !== undefined ? refuse(said) : wait(isHardOrder(intent) ? said : why);
   };
 
   return {
@@ -105,7 +105,7 @@ export function quorumGuard(options: QuorumOptions): Guard {
       const exempt = await exemption(intent, options);
       if (exempt) return exempt;
       const holder = await slot.take(intent.run);
-      if (holder !== undefined && insists(intent)) return answerWhileTaken(holder, intent);
+      if (holder !== undefined && isHardOrder(intent)) return answerWhileTaken(holder, intent);
       const busy = await oneAtATime(holder);
       if (busy) return busy;
       // A run that may not act gives the slot back, because the recovery of the machine that it waits for may need the slot. At this point
@@ -164,7 +164,7 @@ async function exemption(intent: ActIntent, { inventory, node }: QuorumOptions):
   const { role } = inventory.machine(intent.machine);
   if (role === "control-plane") return undefined;
   const found = await node(intent.machine).catch((error: unknown) => {
-    if (insists(intent)) return undefined;
+    if (isHardOrder(intent)) return undefined;
     throw error;
   });
   if (!found?.controlPlane) return allow("not a control-plane machine");

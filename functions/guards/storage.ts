@@ -1,8 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import type { ActIntent, Clock, Guard, Reservations, Runs } from "#events";
-import { insists, mayStopWork, recovers } from "../rules/acts.ts";
-import { lately } from "./lately.ts";
+import { isHardOrder, mayStopWork, recovers } from "../rules/acts.ts";
+import { cached } from "./cached.ts";
 import { createSlot } from "./slot.ts";
 import { allow, wait } from "./verdict.ts";
 
@@ -23,13 +23,13 @@ export function storageGuard(options: {
 
   const isExempt = async (intent: ActIntent): Promise<string | undefined> => {
     if (!mayStopWork(intent)) return "it takes no machine away";
-    if (recovers(intent) || insists(intent) || intent.function.aim === "off") return "it does not wait for the storage";
+    if (recovers(intent) || isHardOrder(intent) || intent.function.aim === "off") return "it does not wait for the storage";
     return (await node(intent.machine))?.ready === "true" ? undefined : "its Node does not serve, so the storage loses nothing more";
   };
 
   const unhealthy = (machine: string, why: string) => wait(`the storage is not healthy, and may need ${machine}: ${why}`);
   // A list shows this for each machine.
-  const shown = lately(clock, () => storage.health());
+  const shown = cached(clock, () => storage.health());
 
   return {
     name: "storage",

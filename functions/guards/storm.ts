@@ -4,7 +4,7 @@ import { readCutOff } from "../outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms, stormsIn } from "../rules/storms.ts";
-import { lately } from "./lately.ts";
+import { cached } from "./cached.ts";
 import { allow, wait } from "./verdict.ts";
 
 /**
@@ -20,7 +20,7 @@ export function stormGuard(options: {
   limits: StormLimits;
 }): Guard {
   const { clock, limits, nodes, sources, storms } = options;
-  const groupsNow = lately(clock, async () => stormsIn(await readCutOff(await nodes(), sources), limits));
+  const groupsNow = cached(clock, async () => stormsIn(await readCutOff(await nodes(), sources), limits));
   return {
     name: "storm",
     async check(intent) {

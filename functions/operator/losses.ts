@@ -3,12 +3,12 @@ import { createStorms } from "#events";
 import { nextStorms, type StormLimits, stormsIn } from "../guards/mod.ts";
 import { readCutOff, readOutage } from "../outage.ts";
 import { inCommon } from "../rules/storms.ts";
-import type { Sight } from "./look.ts";
+import type { FleetSources } from "./fleet-view.ts";
 
 const clusterMs = 10_000;
 
 /** Which machines are lost now, what they have in common, and what is being done about each. */
-export async function readLosses({ limits, runtime, ports, runs }: Sight & { readonly limits: StormLimits }): Promise<Outage> {
+export async function readLosses({ limits, runtime, ports, runs }: FleetSources & { readonly limits: StormLimits }): Promise<Outage> {
   const nodes = await ports.cluster.nodes(AbortSignal.timeout(clusterMs));
   const sources = { ...runtime, inventory: ports.inventory };
   const [outage, cutOff] = await Promise.all([readOutage(nodes, sources, 0), readCutOff(nodes, sources)]);

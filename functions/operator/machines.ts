@@ -17,15 +17,15 @@ import {
   witnessesThatAgree,
 } from "../guards/mod.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
-import { type Look, lookAt, type Sight } from "./look.ts";
+import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 
 /** How many machines are judged at the same time. */
 const atOnce = 25;
 
 /** What `listMachines` needs. */
-export interface MachineListOptions extends Sight {
+export interface MachineListOptions extends FleetSources {
   /** Creates guards that read from `sight`. */
-  readonly guardsOver: (sight: Sight) => readonly Guard[];
+  readonly guardsOver: (sight: FleetSources) => readonly Guard[];
   /** Whether trust `auto` requires a passed drill. */
   readonly drills: boolean;
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
@@ -40,7 +40,7 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   const found = among.filter((machine) => (pool === undefined || machine.pool === pool) && (rack === undefined || machine.rack === rack));
   const from = after === undefined ? 0 : found.indexOf(inventory.machine(after)) + 1;
   const page = found.slice(from, from + limit);
-  const look = await lookAt(
+  const look = await viewFleet(
     options,
     page.map(({ name }) => name),
     { live },
@@ -58,7 +58,7 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
 
 async function rowOf(
   machine: Machine,
-  look: Look,
+  look: FleetView,
   objections: ReturnType<typeof createPreflight>,
   { drills, pinOf }: MachineListOptions,
 ): Promise<MachineRow> {
@@ -124,7 +124,7 @@ function ofBmc({ bmc }: Machine, { canProveOff, power }: Seen): Objection[] {
 const noAnswer = "no answer";
 const notRead = "not read yet";
 
-async function askBmc(machine: Machine, node: NodeView | undefined, { ports, silent }: Look): Promise<Seen> {
+async function askBmc(machine: Machine, node: NodeView | undefined, { ports, silent }: FleetView): Promise<Seen> {
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
@@ -173,7 +173,7 @@ function identifiersFrom(who: "inventory" | "bmc" | "node", uuid: string | undef
 /** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */
 export async function holdsOn(
   machine: Machine,
-  { runtime: { clock, settings } }: Sight,
+  { runtime: { clock, settings } }: FleetSources,
   /** `undefined` without a Node; `"silent"` while the cluster does not answer. */
   node: NodeView | undefined | "silent",
 ): Promise<string[]> {
@@ -184,7 +184,7 @@ export async function holdsOn(
 }
 
 /** The holds on a machine without asking the cluster. For its Node, what was last seen there counts. */
-export async function heldByStore(machine: Machine, { clock, incidents, ledger, settings }: Sight["runtime"]): Promise<Held> {
+export async function heldByStore(machine: Machine, { clock, incidents, ledger, settings }: FleetSources["runtime"]): Promise<Held> {
   const now = clock.now();
   const [holds, seen, { quarantine }, incident] = await Promise.all([
     settings.holds(now),
@@ -224,14 +224,14 @@ export function leftOn(node: NodeView | undefined, entry: LedgerEntry, holder: C
 /**
  * @param drills whether trust `auto` requires a passed drill
  */
-export async function trustedNow({ name }: Machine, { runtime: { settings }, ports }: Sight, drills: boolean): Promise<Trusted> {
+export async function trustedNow({ name }: Machine, { runtime: { settings }, ports }: FleetSources, drills: boolean): Promise<Trusted> {
   const lapsed = drills ? (machine: string) => drillLapsed(machine, settings, ports) : undefined;
   const { inForce, set, why } = await trustNow(name, settings, ports.inventory, lapsed);
   return { trust: set, trustInForce: inForce, ...(why === undefined ? {} : { trustWhy: why }) };
 }
 
 /** The last drill that the machine passed, and why it no longer counts, if so. */
-export async function drillOf({ name }: Machine, { runtime: { settings }, ports }: Sight): Promise<DrillRow | undefined> {
+export async function drillOf({ name }: Machine, { runtime: { settings }, ports }: FleetSources): Promise<DrillRow | undefined> {
   const drill = await settings.drill(name);
   if (!drill) return undefined;
   const { at, bootMs, gpus, offMs, run } = drill;

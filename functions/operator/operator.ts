@@ -21,7 +21,7 @@ import {
 import type { Ports } from "../define.ts";
 import type { StormLimits } from "../guards/mod.ts";
 import { createDeadLetters } from "./dead-letters.ts";
-import type { Sight } from "./look.ts";
+import type { FleetSources } from "./fleet-view.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, listMachines, type MachineListOptions } from "./machines.ts";
 import { scorecard } from "./shadow.ts";
@@ -38,7 +38,7 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
   readonly clusterHealth: () => Health["cluster"];
   readonly arms: Arms | undefined;
   readonly limits: StormLimits;
-  readonly guardsOver: (sources: Sight & { readonly stopFile: () => string | undefined }) => readonly Guard[];
+  readonly guardsOver: (sources: FleetSources & { readonly stopFile: () => string | undefined }) => readonly Guard[];
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
   readonly pinOf: MachineListOptions["pinOf"];
   readonly drills: boolean;
@@ -93,7 +93,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     machines(wanted = {}) {
       // Read once, not for each machine.
       const stop = stopFile();
-      const guardsNow = (look: Sight) => guardsOver({ ...look, stopFile: () => stop });
+      const guardsNow = (look: FleetSources) => guardsOver({ ...look, stopFile: () => stop });
       return listMachines({ ...sight, drills, guardsOver: guardsNow, pinOf }, wanted);
     },
     outage: () => readLosses({ ...sight, limits }),

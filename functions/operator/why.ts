@@ -1,7 +1,7 @@
 import type { Arms, Refused } from "#adapters/netboot/port.ts";
 import type { OperatorApi, RefusedBoot, Why } from "#adapters/operator/port.ts";
 import { type Claim, humanDuration, type LedgerEntry, type RunSummary, readJournal } from "#events";
-import { lookAt, type Sight } from "./look.ts";
+import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow } from "./machines.ts";
 
 const recentRuns = 5;
@@ -9,10 +9,10 @@ const recentRuns = 5;
 /** Why Lightsout did, or did not, act on a machine. */
 export async function explainMachine(
   name: string,
-  options: Sight & { frozen: OperatorApi["frozen"]; drills: boolean; arms: Arms | undefined },
+  options: FleetSources & { frozen: OperatorApi["frozen"]; drills: boolean; arms: Arms | undefined },
 ): Promise<Why> {
   const machine = options.ports.inventory.machine(name);
-  const look = await lookAt(options, [name]);
+  const look = await viewFleet(options, [name]);
   const { nodes, runtime } = look;
   const node = nodes ? nodes.get(name) : "silent";
   const holder = await runtime.claims.holder(name);
@@ -55,7 +55,7 @@ export async function explainMachine(
  * Unfinished runs come first: those that wait for a person, then the one that has claimed the machine, then the rest. The newest finished
  * runs follow.
  */
-async function runsAbout(name: string, holder: Claim | undefined, { runtime, runs }: Sight): Promise<Why["runs"]> {
+async function runsAbout(name: string, holder: Claim | undefined, { runtime, runs }: FleetSources): Promise<Why["runs"]> {
   const rank = ({ run, status }: RunSummary) =>
     status === "asking" || status === "parked" ? 0 : run === holder?.run ? 1 : status === "finished" ? 3 : 2;
   const mine: RunSummary[] = [];

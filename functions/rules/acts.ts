@@ -8,11 +8,11 @@ export const byOperator = (intent: Pick<ActIntent, "event" | "function">): strin
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isRecovery(on.type);
 
 /** Whether a person requested a hard power cut (`--hard`). Guards still ask the cluster's API, but do not need its answer. */
-export const insists = (intent: Pick<ActIntent, "event" | "function">): boolean =>
+export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   byOperator(intent) !== undefined && (intent.event.data as { hard?: boolean }).hard === true;
 
 /** Acts that do not interrupt the machine: they change its records in the cluster or its running configuration. */
-export const gentle = (intent: Pick<ActIntent, "verb">): boolean =>
+export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>
   ["approve-serving", "settle-node", "apply-config"].includes(intent.verb);
 
 /** Acts that start a machine, or set up a machine that is not in service. */
@@ -28,7 +28,7 @@ const isOffAlready = ({ observed, verb }: Observed): boolean =>
  * Acts that interrupt the machine. Powering on is not one of them, so storms and quorum never block it. Nor does a machine that is already
  * off wait for a guard's answer: it may be the control plane whose return the cluster needs.
  */
-export const disrupts = (intent: Observed): boolean => !gentle(intent) && !brings(intent) && !isOffAlready(intent);
+export const disrupts = (intent: Observed): boolean => !isNonDisruptive(intent) && !brings(intent) && !isOffAlready(intent);
 
 /** Like `disrupts`, but without the out-of-service taint: a machine that gets this taint is already off, and nothing runs on it. */
 export const mayStopWork = (intent: Observed): boolean => disrupts(intent) && intent.verb !== "taint-out-of-service";

@@ -21,8 +21,8 @@ export function annotationText(hold: NodeHold | undefined, now: number): string 
 
 /** The reason for which a Node, as read just now, holds its machine; `undefined` if it does not. */
 export function heldByNode(node: NodeView | undefined, now: number): string | undefined {
-  const said = annotationText(node?.hold, now);
-  return node && said && `Node ${node.name} is annotated ${said}`;
+  const annotation = annotationText(node?.hold, now);
+  return node && annotation && `Node ${node.name} is annotated ${annotation}`;
 }
 
 /**
@@ -30,9 +30,9 @@ export function heldByNode(node: NodeView | undefined, now: number): string | un
  * held.
  */
 export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now: number): string | undefined {
-  const said = annotationText(seen, now);
+  const annotation = annotationText(seen, now);
   return (
-    said &&
-    `the cluster does not answer, and its Node was last seen with the annotation ${said}. If that no longer applies: lightsout release ${machine}`
+    annotation &&
+    `the cluster does not answer, and its Node was last seen with the annotation ${annotation}. If that no longer applies: lightsout release ${machine}`
   );
 }

@@ -235,7 +235,7 @@ function createApi(able: () => boolean): FakeApi {
     needsCni: false,
     hasCni: false,
     applied: [],
-    room: () => ({ fits: true, why: "the other machines have room" }),
+    spareCapacity: () => ({ fits: true, why: "the other machines have room" }),
     requests: [],
     approved: [],
   };

@@ -18,7 +18,7 @@ export interface FakeApi {
   /** The manifests that were applied. */
   readonly applied: string[];
   /** Whether a machine's pods fit on the other machines. Default: they do. */
-  room: (machine: string) => { readonly fits: boolean; readonly why: string };
+  spareCapacity: (machine: string) => { readonly fits: boolean; readonly why: string };
   /** Pending requests for kubelet serving certificates. `approved` holds the names of the approved ones. */
   requests: ServingRequest[];
   readonly approved: string[];

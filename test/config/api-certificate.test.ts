@@ -10,7 +10,7 @@ import { createApp, createListeners } from "#adapters/http/mod.ts";
 import { openCertificate } from "#config/api-certificate.ts";
 import type { ApiTls } from "#config/schema/http.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { createFakeDesk } from "#test/adapters/http/operator.ts";
+import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { tokens } from "#test/adapters/http/rig.ts";
 import { eventually } from "#test/contracts/store/opened.ts";
 import { commonName, keyPem, makeCertificate } from "#test/lab/certificate.ts";
@@ -110,7 +110,7 @@ describe("a certificate in files", () => {
   test("comes from the newest configuration, or from the previous one if the newest cannot be used", async () => {
     const listeners = createListeners();
     const [first, second] = [issue(1), issue(2)];
-    const serve = (pair?: KeyPair) => listeners.serve("api", createApp(createFakeDesk(), { tokens }), "127.0.0.1:0", pair);
+    const serve = (pair?: KeyPair) => listeners.serve("api", createApp(createFakeOperator(), { tokens }), "127.0.0.1:0", pair);
     const old = await serve(first);
     onTestFinished(() => old.close());
     const next = await serve(second);
@@ -126,7 +126,7 @@ describe("a certificate in files", () => {
     put(first);
     const { notes, opened } = open(files());
     const certificate = await opened;
-    const app = createApp(createFakeDesk(), { tokens });
+    const app = createApp(createFakeOperator(), { tokens });
     const server = await createListeners().serve("api", app, "127.0.0.1:0", certificate?.pair);
     onTestFinished(() => server.close());
     const stop = certificate?.follow((pair) => server.renew(pair));

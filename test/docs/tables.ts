@@ -8,7 +8,7 @@ import { loadFunctions } from "#config/functions.ts";
 import { jsonSchema } from "#config/schema/json.ts";
 import { builtinEvents } from "#events";
 import { createGuards } from "#functions/guards/mod.ts";
-import { createFakeDesk } from "#test/adapters/http/operator.ts";
+import { createFakeOperator } from "#test/adapters/http/operator.ts";
 
 const root = new URL("../../", import.meta.url);
 
@@ -108,7 +108,7 @@ function fieldsOf(schema: z.ZodType, before = ""): string[] {
 }
 
 function http(): string {
-  const { specs } = createApp(createFakeDesk(), { tokens: [] });
+  const { specs } = createApp(createFakeOperator(), { tokens: [] });
   const rows = specs.map(({ body, method, notes, path, needs, query, summary }) => [
     code(`${method} ${path}`),
     needs,

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { findInCluster } from "#adapters/cluster/attention.ts";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type Matter } from "#events";
+import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type NewEntry } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { lost, rack, startRig } from "./rig.ts";
 
@@ -257,7 +257,7 @@ test("a quarantine is on the list until the machine is released", async () => {
 });
 
 /** Workers on one store that keep its list, each of which can be killed. */
-async function keepers(count: number, own: (worker: number) => readonly Matter[] = () => []) {
+async function keepers(count: number, own: (worker: number) => readonly NewEntry[] = () => []) {
   const time = createFakeTime();
   const clock = time.clock();
   onTestFinished(() => clock.kill());
@@ -295,7 +295,7 @@ test("three workers write an entry once, and no entry becomes stale when one of 
 });
 
 test("entries of one process disappear when it ends, and other entries stay", async () => {
-  const refused: Matter = { id: "configuration/a", severity: "normal", what: "it is refused", machines: [], commands: [] };
+  const refused: NewEntry = { id: "configuration/a", severity: "normal", what: "it is refused", machines: [], commands: [] };
   const { all, clock } = await keepers(2, (worker) => (worker === 1 ? [refused] : []));
   const [first, second] = all;
   const attention = first?.runtime.attention;

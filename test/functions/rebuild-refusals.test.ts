@@ -131,7 +131,7 @@ test("with trust observe everything is decided and nothing is done", async () =>
 
 test("pods that do not fit on other Nodes are shown to a person, even if the machine is disposable", async () => {
   const rig = await cluster({ worker: { disposable: true } });
-  rig.world.api.room = () => ({ fits: false, why: "train-0 wants 8 GPUs, nobody has them" });
+  rig.world.api.spareCapacity = () => ({ fits: false, why: "train-0 wants 8 GPUs, nobody has them" });
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   await rig.answer(run, false);
   expect(await endOf(rig, run)).toMatchObject({ status: "denied" });

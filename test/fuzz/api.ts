@@ -1,7 +1,7 @@
 import { createApp, type Role, serveHttp } from "#adapters/http/mod.ts";
 import { createDocument } from "#adapters/http/openapi/document.ts";
 import { routes } from "#adapters/http/routes/mod.ts";
-import { createFakeDesk, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
+import { createFakeOperator, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
 import { type Answered, createReferee, type Document, type Referee, type RouteSpec, type Schema } from "#test/adapters/http/referee.ts";
 import { roles, tokens } from "#test/adapters/http/rig.ts";
 import { type Dice, mutateBytes, mutateJson } from "./mutate.ts";
@@ -42,7 +42,7 @@ const words: Words = {
 };
 
 export async function createApiFuzz(): Promise<ApiFuzz> {
-  const operator = createFakeDesk();
+  const operator = createFakeOperator();
   operator.begin("parked", { status: "parked" });
   operator.write("parked", parkedFact());
   operator.begin("asking", { status: "asking" });

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createKey, fingerprintOf, readPair, signOwn } from "#adapters/http/certificate.ts";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
-import { createFakeDesk } from "#test/adapters/http/operator.ts";
+import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { tokens } from "#test/adapters/http/rig.ts";
 import { peer } from "./peer.ts";
 
@@ -22,7 +22,7 @@ describe.skipIf(!curl || !openssl)("the API's own certificate", () => {
     const pair = { key, cert: signOwn(key, { names: ["localhost", "127.0.0.1"], now: Date.now(), days: 3650 }) };
     const file = join(folder, "cert.pem");
     writeFileSync(file, pair.cert);
-    const served = await serveHttp(createApp(createFakeDesk(), { tokens }), { listen: "127.0.0.1:0", certificate: pair });
+    const served = await serveHttp(createApp(createFakeOperator(), { tokens }), { listen: "127.0.0.1:0", certificate: pair });
     onTestFinished(() => served.close());
     return { file, port: new URL(served.url).port, fingerprint: fingerprintOf(readPair(pair)) };
   };

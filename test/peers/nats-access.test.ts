@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect, nkeys } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { DoorAnswer, Knock } from "#adapters/nats/mod.ts";
-import { createNatsStore, openDoor } from "#adapters/nats/mod.ts";
+import type { Envelope, IngressAnswer } from "#adapters/nats/mod.ts";
+import { createNatsStore, openIngress } from "#adapters/nats/mod.ts";
 import { eventually } from "#test/contracts/store/opened.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
 import { startNatsServer } from "./nats-server.ts";
@@ -98,9 +98,9 @@ describe.skipIf(!program)("existing streams", () => {
 describe.skipIf(!program)("the open door", () => {
   async function openTwo() {
     const { url } = await startServer();
-    const taken: { type: string; key: string; body: Knock["body"]; origin: Knock["origin"] }[] = [];
+    const taken: { type: string; key: string; body: Envelope["body"]; origin: Envelope["origin"] }[] = [];
     const refused: { subject: string; why: string; body: string }[] = [];
-    const accept = async (type: string, key: string, body: Knock["body"], origin?: Knock["origin"]): Promise<DoorAnswer> => {
+    const accept = async (type: string, key: string, body: Envelope["body"], origin?: Envelope["origin"]): Promise<IngressAnswer> => {
       if (type === "broken") throw new Error("the disk is full");
       if (type !== "node-lost") return { accepted: false, why: `no event is called ${type}` };
       taken.push({ type, key, body, origin });
@@ -108,7 +108,7 @@ describe.skipIf(!program)("the open door", () => {
     };
     const doors = await Promise.all(
       [1, 2].map(() =>
-        openDoor({ servers: url, site: "lab", accept, reject: (subject, why, body) => refused.push({ subject, why, body }) }),
+        openIngress({ servers: url, site: "lab", accept, reject: (subject, why, body) => refused.push({ subject, why, body }) }),
       ),
     );
     const nc = await connect({ servers: url });

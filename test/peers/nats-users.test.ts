@@ -3,7 +3,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { connect, credsAuthenticator, headers, type NatsConnection, nkeyAuthenticator } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { createNatsStore, openDoor } from "#adapters/nats/mod.ts";
+import { createNatsStore, openIngress } from "#adapters/nats/mod.ts";
 import { eventually } from "#test/contracts/store/opened.ts";
 import { storeContract } from "#test/contracts/store.ts";
 import { backInService, recovered, startScene } from "#test/e2e/lab.ts";
@@ -95,7 +95,7 @@ for (const [name, program] of Object.entries(natsServers())) {
         const store = await createNatsStore({ servers: server.url, site: "apart", auth: made.worker });
         const taken: string[] = [];
         const refused: string[] = [];
-        const inside = await openDoor({
+        const inside = await openIngress({
           ...{ servers: server.url, site: "apart", auth: made.worker },
           async accept(type, key) {
             taken.push(`${type} ${key}`);

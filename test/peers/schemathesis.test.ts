@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
-import { createFakeDesk, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
+import { createFakeOperator, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
 import { tokens } from "#test/adapters/http/rig.ts";
 import { peer } from "./peer.ts";
 
@@ -24,7 +24,7 @@ test.skipIf(!schemathesis)(
   "Schemathesis finds only answers that the OpenAPI document has, and nothing that breaks the API",
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "schemathesis-"));
-    const operator = createFakeDesk();
+    const operator = createFakeOperator();
     operator.begin("parked", { status: "parked" });
     operator.write("parked", parkedFact());
     operator.ask({ run: "parked" });

@@ -95,15 +95,15 @@ export interface Process {
 /** How often a process looks at the site, and says that it lives, in milliseconds. */
 export interface Pace {
   readonly lookMs: Readonly<Record<"nodes" | "serving" | "power" | "talos", number>>;
-  readonly leases: { readonly beatMs: number; readonly ttlMs: number };
+  readonly leases: { readonly heartbeatMs: number; readonly ttlMs: number };
 }
 
 /** The program looks every second. That would cost more than all the rest of a quiet day. */
 export const paces = {
   /** For histories drawn at random: the more there are, the better. */
-  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 300_000 }, leases: { beatMs: 20_000, ttlMs: 65_000 } },
+  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 300_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
   /** For defects that show only when a process is there in the right moment. */
-  close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000 }, leases: { beatMs: 4000, ttlMs: 15_000 } },
+  close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000 }, leases: { heartbeatMs: 4000, ttlMs: 15_000 } },
 } satisfies Record<string, Pace>;
 
 /** Starts the program as `lightsout serve` puts it together, over the ports of a simulated world. */

@@ -104,7 +104,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),
-    room: (machine, signal) => readSpareCapacity(access, machine, signal),
+    spareCapacity: (machine, signal) => readSpareCapacity(access, machine, signal),
     servingRequests: (signal) => readServingRequests(client, signal),
     // The request names a Node. The permit names the machine for which the request was checked.
     approveServing: (request, permit) => approveServing(client, permit.machine, request, permit),

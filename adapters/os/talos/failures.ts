@@ -72,15 +72,15 @@ export function asTalosError(attempt: Attempt, error: unknown): Error {
 
 /** Creates the error for a status that the machine returned. */
 function answered(attempt: Attempt, code: Code, message: string): Error {
-  const said = `${Code[code] ?? code}${message ? `: ${shorten(message)}` : ""}`;
+  const detail = `${Code[code] ?? code}${message ? `: ${shorten(message)}` : ""}`;
   const create = (): LightsoutError => {
-    if (code === Code.Unimplemented) return new UnsupportedError(attempt.machine, attempt.operation, `the machine answered ${said}`);
+    if (code === Code.Unimplemented) return new UnsupportedError(attempt.machine, attempt.operation, `the machine answered ${detail}`);
     const refused = refusals[code];
-    if (refused) return talosError({ ...attempt, sent: false }, refused, `the machine answered ${said}`);
-    if (code === Code.DeadlineExceeded) return talosError(attempt, "LO_TALOS_TIMEOUT", `the machine answered ${said}`);
-    if (temporary.includes(code)) return talosError(attempt, "LO_TALOS_UNREACHABLE", `the machine answered ${said}`);
+    if (refused) return talosError({ ...attempt, sent: false }, refused, `the machine answered ${detail}`);
+    if (code === Code.DeadlineExceeded) return talosError(attempt, "LO_TALOS_TIMEOUT", `the machine answered ${detail}`);
+    if (temporary.includes(code)) return talosError(attempt, "LO_TALOS_UNREACHABLE", `the machine answered ${detail}`);
     // Talos reports most of its own failures as Unknown or Internal, no matter how much it had done before.
-    return talosError(attempt, "LO_TALOS_REFUSED", `the machine answered ${said}`);
+    return talosError(attempt, "LO_TALOS_REFUSED", `the machine answered ${detail}`);
   };
   const error = create();
   answers.set(error, { code, message });
@@ -97,7 +97,7 @@ const certificateAlert = /_ALERT_((?:NO|BAD|UNSUPPORTED|UNKNOWN)_(?:CERTIFICATE|
 function brokenError(attempt: Attempt, error: unknown): DeviceError {
   const code = nodeCode(error);
   const why = [code, error instanceof ConnectError ? error.rawMessage : error instanceof Error ? error.message : String(error)];
-  const said = shorten([...new Set(why.filter(Boolean))].join(" "));
+  const detail = shorten([...new Set(why.filter(Boolean))].join(" "));
   const alert = certificateAlert
     .exec(code ?? "")?.[1]
     ?.replaceAll("_", " ")
@@ -113,7 +113,7 @@ function brokenError(attempt: Attempt, error: unknown): DeviceError {
   return talosError(
     attempt,
     "LO_TALOS_UNREACHABLE",
-    attempt.sent ? `the connection ended before the answer: ${said}` : said,
+    attempt.sent ? `the connection ended before the answer: ${detail}` : detail,
     undefined,
     error,
   );

@@ -125,8 +125,8 @@ function redirect(reply: Reply, origin: string, machine: string, operation: stri
 
 /** Milliseconds to wait before the next request, at most 30 s; `undefined` without a valid `Retry-After`. */
 export function retryAfter(reply: Reply, clock: Clock): number | undefined {
-  const said = reply.header("retry-after")?.trim();
-  if (!said) return undefined;
-  const ms = /^\d+$/.test(said) ? Number(said) * 1000 : Date.parse(said) - clock.now();
+  const header = reply.header("retry-after")?.trim();
+  if (!header) return undefined;
+  const ms = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - clock.now();
   return Number.isFinite(ms) ? Math.min(Math.max(0, ms), longestWaitMs) : undefined;
 }

@@ -160,22 +160,23 @@ function codeOf(error: unknown): string {
 
 function judge(error: unknown, reached: boolean): { code: DeviceErrorCode; message: string; hint?: string } {
   const code = codeOf(error);
-  const said = error instanceof Error ? error.message : String(error);
+  const detail = error instanceof Error ? error.message : String(error);
   const name = error instanceof Error ? error.name : "";
   if (code.startsWith("ERR_SSL_")) {
-    return { code: "LO_BMC_UNREACHABLE", message: `TLS failed: ${said}`, hint: "An old BMC may need tls.legacy for this machine" };
+    return { code: "LO_BMC_UNREACHABLE", message: `TLS failed: ${detail}`, hint: "An old BMC may need tls.legacy for this machine" };
   }
   if (/CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|ERR_TLS/.test(code)) {
-    return { code: "LO_BMC_CERTIFICATE", message: said, hint: "Set tls.ca to the CA that signed it, or tls.pin to its fingerprint" };
+    return { code: "LO_BMC_CERTIFICATE", message: detail, hint: "Set tls.ca to the CA that signed it, or tls.pin to its fingerprint" };
   }
   if (/Timeout|Abort/.test(name) || code.endsWith("_TIMEOUT")) {
     return reached
       ? { code: "LO_BMC_TIMEOUT", message: "no answer in time" }
       : { code: "LO_BMC_UNREACHABLE", message: "no connection in time", hint: "Check the BMC's address, power and network" };
   }
-  if (error instanceof TooLongError) return { code: "LO_BMC_PROTOCOL", message: said, hint: "Clear the BMC's log, or update its firmware" };
+  if (error instanceof TooLongError)
+    return { code: "LO_BMC_PROTOCOL", message: detail, hint: "Clear the BMC's log, or update its firmware" };
   if (code.startsWith("HPE_") || code.startsWith("UND_ERR_HEADERS")) {
-    return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${said}` };
+    return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${detail}` };
   }
-  return { code: "LO_BMC_UNREACHABLE", message: said || code || "no answer", hint: "Check the BMC's address, power and network" };
+  return { code: "LO_BMC_UNREACHABLE", message: detail || code || "no answer", hint: "Check the BMC's address, power and network" };
 }

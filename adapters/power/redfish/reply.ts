@@ -35,8 +35,8 @@ export function notesOf(body: unknown): readonly Note[] {
 /** Status and first message as one short line. Hides `secret`, in case the BMC echoes it. */
 export function summarize(status: number, body: unknown, secret: string): string {
   const note = notesOf(body)[0];
-  const said = note ? `${status} ${[note.key, note.message].filter((part) => part !== "").join(": ")}` : String(status);
-  return (secret.length > 3 ? said.replaceAll(secret, "***") : said).replace(/\s+/g, " ").slice(0, 300);
+  const detail = note ? `${status} ${[note.key, note.message].filter((part) => part !== "").join(": ")}` : String(status);
+  return (secret.length > 3 ? detail.replaceAll(secret, "***") : detail).replace(/\s+/g, " ").slice(0, 300);
 }
 
 /** Temporary conditions: the request can be retried later. */

@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from "node:crypto";
 import { approvalDecided, approvalRequested } from "../../catalogue/approval.ts";
-import { type CloudEvent, speakerOf, stableId } from "../../define-event.ts";
+import { type CloudEvent, senderOf, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, RefusedError } from "../../errors.ts";
 import { type Entry, type Fact, sourceOfRun } from "../../journal.ts";
@@ -8,7 +8,7 @@ import { canonical, type Json } from "../../json.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
 import type { StepMemory } from "./memory.ts";
-import { patiently } from "./waits.ts";
+import { retryStore } from "./waits.ts";
 
 /** The digest of a plan. It binds a decision to exactly the plan that was shown. */
 const planDigest = (plan: Json): string => createHash("sha256").update(canonical(plan)).digest("hex").slice(0, 16);
@@ -86,7 +86,7 @@ export async function decide(context: RunContext, step: string, question: Questi
   const isOpen = before?.is === "asked" && before.except === question.except;
   const asked = isOpen ? before : await ask(context, step, digest, question);
   const { nonce, plan, from, until } = asked;
-  await patiently(context, () =>
+  await retryStore(context, () =>
     runtime.bus.publish(
       approvalRequested,
       { run: context.name.run, step, nonce, digest, ask: asked.ask, plan: plan as never, from, until: new Date(until).toISOString() },
@@ -111,7 +111,7 @@ async function ask(context: RunContext, step: string, digest: string, question: 
     from: question.from ?? approvers,
     ...(question.except === undefined ? {} : { except: question.except }),
     until: clock.now() + question.withinMs,
-    position: await patiently(context, () => bus.position()),
+    position: await retryStore(context, () => bus.position()),
   } as const;
   await context.journal.append(asked);
   return asked;
@@ -122,7 +122,7 @@ async function answer(context: RunContext, asked: Asked, withinMs: number): Prom
   const { bus, clock } = context.runtime;
   const { step, nonce, digest, until, except } = asked;
   const end = clock.mono() + Math.min(Math.max(0, until - clock.now()), withinMs);
-  const requests = await patiently(context, () => bus.since(approvalRequested, context.name.run, asked.position));
+  const requests = await retryStore(context, () => bus.since(approvalRequested, context.name.run, asked.position));
   const request = requests.find(({ event }) => event.data.nonce === nonce);
   // The store dates both the question and the answer, so no worker's clock decides whether an answer was in time.
   const inTime = (received: number) => request !== undefined && received <= request.received + withinMs;
@@ -130,14 +130,14 @@ async function answer(context: RunContext, asked: Asked, withinMs: number): Prom
   const mayDecide = ({ data, lsactor }: CloudEvent<{ readonly approve: boolean }>) =>
     !data.approve || except === undefined || (lsactor !== undefined && lsactor !== except);
   for (;;) {
-    const answers = await patiently(context, () => bus.since(approvalDecided, context.name.run, asked.position));
+    const answers = await retryStore(context, () => bus.since(approvalDecided, context.name.run, asked.position));
     const mine = answers.find(
       ({ event, received }) =>
         event.data.step === step && event.data.nonce === nonce && event.data.digest === digest && inTime(received) && mayDecide(event),
     );
     if (mine) {
       const { approve, note } = mine.event.data;
-      return { is: "decided", step, digest, approved: approve, ...speakerOf(mine.event), ...(note === undefined ? {} : { note }) };
+      return { is: "decided", step, digest, approved: approve, ...senderOf(mine.event), ...(note === undefined ? {} : { note }) };
     }
     if (await isOvertaken(context, asked)) return { is: "decided", step, digest, approved: false, who: overtaken };
     if (clock.mono() >= end) return { is: "decided", step, digest, approved: false, who: noAnswer };
@@ -149,5 +149,5 @@ async function answer(context: RunContext, asked: Asked, withinMs: number): Prom
 async function isOvertaken(context: RunContext, { position }: Asked): Promise<boolean> {
   const { name, runtime, spec } = context;
   const { overtakenBy } = spec;
-  return overtakenBy !== undefined && (await patiently(context, () => runtime.bus.since(overtakenBy, name.key, position))).length > 0;
+  return overtakenBy !== undefined && (await retryStore(context, () => runtime.bus.since(overtakenBy, name.key, position))).length > 0;
 }

@@ -78,7 +78,7 @@ export async function judge(
   const { journal, runtime, control, spec } = context;
   control.boundary();
   const intent = intentOf(context, step, act, observed);
-  const never = await foreseen(runtime.guards, intent);
+  const never = await laterRefusals(runtime.guards, intent);
   const verdicts = never.length > 0 ? never : await askGuards(runtime.guards, intent);
   // A run that takes the machine over changes the ledger first, which can make the guards object. If this run was ended for that reason
   // meanwhile, the end takes priority over the verdicts.
@@ -124,7 +124,7 @@ export async function judge(
  * Asks before the first act whether a guard would refuse a later one, so that a machine is not taken out of service for something that
  * cannot be done to it. A guard that would only wait or ask does not count, because it may allow the act by then.
  */
-export async function foreseen(guards: readonly Guard[], intent: ActIntent): Promise<Verdict[]> {
+export async function laterRefusals(guards: readonly Guard[], intent: ActIntent): Promise<Verdict[]> {
   if (!intent.first) return [];
   const later = intent.function.certain.filter((verb) => verb !== intent.verb);
   const lasting = guards.filter(({ reserves }) => !reserves);

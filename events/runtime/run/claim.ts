@@ -5,7 +5,7 @@ import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import type { Contender } from "../function.ts";
 import { leave } from "./finish.ts";
-import { limited, patiently, pauseOf } from "./waits.ts";
+import { limited, pauseOf, retryStore } from "./waits.ts";
 
 /** How soon a run that waits for its machine checks again if the machine's release does not wake it. The interval grows with the wait. */
 const lookAgainMs = 5000;
@@ -22,18 +22,18 @@ export async function claimMachine(context: RunContext): Promise<void> {
   let noted = false;
   const since = runtime.clock.now();
   for (;;) {
-    const taken = await patiently(context, () => runtime.claims.take(machine, claim));
+    const taken = await retryStore(context, () => runtime.claims.take(machine, claim));
     if (taken.mine) break;
     const { holder } = taken;
-    const { entries } = await patiently(context, () => readJournal(runtime.store, holder.subject));
+    const { entries } = await retryStore(context, () => readJournal(runtime.store, holder.subject));
     if (entries.length === 0 || isFinished(entries)) {
       // The holder's worker may have died before it updated the ledger, so what the holder left is recorded before its claim is passed on.
-      await patiently(context, () => leave(runtime, { ...holder, key: machine }, machine, entries));
-      await patiently(context, () => runtime.claims.pass(machine, holder.run, claim));
+      await retryStore(context, () => leave(runtime, { ...holder, key: machine }, machine, entries));
+      await retryStore(context, () => runtime.claims.pass(machine, holder.run, claim));
       continue;
     }
     if (givesWay(runtime, { function: spec.id, event: context.event, entries: journal.entries }, holder, entries)) {
-      await patiently(context, () =>
+      await retryStore(context, () =>
         runtime.bus.publish(
           runSuperseded,
           { run: holder.run, by: name.run, function: spec.id },
@@ -101,13 +101,13 @@ async function takeOverWhatIsLeft(context: RunContext, machine: string): Promise
   const { runtime, journal, name } = context;
   // A resumed run has its turn already, so nothing is written: the run has to reach its outcome even on a full disk.
   const turn = () => runtime.ledger.change(machine, (now) => (now.turn === name.run ? now : { ...now, turn: name.run }));
-  const { left, unsettled } = await patiently(context, turn);
+  const { left, unsettled } = await retryStore(context, turn);
   if (left && left.run !== name.run) {
     if (!journal.entries.some((entry) => entry.is === "inherited" && entry.from === left.run)) {
       const { run: from, ...rest } = left;
       await journal.append({ is: "inherited", from, ...rest });
     }
-    await patiently(context, () =>
+    await retryStore(context, () =>
       runtime.ledger.change(machine, ({ left: now, ...rest }) => (now && now.run !== left.run ? { ...rest, left: now } : rest)),
     );
   }
@@ -120,7 +120,7 @@ async function takeOverWhatIsLeft(context: RunContext, machine: string): Promise
       await context.control.wait(until - runtime.clock.mono());
       context.control.boundary();
     }
-    await patiently(context, () =>
+    await retryStore(context, () =>
       runtime.ledger.change(machine, ({ unsettled: now, ...rest }) =>
         now && now.run !== unsettled.run ? { ...rest, unsettled: now } : rest,
       ),

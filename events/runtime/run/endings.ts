@@ -10,15 +10,15 @@ import type { FunctionSpec } from "../function.ts";
 import type { End } from "./control.ts";
 
 /** Returns how an event in the store ends this run, if there is such an event. The run's worker may not have received it yet. */
-export async function endSaid(context: RunContext): Promise<End | undefined> {
+export async function requestedEnd(context: RunContext): Promise<End | undefined> {
   const { name, position, runtime, spec } = context;
   const { bus } = runtime;
-  const said: readonly StoredEvent[][] = await Promise.all([
+  const events: readonly StoredEvent[][] = await Promise.all([
     bus.since<unknown>(runCancelRequested as never, name.run, position),
     bus.since<unknown>(runSuperseded as never, name.run, position),
     ...(spec.cancelOn ? [bus.since(spec.cancelOn, name.key, position)] : []),
   ]);
-  const [first] = said.flat().sort((a, b) => a.position - b.position);
+  const [first] = events.flat().sort((a, b) => a.position - b.position);
   return first ? endOf(first, spec, name) : await orderEnded(context);
 }
 

@@ -125,7 +125,7 @@ async function release({ journal, name, runtime }: RunContext): Promise<void> {
   await runtime.bus.publish(runReleased, { run: name.run, function: name.function }, { id, source }).catch(() => undefined);
 }
 
-/** Retries until `work` succeeds. Unlike `patiently`, it does not stop when the run is ended, because what follows the end must be done. */
+/** Retries until `work` succeeds. Unlike `retryStore`, it does not stop when the run is ended, because what follows the end must be done. */
 async function persist<Answer>(context: RunContext, work: () => Promise<Answer>): Promise<Answer> {
   const { clock, log } = context.runtime;
   for (let attempt = 0; ; attempt += 1) {

@@ -4,7 +4,7 @@ import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
 import { isAdmitted, mintPermit, type Permit } from "../permit.ts";
 import { intentOf } from "./ask-guards.ts";
-import { endSaid } from "./endings.ts";
+import { requestedEnd } from "./endings.ts";
 import { limited } from "./waits.ts";
 
 /** The result of performing an act. */
@@ -125,7 +125,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
   const objection = async (): Promise<string | undefined> => {
     const about = intentOf(context, step, { machine, verb }, observed);
     const [end, ours, ...verdicts] = await Promise.all([
-      endSaid(context),
+      requestedEnd(context),
       writing === undefined || journal.stillOurs(),
       ...runtime.guards.map(async (guard) => guard.atGate?.(about)),
     ]);

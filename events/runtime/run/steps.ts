@@ -12,7 +12,7 @@ import { judge, wouldHold } from "./ask-guards.ts";
 import { RunEnd } from "./control.ts";
 import type { StepMemory } from "./memory.ts";
 import { gateDeadlineMs } from "./perform.ts";
-import { countdown, deadline, limited, outage, outageMs, patiently, probeOnce } from "./waits.ts";
+import { countdown, deadline, limited, outage, outageMs, probeOnce, retryStore } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const awayEveryMs = 10_000;
@@ -59,7 +59,7 @@ export function createStep(pass: StepMemory): Step {
         const before = pass.done(name);
         if (before) return before.result as never;
         const { halted, left, outage: countOutage } = await countdown(context, name, milliseconds(within));
-        let position = wakeOn ? await patiently(context, () => runtime.bus.position()) : 0;
+        let position = wakeOn ? await retryStore(context, () => runtime.bus.position()) : 0;
         let shown = name;
         for (;;) {
           const looked = await probeOnce(context, probe, Math.max(milliseconds(every), 5000));
@@ -84,7 +84,7 @@ export function createStep(pass: StepMemory): Step {
             await control.wait(wait);
             control.boundary();
             if (!wakeOn) continue;
-            const news = await patiently(context, () => runtime.bus.since(wakeOn, context.name.key, position));
+            const news = await retryStore(context, () => runtime.bus.since(wakeOn, context.name.key, position));
             position = news.at(-1)?.position ?? position;
             if (news.length > 0) break;
           }
@@ -109,7 +109,7 @@ export function createStep(pass: StepMemory): Step {
         const from = waitPosition(journal.entries);
         const left = await deadline(context, name, milliseconds(within));
         for (;;) {
-          const news = await patiently(context, () => runtime.bus.since(event, context.name.key, from));
+          const news = await retryStore(context, () => runtime.bus.since(event, context.name.key, from));
           const match = news.find((item) => where?.(item.event.data) ?? true);
           if (match || left() <= 0) {
             await pass.record(name, match?.event.data as Json | undefined, match?.position);
@@ -139,8 +139,8 @@ export function createStep(pass: StepMemory): Step {
         // An event that a run emits keeps the name of the person who ordered the run.
         const { lsactor: actor } = context.event;
         const about = { id, by: actor ?? source, emitted: true } as const;
-        await patiently(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
-        await patiently(context, () => runtime.bus.publish(event, data, { id, source, actor }));
+        await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
+        await retryStore(context, () => runtime.bus.publish(event, data, { id, source, actor }));
         await pass.record(name, undefined);
       }),
   };
@@ -250,7 +250,7 @@ async function asOwner(context: RunContext): Promise<void> {
   const { clock } = runtime;
   for (;;) {
     let asked = { mono: 0, wall: 0 };
-    const ours = await patiently(context, () => {
+    const ours = await retryStore(context, () => {
       asked = { mono: clock.mono(), wall: clock.now() };
       return journal.stillOurs();
     });

@@ -124,7 +124,7 @@ export async function limited<Result>(
 }
 
 /** Retries a store request until the store answers. An unreachable store delays a run but does not make it fail. */
-export async function patiently<Result>(context: RunContext, ask: () => Promise<Result>): Promise<Result> {
+export async function retryStore<Result>(context: RunContext, ask: () => Promise<Result>): Promise<Result> {
   for (let attempt = 0; ; attempt += 1) {
     context.control.boundary();
     try {

@@ -1,5 +1,5 @@
 import type { StoredEvent } from "../../bus.ts";
-import { type StoredCloudEvent, speakerOf } from "../../define-event.ts";
+import { type StoredCloudEvent, senderOf } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
 import { createJournal, type Entry, type Journal, RunLostError, type Word } from "../../journal.ts";
 import type { Runs } from "../../runs.ts";
@@ -108,7 +108,7 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
     );
     if (control.ended) execute(one, async () => undefined);
     else if (word) {
-      execute(one, () => journal.append({ is: "word", step: parked.step, word: word.event.data.word, ...speakerOf(word.event) }));
+      execute(one, () => journal.append({ is: "word", step: parked.step, word: word.event.data.word, ...senderOf(word.event) }));
     }
   };
 

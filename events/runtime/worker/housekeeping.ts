@@ -7,7 +7,7 @@ const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 
 /** How long finished runs and dead letters are kept. */
-export interface Keeping {
+export interface Retention {
   /** How long finished runs stay readable. Default 90 days. */
   readonly finishedMs: number;
   /**
@@ -21,10 +21,10 @@ export interface Keeping {
   readonly letters: number;
 }
 
-export const keeping: Keeping = { finishedMs: 90 * dayMs, lastEntryMs: 365 * dayMs, lettersMs: 90 * dayMs, letters: 10_000 };
+export const defaultRetention: Retention = { finishedMs: 90 * dayMs, lastEntryMs: 365 * dayMs, lettersMs: 90 * dayMs, letters: 10_000 };
 
 /** Removes old runs and dead letters once an hour, until `halted` aborts. */
-export async function tidyEveryHour(runtime: RuntimeContext, runs: Runs, keep: Keeping, halted: AbortSignal): Promise<void> {
+export async function tidyEveryHour(runtime: RuntimeContext, runs: Runs, keep: Retention, halted: AbortSignal): Promise<void> {
   while (!halted.aborted) {
     await runtime.clock.sleep(hourMs, halted).catch(() => undefined);
     if (halted.aborted) return;
@@ -44,7 +44,7 @@ const atOnce = 50;
  * Removes runs that finished long ago. The last journal entry of each run stays, so that sending its event again still starts nothing.
  * Journals of unfinished runs are never touched, however old. The index has finished runs in the order in which they finished.
  */
-async function tidyRuns({ store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">, { finishedMs }: Keeping): Promise<void> {
+async function tidyRuns({ store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">, { finishedMs }: Retention): Promise<void> {
   const before = clock.now() - finishedMs;
   for (;;) {
     const records = await log.read("runs", ">", { limit: atOnce });
@@ -57,7 +57,7 @@ async function tidyRuns({ store: { log }, clock }: Pick<RuntimeContext, "clock" 
 }
 
 /** Removes index entries whose run has not started for a day: its event was lost. */
-async function tidyUnstarted({ store, clock }: Pick<RuntimeContext, "clock" | "store">, _: Keeping, runs: Runs): Promise<void> {
+async function tidyUnstarted({ store, clock }: Pick<RuntimeContext, "clock" | "store">, _: Retention, runs: Runs): Promise<void> {
   for (const { run, subject, updatedAt } of await runs.open()) {
     if (clock.now() - Date.parse(updatedAt) < dayMs) continue;
     if ((await store.log.last("journal", subject)) === undefined) await runs.drop(run);
@@ -70,7 +70,7 @@ async function tidyUnstarted({ store, clock }: Pick<RuntimeContext, "clock" | "s
  */
 async function tidyLastEntries(
   { store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">,
-  { finishedMs, lastEntryMs }: Keeping,
+  { finishedMs, lastEntryMs }: Retention,
 ): Promise<void> {
   const before = clock.now() - Math.max(finishedMs, lastEntryMs);
   for (let after = 0; ; ) {
@@ -88,7 +88,7 @@ async function tidyLastEntries(
 /** Removes dead letters that are too old or too many. */
 async function tidyDeadLetters(
   { store: { log }, clock }: Pick<RuntimeContext, "clock" | "store">,
-  { letters, lettersMs }: Keeping,
+  { letters, lettersMs }: Retention,
 ): Promise<void> {
   const before = clock.now() - lettersMs;
   const end = (await log.position("dead")) + 1;

@@ -5,7 +5,7 @@ import { runFinished, runSuperseded } from "../../catalogue/run.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../run/control.ts";
 import { endOf } from "../run/endings.ts";
-import { patiently } from "../run/waits.ts";
+import { retryStore } from "../run/waits.ts";
 import type { ActiveRun, ActiveRuns } from "./active-runs.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 
@@ -37,9 +37,9 @@ export function createRunSignals(
   let knownAfter = Number.POSITIVE_INFINITY;
 
   const stored = async ({ name, position, spec }: RunContext): Promise<StoredEvent[]> => {
-    const said: Promise<StoredEvent[]>[] = words.map((word) => bus.since<unknown>(word as never, name.run, position));
-    if (spec.cancelOn) said.push(bus.since(spec.cancelOn, name.key, position));
-    return (await Promise.all(said)).flat().sort((a, b) => a.position - b.position);
+    const events: Promise<StoredEvent[]>[] = words.map((word) => bus.since<unknown>(word as never, name.run, position));
+    if (spec.cancelOn) events.push(bus.since(spec.cancelOn, name.key, position));
+    return (await Promise.all(events)).flat().sort((a, b) => a.position - b.position);
   };
 
   return {
@@ -61,8 +61,8 @@ export function createRunSignals(
     async catchUp(one) {
       const { context } = one;
       try {
-        const said = context.position >= knownAfter ? recent : await patiently(context, () => stored(context));
-        for (const item of said) passOn(one, item);
+        const events = context.position >= knownAfter ? recent : await retryStore(context, () => stored(context));
+        for (const item of events) passOn(one, item);
       } catch (error) {
         // The run was ended while the store was unreachable, so earlier events no longer matter.
         if (!(error instanceof RunEnd)) throw error;

@@ -38,7 +38,7 @@ export async function adoptOrphans(parts: WorkerParts, times: LeaseTimes): Promi
       orphans.wanted();
       runtime.log.note("warn", `looking for orphaned runs failed: ${explain(error)}`);
     });
-    await runtime.clock.sleep(times.beatMs, halted).catch(() => undefined);
+    await runtime.clock.sleep(times.heartbeatMs, halted).catch(() => undefined);
   }
 }
 

@@ -14,7 +14,7 @@ import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts"
 import { createSlots } from "../slots.ts";
 import { type Accepted, accept, type Prepare } from "./accept.ts";
 import { createActiveRuns } from "./active-runs.ts";
-import { type Keeping, keeping, tidyEveryHour } from "./housekeeping.ts";
+import { defaultRetention, type Retention, tidyEveryHour } from "./housekeeping.ts";
 import { startIntake } from "./intake.ts";
 import { createWorkerLease } from "./lease.ts";
 import { createOrphanScan } from "./orphan-scan.ts";
@@ -49,7 +49,7 @@ export interface WorkerOptions {
   readonly approvals?: Approvals;
   readonly leases?: LeaseTimes;
   /** Overrides the default times for which finished runs and dead letters are kept. */
-  readonly keep?: Partial<Keeping>;
+  readonly keep?: Partial<Retention>;
   readonly replay?: boolean;
 }
 
@@ -133,7 +133,7 @@ export function createWorker(options: WorkerOptions): Worker {
       stops.push(await store.kv.watch("leases", orphans.saw));
       await rebuildIndex(runtime, runs);
       void adoptOrphans(parts, leases);
-      void tidyEveryHour(runtime, runs, { ...keeping, ...options.keep }, halted.signal);
+      void tidyEveryHour(runtime, runs, { ...defaultRetention, ...options.keep }, halted.signal);
       stops.push(await startIntake(parts));
     },
     async stop() {

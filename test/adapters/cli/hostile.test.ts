@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { type CliHooks, createCli, createPrinter, type InitMachine } from "#adapters/cli/mod.ts";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { createFakeDesk, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
+import { createFakeOperator, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
 import { evil, foreign } from "./evil.ts";
 
 /** What programs read, and people only through them. */
@@ -43,7 +43,7 @@ const hooks: Omit<CliHooks, "out" | "err" | "env"> = {
 async function createTerminal() {
   vi.stubEnv("FORCE_COLOR", "1");
   onTestFinished(() => void vi.unstubAllEnvs());
-  const operator = createFakeDesk();
+  const operator = createFakeOperator();
   const app = createApp(operator, { tokens: [] });
   const fetch = async (request: Request) => {
     const reply = await app.fetch(request);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { createKey, fingerprintOf, type KeyPair, readPair, signOwn } from "#adapters/http/certificate.ts";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
-import { createFakeDesk, finishedFact } from "#test/adapters/http/operator.ts";
+import { createFakeOperator, finishedFact } from "#test/adapters/http/operator.ts";
 import { tokens } from "#test/adapters/http/rig.ts";
 import { createRig } from "./rig.ts";
 
@@ -22,7 +22,7 @@ async function start(options: { pair?: KeyPair; answers?: readonly string[]; env
   const folder = mkdtempSync(join(tmpdir(), "lightsout-login-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const seen: (string | undefined)[] = [];
-  const operator = createFakeDesk();
+  const operator = createFakeOperator();
   const app = createApp(operator, { tokens, onUse: (token) => void seen.push(token) });
   const served = await serveHttp(app, { listen: "127.0.0.1:0", certificate: pair });
   onTestFinished(() => served.close());

@@ -2,7 +2,7 @@ import { afterEach } from "vitest";
 import { type CliHooks, createCli, printable } from "#adapters/cli/mod.ts";
 import { type AppOptions, createApp, type Served, serveHttp } from "#adapters/http/mod.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
-import { createFakeDesk } from "#test/adapters/http/operator.ts";
+import { createFakeOperator } from "#test/adapters/http/operator.ts";
 
 const open: Served[] = [];
 afterEach(async () => {
@@ -18,7 +18,7 @@ export interface Ran {
 
 /** A command line over a real server that serves a fake operator. Whoever answers is the person at the terminal. */
 export async function createRig(options: { app?: Partial<AppOptions>; hooks?: Partial<CliHooks>; answers?: readonly string[] } = {}) {
-  const operator = createFakeDesk();
+  const operator = createFakeOperator();
   const served = await serveHttp(createApp(operator, { tokens: [], ...options.app }), { listen: "127.0.0.1:0" });
   open.push(served);
   const asked: string[] = [];

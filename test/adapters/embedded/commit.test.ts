@@ -6,7 +6,7 @@ import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
 import { newPlace } from "./place.ts";
 
 test("a refused append does not affect other writes in the same commit", async () => {
-  const store = await createEmbeddedStore({ path: await newPlace(), site: "test", room: { reserve: 65_536 } });
+  const store = await createEmbeddedStore({ path: await newPlace(), site: "test", diskSpace: { reserve: 65_536 } });
   onTestFinished(() => store.close());
   await store.log.append("journal", "a", 0);
   const answers = await Promise.all([
@@ -57,7 +57,7 @@ test("a write that throws is undone alone, and nothing is confirmed or visible b
 });
 
 test("closing rejects writes that are not committed yet", async () => {
-  const store = await createEmbeddedStore({ path: await newPlace(), site: "test", room: { reserve: 65_536 } });
+  const store = await createEmbeddedStore({ path: await newPlace(), site: "test", diskSpace: { reserve: 65_536 } });
   const pending = store.log.append("events", "a", 1);
   const answer = expect(pending).rejects.toMatchObject({ code: "LO_STORE_CLOSED" });
   await store.close();

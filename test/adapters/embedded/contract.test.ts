@@ -6,7 +6,7 @@ import { storeContract } from "#test/contracts/store.ts";
 
 storeContract("embedded", async () => {
   const folder = await mkdtemp(join(tmpdir(), "lightsout-"));
-  const open = () => createEmbeddedStore({ path: join(folder, "store.db"), site: "test", room: { reserve: 65_536 } });
+  const open = () => createEmbeddedStore({ path: join(folder, "store.db"), site: "test", diskSpace: { reserve: 65_536 } });
   const first = await open();
   let store = first;
   return {

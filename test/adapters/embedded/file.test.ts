@@ -7,7 +7,7 @@ import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
 import { eventually, gate, range } from "#test/contracts/store/opened.ts";
 import { newPlace } from "./place.ts";
 
-const openAt = (path: string, site = "test") => createEmbeddedStore({ path, site, room: { reserve: 65_536 } });
+const openAt = (path: string, site = "test") => createEmbeddedStore({ path, site, diskSpace: { reserve: 65_536 } });
 
 function edit(path: string, sql: string): void {
   const db = new DatabaseSync(path);
@@ -99,7 +99,7 @@ test("removes the access of other users to a store and logs that, but does not c
   await (await openAt(path)).close();
   await chmod(path, 0o644);
   const notes: string[] = [];
-  const store = await createEmbeddedStore({ path, site: "test", room: { reserve: 65_536 }, note: (text) => notes.push(text) });
+  const store = await createEmbeddedStore({ path, site: "test", diskSpace: { reserve: 65_536 }, note: (text) => notes.push(text) });
   await store.log.append("events", "a.b", "secret");
   expect(Object.values(await modes(path))).toEqual([0o600, 0o600, 0o600]);
   expect(notes[0]).toBe(`${path} could be read by other users of this host (mode 0644); now only its owner can read it`);

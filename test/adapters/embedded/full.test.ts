@@ -11,7 +11,7 @@ const full = { code: "LO_STORE_FULL", message: expect.stringMatching(/the disk i
 
 test("when disk space is low, events are refused, but outcomes, claims and leases are written", async () => {
   const path = await newPlace();
-  const store = await createEmbeddedStore({ path, site: "test", room: { floor: Number.MAX_SAFE_INTEGER, reserve: 65_536 } });
+  const store = await createEmbeddedStore({ path, site: "test", diskSpace: { floor: Number.MAX_SAFE_INTEGER, reserve: 65_536 } });
   onTestFinished(() => store.close());
   const answers = await Promise.allSettled([
     store.log.append("events", "a", 1),
@@ -33,7 +33,7 @@ test("on a full disk, the reserve is released for the journal, and restored when
   const folder = await smallDisk(context, 12);
   if (!folder) return context.skip("this user may not mount a tmpfs");
   const path = join(folder, "store.db");
-  const store = await createEmbeddedStore({ path, site: "test", room: { floor: 0, reserve: 2 ** 20 } });
+  const store = await createEmbeddedStore({ path, site: "test", diskSpace: { floor: 0, reserve: 2 ** 20 } });
   onTestFinished(() => store.close());
   expect(existsSync(`${path}.reserve`)).toBe(true);
   await store.log.append("events", "before", 1);
@@ -61,7 +61,7 @@ test("on a full disk, the reserve is released for the journal, and restored when
   await store.log.append("events", "after", 1);
   expect(existsSync(`${path}.reserve`)).toBe(true);
   await store.close();
-  const again = await createEmbeddedStore({ path, site: "test", room: { floor: 0, reserve: 2 ** 20 } });
+  const again = await createEmbeddedStore({ path, site: "test", diskSpace: { floor: 0, reserve: 2 ** 20 } });
   expect((await again.log.read("journal", "run.a")).map((record) => record.data)).toEqual(journaled);
   await again.close();
 });

@@ -36,7 +36,7 @@ test("everything that was acknowledged before a kill -9 is there afterwards, and
     // The last line may have been cut by the kill, but a longer number than was written cannot come of it.
     const acknowledged = writer.said.map(Number).filter((seq) => seq > 0);
     const claims = writer.said.flatMap((line) => /^claim (\d+)$/.exec(line)?.[1] ?? []).map(Number);
-    const store = await createEmbeddedStore({ path, site: "test", room: { reserve: 65_536 } });
+    const store = await createEmbeddedStore({ path, site: "test", diskSpace: { reserve: 65_536 } });
     const kept = await store.log.read("journal", ">");
     const seqs = new Set(kept.map((record) => record.seq));
     expect(acknowledged.filter((seq) => !seqs.has(seq))).toEqual([]);
@@ -51,7 +51,7 @@ test("everything that was acknowledged before a kill -9 is there afterwards, and
 test("a second process is refused with the owner's pid and what to do, and can open the store when the first one is gone", async () => {
   const path = await newPlace();
   const writer = await startWriter(path);
-  const open = () => createEmbeddedStore({ path, site: "test", room: { reserve: 65_536 } });
+  const open = () => createEmbeddedStore({ path, site: "test", diskSpace: { reserve: 65_536 } });
   const refusal = await open().catch((error: unknown) => error);
   expect(refusal).toMatchObject({ code: "LO_STORE_OWNED", hint: expect.stringContaining("HTTP") });
   expect(String(refusal)).toContain(`${path} belongs to another process`);

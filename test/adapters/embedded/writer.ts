@@ -2,7 +2,7 @@
 import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
 
 const path = process.argv[2] ?? "";
-const store = await createEmbeddedStore({ path, site: "test", room: { reserve: 65_536 } });
+const store = await createEmbeddedStore({ path, site: "test", diskSpace: { reserve: 65_536 } });
 let number = (await store.log.position("journal")) + 1;
 process.stdout.write("ready\n");
 for (;;) {

@@ -6,7 +6,7 @@ import { createApp, serveHttp } from "#adapters/http/mod.ts";
 import { createArms, createAssets, createNetboot } from "#adapters/netboot/mod.ts";
 import { type Clock, createMemoryStore, systemClock } from "#events";
 import { fill, temporaryFolder } from "#test/adapters/netboot/rig.ts";
-import { createFakeDesk } from "./operator.ts";
+import { createFakeOperator } from "./operator.ts";
 
 const MiB = 1024 * 1024;
 /** More than the kernel keeps for a connection that nobody reads: whoever read as much in between was written to. */
@@ -104,7 +104,7 @@ test("a client that does not read its boot file is disconnected, and uses little
 });
 
 test("a client that follows a run without reading is disconnected; others still get events", async () => {
-  const operator = createFakeDesk();
+  const operator = createFakeOperator();
   const app = createApp(operator, { tokens: [], heartbeatMs: 5 });
   onTestFinished(() => app.endStreams());
   const { ask, passes, sockets } = await serve(app.fetch);

@@ -2,11 +2,11 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { createApp, serveHttp } from "#adapters/http/mod.ts";
-import { createFakeDesk } from "./operator.ts";
+import { createFakeOperator } from "./operator.ts";
 
 /** What a user of this host gets from a server without tokens. */
 async function asked(uid: number, method: string, path: string): Promise<{ status: number; text: string }> {
-  const server = await serveHttp(createApp(createFakeDesk(), { tokens: [] }), { listen: "127.0.0.1:0" });
+  const server = await serveHttp(createApp(createFakeOperator(), { tokens: [] }), { listen: "127.0.0.1:0" });
   onTestFinished(() => server.close());
   const { host, port } = new URL(server.url);
   const body = '{"reason":"no"}';
@@ -26,7 +26,7 @@ test("without tokens the user that runs Lightsout may do everything", async () =
 test.skipIf(own !== 0)(
   "without tokens a client that disconnects at once is not treated as root, although the system lists it as such",
   async () => {
-    const operator = createFakeDesk();
+    const operator = createFakeOperator();
     const server = await serveHttp(createApp(operator, { tokens: [] }), { listen: "127.0.0.1:0" });
     onTestFinished(() => server.close());
     const { host, port } = new URL(server.url);

@@ -11,7 +11,7 @@ import {
 } from "#events";
 
 /** An operator in memory that remembers what it was told. Its runs are written by the test. */
-export interface FakeDesk extends OperatorApi {
+export interface FakeOperator extends OperatorApi {
   readonly accepted: Incoming[];
   readonly planned: Incoming[];
   /** Lights that were asked for. */
@@ -63,14 +63,14 @@ export const machineRow: MachineRow = {
   objections: [{ against: ["recovery"], guard: "trust", says: "ask", reason: "For r740-01, trust is ask" }],
 };
 
-export function createFakeDesk(): FakeDesk {
+export function createFakeOperator(): FakeOperator {
   const runs = new Map<string, { summary: RunSummary; journal: Entry[] }>();
   const listeners = new Map<string, Set<(entry: Entry, seq: number) => void>>();
   const accepted: Incoming[] = [];
   const planned: Incoming[] = [];
-  const lit: FakeDesk["lit"] = [];
+  const lit: FakeOperator["lit"] = [];
   const questions: Question[] = [];
-  let state: Parameters<FakeDesk["set"]>[0] = {};
+  let state: Parameters<FakeOperator["set"]>[0] = {};
   let next: readonly string[] = [];
 
   const check = (incoming: Incoming) => {

@@ -3,7 +3,7 @@ import { createDocument } from "#adapters/http/openapi/document.ts";
 import { routes } from "#adapters/http/routes/mod.ts";
 import { tokenDigest } from "#adapters/http/token.ts";
 import { builtinEvents } from "#events";
-import { createFakeDesk, type FakeDesk } from "./operator.ts";
+import { createFakeOperator, type FakeOperator } from "./operator.ts";
 import { createReferee } from "./referee.ts";
 
 export const roles: readonly Role[] = ["viewer", "operator", "admin"];
@@ -24,7 +24,7 @@ const referee = createReferee(createDocument(routes, { version: "0.0.0", events:
  */
 export function createRig(
   { lawless = false, ...options }: Partial<AppOptions> & { lawless?: boolean } = {},
-  operator: FakeDesk = createFakeDesk(),
+  operator: FakeOperator = createFakeOperator(),
 ) {
   const app = createApp(operator, { tokens: [], ...options });
   const raw = async (

@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import { type AppOptions, createApp, type Served, serveHttp } from "#adapters/http/mod.ts";
-import { createFakeDesk, type FakeDesk, finishedFact, parkedFact } from "./operator.ts";
+import { createFakeOperator, type FakeOperator, finishedFact, parkedFact } from "./operator.ts";
 import { tokens } from "./rig.ts";
 
 const open: Served[] = [];
@@ -12,7 +12,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((served) => served.close()));
 });
 
-async function serve(operator: FakeDesk = createFakeDesk(), options: Partial<AppOptions> = {}, listen = "127.0.0.1:0") {
+async function serve(operator: FakeOperator = createFakeOperator(), options: Partial<AppOptions> = {}, listen = "127.0.0.1:0") {
   const served = await serveHttp(createApp(operator, { tokens: [], ...options }), { listen });
   open.push(served);
   return { ...served, operator, port: Number(new URL(served.url).port) };
@@ -249,7 +249,7 @@ describe("a run's events", () => {
   });
 
   it("are dropped for a client that does not read them, and its connection is closed", async () => {
-    const operator = createFakeDesk();
+    const operator = createFakeOperator();
     const app = createApp(operator, { tokens: [] });
     operator.begin("run-1");
     await app.request("/v1/runs/run-1/events");

@@ -1,46 +1,46 @@
 import { headers } from "@nats-io/transport-node";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { parseKnock } from "#adapters/nats/envelope.ts";
+import { parseEnvelope } from "#adapters/nats/envelope.ts";
 import { encodeToken } from "#events";
 
-const door = "lightsout.lab.in";
+const prefix = "lightsout.lab.in";
 const bytes = (value: unknown) => new TextEncoder().encode(typeof value === "string" ? value : JSON.stringify(value));
 
 function parse(subject: string, value: unknown, head: Record<string, string> = {}) {
   const list = headers();
   for (const [name, text] of Object.entries(head)) list.set(name, text);
-  return parseKnock(door, { subject, data: bytes(value), headers: list });
+  return parseEnvelope(prefix, { subject, data: bytes(value), headers: list });
 }
 
 describe("plain JSON", () => {
   test("takes type and key from the subject, decoded", () => {
-    expect(parse(`${door}.power-cycle.${encodeToken("node 1.lab")}`, { reason: "stuck" })).toEqual({
-      knock: { type: "power-cycle", key: "node 1.lab", body: { reason: "stuck" } },
+    expect(parse(`${prefix}.power-cycle.${encodeToken("node 1.lab")}`, { reason: "stuck" })).toEqual({
+      envelope: { type: "power-cycle", key: "node 1.lab", body: { reason: "stuck" } },
     });
-    expect(parse(`${door}.scale-up`, "")).toEqual({ knock: { type: "scale-up", key: "", body: {} } });
+    expect(parse(`${prefix}.scale-up`, "")).toEqual({ envelope: { type: "scale-up", key: "", body: {} } });
   });
   test("is refused with a reason if it is not JSON or names no event type", () => {
-    expect(parse(`${door}.power-cycle.n1`, "{oops")).toEqual({ why: "the message is not JSON" });
-    expect(parse(door, {})).toEqual({ why: expect.stringContaining("names no event type") });
-    expect(parse(`${door}.a`, `"${"x".repeat(300_000)}"`)).toEqual({ why: expect.stringContaining("300002 bytes") });
+    expect(parse(`${prefix}.power-cycle.n1`, "{oops")).toEqual({ why: "the message is not JSON" });
+    expect(parse(prefix, {})).toEqual({ why: expect.stringContaining("names no event type") });
+    expect(parse(`${prefix}.a`, `"${"x".repeat(300_000)}"`)).toEqual({ why: expect.stringContaining("300002 bytes") });
   });
 });
 
 test.each(["two\nlines", "x".repeat(257), "half \ud83d"])("a CloudEvent's id must be one line of limited length: %j", (id) => {
   const event = { specversion: "1.0", type: "node-lost", source: "monitor", id, data: {} };
-  expect(parse(door, event, { "Content-Type": "application/cloudevents+json" })).toEqual({ why: expect.stringContaining("one line") });
+  expect(parse(prefix, event, { "Content-Type": "application/cloudevents+json" })).toEqual({ why: expect.stringContaining("one line") });
 });
 
 describe("CloudEvents", () => {
   const event = { specversion: "1.0", type: "node-lost", subject: "n1", source: "monitor", id: "7", data: { machine: "n1" } };
-  const knock = { type: "node-lost", key: "n1", body: { machine: "n1" }, origin: { source: "monitor", id: "7" } };
+  const envelope = { type: "node-lost", key: "n1", body: { machine: "n1" }, origin: { source: "monitor", id: "7" } };
   test("can be structured", () => {
-    expect(parse(door, event, { "Content-Type": "application/cloudevents+json; charset=utf-8" })).toEqual({ knock });
+    expect(parse(prefix, event, { "Content-Type": "application/cloudevents+json; charset=utf-8" })).toEqual({ envelope });
   });
   test("can be binary, with percent-encoded headers in any case", () => {
     const head = { "Ce-Specversion": "1.0", "ce-type": "node-lost", "ce-subject": "n%31", "CE-Source": "monitor", "ce-id": "7" };
-    expect(parse(`${door}.ignored`, { machine: "n1" }, head)).toEqual({ knock });
+    expect(parse(`${prefix}.ignored`, { machine: "n1" }, head)).toEqual({ envelope });
   });
   test.each([
     [{ specversion: "0.3" }, /specversion is "0.3"/],
@@ -48,7 +48,7 @@ describe("CloudEvents", () => {
     [{ source: undefined }, /no source or no id/],
     [{ subject: 4 }, /subject is not a text/],
   ])("are refused with %j", (change, why) => {
-    expect(parse(door, { ...event, ...change }, { "content-type": "application/cloudevents+json" })).toEqual({
+    expect(parse(prefix, { ...event, ...change }, { "content-type": "application/cloudevents+json" })).toEqual({
       why: expect.stringMatching(why),
     });
   });
@@ -64,9 +64,9 @@ test("any bytes with any headers are accepted or refused with a reason", () => {
     fc.property(fc.oneof(fc.uint8Array(), fc.json().map(bytes)), fc.dictionary(name, value), fc.string(), (data, head, tail) => {
       const list = headers();
       for (const [key, text] of Object.entries(head)) list.set(key, text);
-      const parsed = parseKnock(door, { subject: `${door}.${tail}`, data, headers: list });
+      const parsed = parseEnvelope(prefix, { subject: `${prefix}.${tail}`, data, headers: list });
       if ("why" in parsed) expect(parsed.why).not.toBe("");
-      else expect(parsed.knock.type).not.toBe("");
+      else expect(parsed.envelope.type).not.toBe("");
     }),
   );
 });

@@ -34,8 +34,8 @@ test("promise 7: a dead worker counts as alive for one lease, by the observer's 
   const died = rig.clock.mono();
   await rig.untilLine(sleepy, id, "fenced");
   const after = rig.clock.mono() - died;
-  expect(after).toBeGreaterThanOrEqual(leaseTimes.ttlMs - leaseTimes.beatMs);
-  expect(after).toBeLessThan(leaseTimes.ttlMs + 3 * leaseTimes.beatMs);
+  expect(after).toBeGreaterThanOrEqual(leaseTimes.ttlMs - leaseTimes.heartbeatMs);
+  expect(after).toBeLessThan(leaseTimes.ttlMs + 3 * leaseTimes.heartbeatMs);
   await rig.untilLine(sleepy, id, "finished ok");
   const entries = await rig.entries(sleepy, id);
   const fenced = entries.findIndex((entry) => entry.is === "fenced");
@@ -169,7 +169,7 @@ test("promise 7: a worker that stops hands over its runs at once", async () => {
   const asked = rig.clock.mono();
   await first.worker.stop();
   await rig.untilLine(sleepy, id, "fenced");
-  expect(rig.clock.mono() - asked).toBeLessThanOrEqual(leaseTimes.beatMs + 1000);
+  expect(rig.clock.mono() - asked).toBeLessThanOrEqual(leaseTimes.heartbeatMs + 1000);
   await rig.untilLine(sleepy, id, "finished ok");
 });
 

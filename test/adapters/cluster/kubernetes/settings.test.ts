@@ -72,23 +72,23 @@ const pod = (name: string, node: string | undefined, requests: object, spec: obj
 test("checks room on other nodes by requests, selectors and taints", async () => {
   const { api, cluster } = await createRack();
   api.put("pods", pod("small", "w1", { cpu: "500m", memory: "1Gi" }));
-  expect(await cluster.room("m1")).toEqual({ fits: true, why: "1 pods fit on 1 other nodes" });
+  expect(await cluster.spareCapacity("m1")).toEqual({ fits: true, why: "1 pods fit on 1 other nodes" });
   api.put("pods", pod("large", "w1", { cpu: "40" }));
-  expect(await cluster.room("m1")).toEqual({ fits: false, why: "no other node has room for default/large" });
+  expect(await cluster.spareCapacity("m1")).toEqual({ fits: false, why: "no other node has room for default/large" });
   api.remove("pods", "large", "default");
   api.put("pods", pod("picky", "w1", {}, { nodeSelector: { zone: "b" } }));
-  expect((await cluster.room("m1")).why).toContain("default/picky");
+  expect((await cluster.spareCapacity("m1")).why).toContain("default/picky");
   api.remove("pods", "picky", "default");
   api.put("pods", pod("filler", "w2", { cpu: "31800m" }));
-  expect((await cluster.room("m1")).why).toContain("default/small");
+  expect((await cluster.spareCapacity("m1")).why).toContain("default/small");
   api.remove("pods", "filler", "default");
   const other = api.node("w2");
   api.put("nodes", { ...other, spec: { ...other.spec, taints: [{ key: "dedicated", value: "gpu", effect: "NoSchedule" }] } } as never);
-  expect((await cluster.room("m1")).fits).toBe(false);
+  expect((await cluster.spareCapacity("m1")).fits).toBe(false);
   api.put("pods", pod("small", "w1", { cpu: "500m" }, { tolerations: [{ key: "dedicated", operator: "Exists" }] }));
-  expect((await cluster.room("m1")).fits).toBe(true);
+  expect((await cluster.spareCapacity("m1")).fits).toBe(true);
   api.personCordons("w2");
-  expect((await cluster.room("m1")).fits).toBe(false);
+  expect((await cluster.spareCapacity("m1")).fits).toBe(false);
 });
 
 test("finds the Kubernetes components of a machine by their images and the kubelet's version", async () => {

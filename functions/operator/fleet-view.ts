@@ -15,17 +15,17 @@ import {
   recordsIn,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { lately } from "../guards/lately.ts";
+import { cached } from "../guards/cached.ts";
 
-/** The sources that guards and lists read: live, or as `lookAt` returns them. */
-export interface Sight {
+/** The sources that guards and lists read: live, or as `viewFleet` returns them. */
+export interface FleetSources {
   readonly runtime: RuntimeContext;
   readonly runs: Runs;
   readonly ports: Ports;
 }
 
 /** The state of the fleet, as it is shown. */
-export interface Look extends Sight {
+export interface FleetView extends FleetSources {
   /** The Nodes by machine; `undefined` while the cluster does not answer. */
   readonly nodes: ReadonlyMap<string, NodeView> | undefined;
   /** Machines whose BMC does not answer. */
@@ -44,11 +44,11 @@ const few = 20;
  * them. With `live`, asks the cluster and the BMCs of these machines now. For display only: before an act, guards read for themselves, and their requests
  * take priority over these.
  */
-export async function lookAt(
-  { runtime, ports }: Sight,
+export async function viewFleet(
+  { runtime, ports }: FleetSources,
   machines: readonly string[],
   { live = false }: { readonly live?: boolean } = {},
-): Promise<Look> {
+): Promise<FleetView> {
   const { clock, picture } = runtime;
   const store = withJournalsOnce(await picture.read());
   const records = recordsIn(store, clock, 0);
@@ -195,9 +195,9 @@ function etcdForAWhile(talos: TalosMachines, clock: Clock): TalosMachines {
     const etcd = (): TalosEtcd => talos.of(machine).etcd;
     const signal = () => AbortSignal.timeout(patienceMs);
     return {
-      members: lately(clock, async () => etcd().members(signal()), etcdMs),
-      alarms: lately(clock, async () => etcd().alarms(signal()), etcdMs),
-      status: lately(clock, async () => etcd().status(signal()), etcdMs),
+      members: cached(clock, async () => etcd().members(signal()), etcdMs),
+      alarms: cached(clock, async () => etcd().alarms(signal()), etcdMs),
+      status: cached(clock, async () => etcd().status(signal()), etcdMs),
     };
   });
   const shown: TalosMachines = {

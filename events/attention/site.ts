@@ -1,13 +1,13 @@
-import type { AttentionEntry, Matter } from "../attention.ts";
 import type { Incident } from "../incidents.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { PowerSeen } from "../power-seen.ts";
 import type { RunSummary } from "../runs.ts";
 import type { FunctionSpec } from "../runtime/function.ts";
 import type { Hold } from "../settings.ts";
+import type { AttentionEntry, NewEntry } from "./list.ts";
 
 /** Something that needs a person after it has lasted for a while. */
-export interface Found extends Matter {
+export interface Found extends NewEntry {
   /** How long it must last without a break before it is listed. Default 0. */
   readonly afterMs?: number;
 }

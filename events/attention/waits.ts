@@ -1,6 +1,6 @@
-import type { AttentionEntry } from "../attention.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, type Hold } from "../settings.ts";
+import type { AttentionEntry } from "./list.ts";
 import { type Found, isDown, listed, patienceMs, type SiteRecords } from "./site.ts";
 
 /** Runs that wait for the same thing. */
@@ -11,7 +11,7 @@ interface Wait {
 }
 
 /** Runs that wait for something that does not happen by itself, and freezes and holds that may have been forgotten. */
-export function mattersOfWaits(site: SiteRecords): Found[] {
+export function entriesOfWaits(site: SiteRecords): Found[] {
   const waits = waitsOf(site);
   return [...[...waits].flatMap(([id, wait]) => ofWait(id, wait, site)), ...ofPeople(waits, site)];
 }

@@ -17,7 +17,7 @@ export interface WrittenBmc {
 }
 
 /** What a BMC reports about its machine. */
-export interface Met {
+export interface BmcReading {
   readonly state: PowerStatus;
   readonly identity: BmcIdentity;
   readonly about: BmcAbout;
@@ -27,7 +27,7 @@ export interface Met {
  * Logs in to a BMC with the settings for the file, reads its data and logs out. Throws the error of the BMC, such as `LO_BMC_AUTH` or
  * `LO_BMC_UNREACHABLE`.
  */
-export async function meet(name: string, bmc: WrittenBmc, login: Login, withinMs: number): Promise<Met> {
+export async function readBmc(name: string, bmc: WrittenBmc, login: Login, withinMs: number): Promise<BmcReading> {
   const text = stringify({ machines: [{ name, bmc }] });
   const { machines } = parseConfig(text, { file: name, folder: ".", env: { [login.variable]: login.password } });
   const noPins = { get: () => undefined, set: () => undefined };

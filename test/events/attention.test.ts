@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { mattersOfMachines } from "#events/matters/machines.ts";
-import type { SiteRecords } from "#events/matters/site.ts";
+import { entriesOfMachines } from "#events/attention/machines.ts";
+import type { SiteRecords } from "#events/attention/site.ts";
 
 const since = "2026-01-01T00:00:00.000Z";
 
@@ -28,7 +28,7 @@ const site = {
 } as unknown as SiteRecords;
 
 test("a silent BMC is urgent if its machine is down, because nobody else can bring it back", () => {
-  expect(mattersOfMachines(site)).toMatchObject([
+  expect(entriesOfMachines(site)).toMatchObject([
     {
       severity: "urgent",
       machines: ["gpu-01"],
@@ -43,7 +43,7 @@ test("a machine that is half installed is listed with its remedy, also while a r
   const half = { kind: "half-installed", machine: "gpu-01", undo: "lightsout rebuild gpu-01" } as const;
   const [run] = site.runs;
   const waits = { ...run, guard: "budget", obligations: [half] } as SiteRecords["runs"][number];
-  expect(mattersOfMachines({ ...site, power: new Map(), runs: [waits] })).toMatchObject([
+  expect(entriesOfMachines({ ...site, power: new Map(), runs: [waits] })).toMatchObject([
     { id: "left/gpu-01", severity: "urgent", commands: ["lightsout rebuild gpu-01", "lightsout why gpu-01"] },
   ]);
 });

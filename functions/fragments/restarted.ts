@@ -45,10 +45,10 @@ export const onSince =
 
 /** The boot id that the machine's Node reports; `null` if the cluster does not answer or has no such Node. */
 export const bootIdNow = async (machine: string, ports: Pick<Ports, "cluster">, signal: AbortSignal): Promise<string | null> =>
-  (await nodeUnlessAway(machine, ports, signal))?.bootID ?? null;
+  (await nodeIfReachable(machine, ports, signal))?.bootID ?? null;
 
 /** A machine's Node; `undefined` if there is none or the cluster does not answer. */
-export async function nodeUnlessAway(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {
+export async function nodeIfReachable(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal) {
   try {
     return await cluster.node(machine, signal);
   } catch (error) {

@@ -1,4 +1,3 @@
-import type { KeptEntry, Matter } from "../attention.ts";
 import type { Clock } from "../clock.ts";
 import { explain } from "../errors.ts";
 import type { Incident } from "../incidents.ts";
@@ -9,11 +8,12 @@ import { isPowerKey, type PowerSeen } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/run/control.ts";
-import { standingWords } from "../settings.ts";
+import { activeSettings } from "../settings.ts";
 import type { Bucket, Stop } from "../store.ts";
-import { mattersOfMachines } from "./machines.ts";
+import type { KeptEntry, NewEntry } from "./list.ts";
+import { entriesOfMachines } from "./machines.ts";
 import type { Found, Place, SiteRecords } from "./site.ts";
-import { mattersOfWaits } from "./waits.ts";
+import { entriesOfWaits } from "./waits.ts";
 
 /** Returns what needs a person now. If a source rejects, its entries on the list stay as they are. */
 export type Source = () => Promise<readonly Found[]>;
@@ -35,7 +35,7 @@ export function keepAttention(options: {
   readonly runtime: RuntimeContext;
   readonly placeOf: (machine: string) => Place | undefined;
   readonly sources: Readonly<Record<string, Source>>;
-  readonly own: () => readonly Matter[];
+  readonly own: () => readonly NewEntry[];
 }): Stop {
   const { runtime, own, placeOf } = options;
   const { attention, clock, log, picture, store } = runtime;
@@ -50,7 +50,7 @@ export function keepAttention(options: {
   const ofStore: Source = async () => {
     const told = (await listed()).filter(({ source }) => source === undefined);
     const site = { ...(await readSite(runtime, placeOf)), told };
-    return [...mattersOfWaits(site), ...mattersOfMachines(site)];
+    return [...entriesOfWaits(site), ...entriesOfMachines(site)];
   };
   const sources = Object.entries({ store: ofStore, ...options.sources }).map(([name, find]) => ({
     name,
@@ -70,9 +70,9 @@ export function keepAttention(options: {
   /** Whether the list may have entries from `own`. Their source is named after this worker. */
   let hasOwnEntries = false;
   const settleOwn = async () => {
-    const matters = own();
-    if (matters.length > 0 || hasOwnEntries) await attention.settle(`${ofWorker}${runtime.worker()}`, matters);
-    hasOwnEntries = matters.length > 0;
+    const current = own();
+    if (current.length > 0 || hasOwnEntries) await attention.settle(`${ofWorker}${runtime.worker()}`, current);
+    hasOwnEntries = current.length > 0;
   };
   const settleAll = async () => {
     const workers = (await workersOf(store)).toSorted();
@@ -82,8 +82,8 @@ export function keepAttention(options: {
     const said = new Set(entries.flatMap(({ source }) => source ?? []));
     for (const { find, lasting, name } of sources) {
       const found = await find().catch((error: unknown) => trouble(`cannot find out what needs a person (${name})`, error));
-      const matters = found && lasting(found, ids);
-      if (matters && (matters.length > 0 || said.has(name))) await attention.settle(name, matters);
+      const current = found && lasting(found, ids);
+      if (current && (current.length > 0 || said.has(name))) await attention.settle(name, current);
     }
     const gone = [...said].filter((name) => name.startsWith(ofWorker) && !workers.includes(name.slice(ofWorker.length)));
     for (const name of gone) await attention.settle(name, []);
@@ -111,12 +111,12 @@ export function keepAttention(options: {
 /** Keeps only what has lasted long enough to be listed, and what is on the list already. */
 function createLasting(clock: Clock) {
   let firstSeen: ReadonlyMap<string, number> = new Map();
-  return (found: readonly Found[], listed: ReadonlySet<string>): Matter[] => {
+  return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
     const now = clock.mono();
     firstSeen = new Map(found.map(({ id }) => [id, firstSeen.get(id) ?? now]));
     return found
       .filter(({ afterMs = 0, id }) => listed.has(id) || now - (firstSeen.get(id) ?? now) >= afterMs)
-      .map(({ afterMs: _, ...matter }) => matter);
+      .map(({ afterMs: _, ...entry }) => entry);
   };
 }
 
@@ -141,7 +141,7 @@ async function readSite(
     ledger: byMachine(ledger),
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
     power: byMachine(seen, ({ key }) => isPowerKey(key)),
-    ...standingWords(settings, now),
+    ...activeSettings(settings, now),
     specs,
     placeOf,
   };

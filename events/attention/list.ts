@@ -1,7 +1,7 @@
-import type { Clock } from "./clock.ts";
-import { canonical } from "./json.ts";
-import { createRecords } from "./records.ts";
-import { type EventStore, encodeToken } from "./store.ts";
+import type { Clock } from "../clock.ts";
+import { canonical } from "../json.ts";
+import { createRecords } from "../records.ts";
+import { type EventStore, encodeToken } from "../store.ts";
 
 /** Something that needs a person. The entry stays on the list until its cause is over. */
 export interface AttentionEntry {
@@ -24,18 +24,18 @@ export interface AttentionEntry {
 }
 
 /** An entry as passed to `raise`. By default, `since` is the time when the entry was first raised. */
-export type Matter = Omit<AttentionEntry, "since"> & Partial<Pick<AttentionEntry, "since">>;
+export type NewEntry = Omit<AttentionEntry, "since"> & Partial<Pick<AttentionEntry, "since">>;
 
 /** The durable list of what needs a person. */
 export interface Attention {
   /** Sorted by severity, then by age: urgent entries first, and among equals the oldest. */
   all(): Promise<AttentionEntry[]>;
   /** Adds an entry, or updates the one with the same id. `since` stays unless a new one is given. An unchanged entry is not written. */
-  raise(entry: Matter): Promise<void>;
+  raise(entry: NewEntry): Promise<void>;
   /** Removes an entry because its cause is over. */
   end(id: string): Promise<void>;
   /** Replaces all entries of one source by these. Entries of other sources are left alone, even if they have the same id. */
-  settle(source: string, matters: readonly Matter[]): Promise<void>;
+  settle(source: string, current: readonly NewEntry[]): Promise<void>;
 }
 
 /** An entry as it is stored, with the source that keeps it up to date, if there is one. */
@@ -44,10 +44,10 @@ export type KeptEntry = AttentionEntry & { readonly source?: string };
 export function createAttention(store: EventStore, clock: Clock): Attention {
   const records = createRecords<KeptEntry>(store.kv, "attention");
   const kept = async () => (await records.all()).map(({ value }) => value);
-  const raise = (matter: Matter & { readonly source?: string }) =>
-    records.change(encodeToken(matter.id), (now) => {
-      if (matter.source !== undefined && now && now.source !== matter.source) return undefined;
-      const next = nextOf(now, matter, clock);
+  const raise = (entry: NewEntry & { readonly source?: string }) =>
+    records.change(encodeToken(entry.id), (now) => {
+      if (entry.source !== undefined && now && now.source !== entry.source) return undefined;
+      const next = nextOf(now, entry, clock);
       return now && canonical(now) === canonical(next) ? undefined : next;
     });
   return {
@@ -60,14 +60,14 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
     async end(id) {
       await records.change(encodeToken(id), () => null);
     },
-    async settle(source, matters) {
+    async settle(source, current) {
       const before = new Map((await kept()).map((entry) => [entry.id, entry]));
-      for (const matter of matters) {
-        const now = before.get(matter.id);
-        const next = { ...matter, source };
+      for (const entry of current) {
+        const now = before.get(entry.id);
+        const next = { ...entry, source };
         if (!now || canonical(now) !== canonical(nextOf(now, next, clock))) await raise(next);
       }
-      const wanted = new Set(matters.map(({ id }) => id));
+      const wanted = new Set(current.map(({ id }) => id));
       for (const { id, source: whose } of before.values()) {
         if (whose === source && !wanted.has(id))
           await records.change(encodeToken(id), (now) => (now?.source === source ? null : undefined));
@@ -76,9 +76,9 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
   };
 }
 
-const nextOf = (now: KeptEntry | undefined, matter: Matter, clock: Clock): KeptEntry => ({
-  ...matter,
-  since: matter.since ?? now?.since ?? new Date(clock.now()).toISOString(),
+const nextOf = (now: KeptEntry | undefined, entry: NewEntry, clock: Clock): KeptEntry => ({
+  ...entry,
+  since: entry.since ?? now?.since ?? new Date(clock.now()).toISOString(),
 });
 
 const severities: readonly AttentionEntry["severity"][] = ["urgent", "normal", "news"];

@@ -1,24 +1,24 @@
 import { hostname } from "node:os";
-import { openDoor } from "#adapters/nats/mod.ts";
+import { openIngress } from "#adapters/nats/mod.ts";
 import { explain, type Json, LightsoutError, type RuntimeLog, type Stop, type Worker } from "#events";
 import { keepRefused } from "../functions/operator/dead-letters.ts";
 import type { StoreConfig } from "./schema.ts";
 import { natsAddress } from "./stores.ts";
 
 /** The name that events record for the interface through which they arrived. */
-export const doorHere = (kind: "http" | "nats"): string => `${kind}@${hostname()}`;
+export const ingressName = (kind: "http" | "nats"): string => `${kind}@${hostname()}`;
 
 /**
  * Accepts events that other programs publish to `lightsout.<site>.in.<type>.<key>`. Refused events go to the dead letters with the reason.
  */
-export async function openNatsDoor(
+export async function openNatsIngress(
   store: Extract<StoreConfig, { kind: "nats" }>,
   site: string,
   worker: Worker,
   log: RuntimeLog,
 ): Promise<Stop> {
-  const name = doorHere("nats");
-  const door = await openDoor({
+  const name = ingressName("nats");
+  const ingress = await openIngress({
     ...natsAddress(store),
     site,
     async accept(type, key, body, origin) {
@@ -35,7 +35,7 @@ export async function openNatsDoor(
     },
     reject: keepRefused(worker.runtime, log),
   });
-  return () => door.close();
+  return () => ingress.close();
 
   /** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */
   function named(key: string, body: Json): Json {

@@ -6,7 +6,7 @@ import { covers } from "../settings.ts";
 import { byPlace, type Found, isDown, isOff, patienceMs, type SiteRecords } from "./site.ts";
 
 /** Machines that are down and that no run takes care of, machines that wait for a person's decision, and BMCs that do not answer. */
-export function mattersOfMachines(site: SiteRecords): Found[] {
+export function entriesOfMachines(site: SiteRecords): Found[] {
   const busy = new Set(site.runs.filter((run) => looksAfter(run, site)).map(({ key }) => key));
   const unattended = (machine: string) => isDown(machine, site) && !busy.has(machine) && !site.ledger.get(machine)?.quarantine;
   return [
