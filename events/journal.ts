@@ -62,7 +62,14 @@ export type Fact =
       readonly obligations: readonly Obligation[];
     }
   | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number }
-  | { readonly is: "failed"; readonly step: string; readonly attempt: number; readonly error: string }
+  | {
+      readonly is: "failed";
+      readonly step: string;
+      readonly attempt: number;
+      readonly error: string;
+      /** The code of a refusal that the handler has caught. The step is not tried again. */
+      readonly refused?: string;
+    }
   | {
       readonly is: "waiting";
       readonly step: string;

@@ -8,6 +8,11 @@ export interface LedgerEntry extends DesiredPower {
   readonly machine: string;
   /** Set while the machine must be left alone, until a person releases it. */
   readonly quarantine?: { readonly reason: string; readonly run: string; readonly since: string };
+  /**
+   * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines
+   * would start a second cluster. So it is kept off until it is rebuilt, or a person confirms that it may start.
+   */
+  readonly oldEtcd?: { readonly snapshot: string };
   /** The run that claimed the machine last and has not finished there. Only this run may record what it left; delayed workers cannot. */
   readonly turn?: string;
   /** The marks that a run left, for the next run on the machine. */
@@ -37,6 +42,10 @@ export interface Ledger {
   /** Replaces the entry by the result of `change`. Writes nothing if `change` returns the same object. */
   change(machine: string, change: (now: LedgerEntry) => LedgerEntry): Promise<LedgerEntry>;
 }
+
+/** Why a machine with `oldEtcd` is kept off. */
+export const oldEtcdText = ({ snapshot }: NonNullable<LedgerEntry["oldEtcd"]>): string =>
+  `it was off during the restore of ${snapshot}, and its etcd data could start a second cluster`;
 
 /** Power is read every few minutes, so it can take this long until a power-off by a run is seen. */
 const seenLateMs = 10 * 60_000;

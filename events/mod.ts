@@ -69,7 +69,7 @@ export { canonical } from "./json.ts";
 export { filterAsync, keepLooking, lookAtEach, spread } from "./keep-looking.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
-export { createLedger, switchedOffBy } from "./ledger.ts";
+export { createLedger, oldEtcdText, switchedOffBy } from "./ledger.ts";
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";

@@ -144,8 +144,8 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
   const open = known.flatMap((incident) => (incident?.state === "open" && !incident.ended ? [incident] : []));
   const begin = async (incident: Incident) => {
     const { machine } = incident;
-    const { want, quarantine } = await runtime.ledger.of(machine);
-    if (want === "off" || quarantine) return;
+    const { oldEtcd, quarantine, want } = await runtime.ledger.of(machine);
+    if (want === "off" || oldEtcd || quarantine) return;
     const present = await begun(runtime, incident);
     // Read last, because a run that acts is in the index before it starts.
     const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(run.event.type));

@@ -33,7 +33,7 @@ export interface ChildRuns {
 }
 
 /** Functions of which only one run works at a time. The others wait for their turn. */
-type Queue = "rollout" | "kubernetes-upgrade";
+export type Queue = "rollout" | "kubernetes-upgrade" | "etcd-restore";
 
 /** A step that starts child runs, and the question that a person must approve before it. */
 export interface Given {

@@ -1,35 +1,34 @@
-import { type Act, DeviceError, etcdBootstrapRequested, type Observation, RefusedError, type Step } from "#events";
+import { type Act, DeviceError, etcdBootstrapRequested, type Observation, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { onlyIf } from "./fragments/agreed.ts";
 import { etcdAnywhere } from "./fragments/etcd.ts";
 import { memberHealthy } from "./fragments/joined.ts";
+import { demandRestorable, uploadSnapshot } from "./fragments/restore.ts";
 
-type Starting = Pick<Ports, "inventory" | "power" | "talos" | "snapshots">;
+type Starting = Pick<Ports, "inventory" | "power" | "talos">;
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */
 export default defineFunction(
   {
     id: "etcd-bootstrap",
     on: etcdBootstrapRequested,
-    uses: ["inventory", "power", "talos", "snapshots"],
+    uses: ["inventory", "power", "talos", "snapshots", "cluster", "restrictions"],
     acts: ["bootstrap"],
     timeout: "2h",
   },
   async ({ event, step, ports }) => {
-    const { machine, snapshot } = event.data;
+    const { agreed, machine, snapshot } = event.data;
     // If the machine has etcd data, etcd starts by itself, but only some time after the machine has booted.
     await step.sleep("give etcd the time to start where it lives", "2m");
-    if (snapshot !== undefined) await uploadSnapshot(machine, snapshot, step, ports);
-    const { result, seen } = await step.act("start etcd", startEtcd(machine, snapshot !== undefined, ports), { attempts: 60 });
+    if (snapshot !== undefined) await uploadSnapshot(machine, snapshot, agreed?.sha256, step, ports);
+    const start = startEtcd(machine, snapshot !== undefined, ports);
+    const act = agreed ? onlyIf((signal) => demandRestorable(machine, agreed.identity, ports, signal), start) : start;
+    const { result, seen } = await step.act("start etcd", act, { attempts: 60 });
     if (snapshot !== undefined && result === "already")
       throw new RefusedError(`${snapshot} was not restored: ${seen}`, { hint: "Somebody else has started etcd" });
     await memberHealthy(machine, step, ports);
   },
 );
-
-async function uploadSnapshot(machine: string, snapshot: string, step: Step, ports: Starting): Promise<void> {
-  const upload = (signal: AbortSignal) => ports.talos.of(machine).etcd.upload(ports.snapshots.read(snapshot, signal), signal);
-  await step.run("hand the snapshot over", upload, { timeout: "30m" });
-}
 
 /** Timeout for the last check before etcd is started. */
 const lookMs = 2000;
@@ -59,6 +58,8 @@ function startEtcd(machine: string, recover: boolean, ports: Starting): Act {
       if (now.is === "somewhere") throw new DeviceError("LO_TALOS_REFUSED", about, now.why);
       return (await ports.talos.of(machine).bootstrap(permit, { recover })).answer;
     },
+    // Machines that are off and an API that is down answer only by their timeouts.
+    timeout: "60s",
     settle: "15m",
     every: "5s",
     patient: true,

@@ -1,7 +1,9 @@
 import { installRequested, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { agreedTo, type Question } from "./fragments/agreed.ts";
+import { disarmEarlier } from "./fragments/arm.ts";
 import { isAgreed } from "./fragments/cluster-plan.ts";
-import { agreedTo, type DiskPlan, isAsShown, planDisks } from "./fragments/disks.ts";
+import { type DiskPlan, isAsShown, planDisks } from "./fragments/disks.ts";
 import { demandIdle } from "./fragments/idle.ts";
 import { demandNoErrors, type Idle, installMachine, prepareBoot } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
@@ -21,21 +23,21 @@ export default defineFunction(
     const { machine } = event.data;
     await step.read("see that it carries nothing", (signal) => demandIdle(machine, ports, signal));
     await step.read("its configuration is right", () => demandNoErrors(machine, ports));
-    const agreed = await step.read("see whether an agreed bootstrap asks for it", () => isAgreed(machine, event, ports));
-    const look = async (signal: AbortSignal) => ({
+    const steps = { read: "look at its disks", ask: "install it" };
+    const read = async (signal: AbortSignal) => ({
       ...(await demandIdle(machine, ports, signal)),
       disks: await planDisks(machine, ports, signal),
     });
-    const { disks, is, joins } = agreed
-      ? await step.read("look at its disks", look)
-      : await agreedTo(
-          { name: "look at its disks", read: look },
-          "install it",
-          (found, name) => askToInstall(machine, found, name, step, ports),
-          (shown, now) => shown.is === now.is && isAsShown(shown.disks, now.disks),
-          step,
-        );
+    const first = await step.read(steps.read, read);
+    const question: Question<typeof first> = {
+      ...{ steps, read },
+      ask: (found, name) => askToInstall(machine, found, name, step, ports),
+      covers: (shown, now) => shown.is === now.is && isAsShown(shown.disks, now.disks),
+    };
+    const agreed = await step.read("see whether an agreed bootstrap asks for it", () => isAgreed(machine, first.disks, event, ports));
+    const { disks, is, joins } = agreed ? first : await agreedTo(question, step, first);
     const found: Idle = is === "off" ? { is, profile: await prepareBoot(machine, false, step, ports) } : { is };
+    await disarmEarlier(machine, step, ports);
     await installMachine(machine, found, disks, step, ports);
     // Without a cluster, a control plane waits for etcd. The run that starts etcd checks the rest.
     if (!joins) return;

@@ -9,17 +9,19 @@ export default defineFunction(
   {
     id: "power-on",
     on: powerOnRequested,
-    uses: ["inventory", "power", "cluster", "netboot", "history"],
+    uses: ["inventory", "power", "cluster", "netboot", "history", "restrictions"],
     acts: ["power-on", "boot-once"],
     aim: "on",
     timeout: "3h",
   },
   async ({ event, step, ports }) => {
-    const { machine } = event.data;
+    const { confirm, machine } = event.data;
     const before = await noteBefore(machine, step, ports, { unlessAway: true });
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
     const result = await switchOn(machine, step, ports);
+    const isConfirmed = confirm === machine && event.lsactor !== undefined;
+    if (isConfirmed) await step.run("it may start with its etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, result === "already" ? null : before.bootId, before.system);
     await uncordon(machine, step, ports);

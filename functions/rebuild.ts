@@ -1,17 +1,31 @@
 import { rebuildRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { agreeToWipe, decommission, demandSpare } from "./fragments/decommission.ts";
+import { decommission, demandSpare } from "./fragments/decommission.ts";
 import { demandNoErrors, installMachine, prepareBoot } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId, uncordon } from "./fragments/service.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
+import { agreeToWipe } from "./fragments/wipe-question.ts";
 
 /** Wipe a machine and reinstall it as declared. Everything is checked first, and a person agrees to what is wiped. */
 export default defineFunction(
   {
     id: "rebuild",
     on: rebuildRequested,
-    uses: ["inventory", "power", "cluster", "os", "talos", "configs", "history", "netboot", "snapshots", "storage", "policy"],
+    uses: [
+      "inventory",
+      "power",
+      "cluster",
+      "os",
+      "talos",
+      "configs",
+      "history",
+      "netboot",
+      "snapshots",
+      "storage",
+      "policy",
+      "restrictions",
+    ],
     acts: ["cordon", "etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
     timeout: "6h",
@@ -22,11 +36,13 @@ export default defineFunction(
     const found = await agreeToWipe(machine, step, ports);
     const profile = await prepareBoot(machine, true, step, ports);
     await demandSpare(machine, found, step, ports);
-    const snapshot = ports.inventory.machine(machine).role === "control-plane" ? await takeSnapshot(step, ports) : undefined;
+    const isControlPlane = ports.inventory.machine(machine).role === "control-plane";
+    const snapshot = isControlPlane ? await takeSnapshot(step, ports) : undefined;
 
     const bootBefore = await noteBootId(machine, step, ports);
-    await decommission(machine, found, snapshot, step, ports);
+    await decommission(machine, { found, profile, snapshot }, step, ports);
     await installMachine(machine, { is: "off", profile }, found.disks, step, ports);
+    if (isControlPlane) await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await proveJoined(machine, step, ports, bootBefore);
     await uncordon(machine, step, ports);
   },

@@ -7,6 +7,7 @@ import {
   type Hold,
   type LedgerEntry,
   offSince,
+  oldEtcdText,
   readJournal,
   switchedOffBy,
   tookAway,
@@ -21,6 +22,10 @@ export interface MachineRestrictions {
   isMeantToBeGone(machine: string): Promise<boolean>;
   /** The finished run that switched the machine off, if the machine has been off ever since. */
   switchedOffBy(machine: string): Promise<{ readonly run: string; readonly function: string } | undefined>;
+  /** Whether the machine is kept off because it may have the data of an etcd that a restore replaces. */
+  hasOldEtcd(machine: string): Promise<boolean>;
+  /** Keeps the machine off for that reason. `undefined` ends it. */
+  setOldEtcd(machine: string, oldEtcd: LedgerEntry["oldEtcd"]): Promise<void>;
 }
 
 /** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */
@@ -35,8 +40,9 @@ export function leftAlone({
 }): string | undefined {
   if (hold) return holdText(hold);
   if (annotated !== undefined) return `its Node is annotated ${annotated}`;
-  const { by = "somebody", quarantine, want, why = "no reason given" } = entry ?? {};
+  const { by = "somebody", oldEtcd, quarantine, want, why = "no reason given" } = entry ?? {};
   if (quarantine) return `quarantined since ${quarantine.since}: ${quarantine.reason}`;
+  if (oldEtcd) return oldEtcdText(oldEtcd);
   return want === "off" ? `${by} wants it off (${why})` : undefined;
 }
 
@@ -48,6 +54,10 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
       const place = inventory.machine(machine);
       const [hold, node, entry] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
       return leftAlone({ hold, annotated: annotationText(node, now()), entry });
+    },
+    hasOldEtcd: async (machine) => (await ledger.of(machine)).oldEtcd !== undefined,
+    async setOldEtcd(machine, oldEtcd) {
+      await ledger.change(machine, ({ oldEtcd: _, ...rest }) => ({ ...rest, ...(oldEtcd && { oldEtcd }) }));
     },
     async isMeantToBeGone(machine) {
       if ((await ledger.of(machine)).want === "off") return true;

@@ -49,6 +49,7 @@ function entryText(entry: Entry): string {
     case "done":
       return `${good("done")}  ${entry.step}${resultText(entry.result)}`;
     case "failed":
+      if (entry.refused !== undefined) return `${bad("refused")}  ${entry.step}: ${entry.error}`;
       return `${bad("failed")}  ${entry.step} (attempt ${entry.attempt}): ${entry.error}`;
     case "waiting":
       return `waits  ${stepText(entry.step, entry.reason)}${entry.until === undefined ? "" : `, at most ${humanDuration(Math.max(0, entry.until - entry.at))}`}`;

@@ -5,7 +5,7 @@ import { composeMachineConfig, type InstallerImage, installerImage } from "./com
 import { type ConfigDifference, diffConfig } from "./diff.ts";
 import { type Document, printDocuments } from "./documents.ts";
 import { kubernetesComponents, kubernetesImage, kubernetesVersion, withImage, withKubernetes } from "./kubernetes.ts";
-import type { ConfigProblem, Declared, MachineConfigs, Rendered } from "./port.ts";
+import type { ConfigProblem, Declared, MachineConfigs, Rendered, Target } from "./port.ts";
 import { error } from "./rules/rule.ts";
 
 /** What is declared for one machine. An absent field is not declared. */
@@ -58,7 +58,7 @@ export function createMachineConfigs(
     return { ...declaration, version, schematic };
   };
 
-  const compose = async (machine: string, target: { readonly version?: string; readonly schematic?: string } = {}): Promise<Composed> => {
+  const compose = async (machine: string, target: Target = {}): Promise<Composed> => {
     const declaration = { ...of(machine), ...target };
     const { base, kubernetes, patches, role } = declaration;
     if (base === undefined) {

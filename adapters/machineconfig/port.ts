@@ -12,7 +12,7 @@ export interface MachineConfigs {
    * The whole machine configuration. It is a secret: never journal, log or show it. Files are read again for every call. Throws
    * `LO_MACHINE_CONFIG` and `LO_CONFIG_PATCH` if the configuration cannot be composed.
    */
-  render(machine: string, options?: { readonly version?: string; readonly schematic?: string }): Promise<Rendered>;
+  render(machine: string, target?: Target): Promise<Rendered>;
   /** Problems of the machine's configuration, errors first. A machine with an error is not armed. Contains no secret. */
   problems(machine: string): Promise<readonly ConfigProblem[]>;
   /** Differences between `running` and the declared configuration. Contains no secret. */
@@ -29,6 +29,9 @@ export interface MachineConfigs {
 }
 
 export type KubernetesComponent = "kube-apiserver" | "kube-controller-manager" | "kube-scheduler" | "kube-proxy" | "kubelet";
+
+/** What a run installs, instead of what is declared by now. */
+export type Target = Partial<Pick<Declared, "version" | "schematic" | "kubernetes">>;
 
 export interface Rendered {
   readonly text: string;

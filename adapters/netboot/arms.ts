@@ -1,6 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { type Clock, canonical, encodeToken, type Json, type Kv, type KvEntry, LightsoutError, milliseconds, RefusedError } from "#events";
-import type { Arm, Arms, BootProfile, Evidence, Offer, Refusal, Stage } from "./port.ts";
+import { type Arm, type Arms, type BootProfile, type Evidence, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
 import { checkProfile } from "./profile.ts";
 
 /** An arm as it is stored. */
@@ -55,7 +55,7 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
       checkProfile(machine, profile);
       await change(machine, (now) => {
         if (now?.run !== run && isOpen(now)) throw armedByAnother(now);
-        if (now?.run === run) {
+        if (now?.run === run && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw spent(now);
           if (isOpen(now) && !sameProfile(now.profile, profile)) throw armedByAnother(now);
           if (isOpen(now)) return { answer: undefined };

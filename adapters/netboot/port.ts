@@ -37,7 +37,8 @@ export interface Arms {
    * while the arm is open, and creates a new arm if the old one expired unused.
    *
    * Throws `LO_ARMED` while an arm of another run, or one of this run with another profile, is open. Throws `LO_ARM_SPENT` when this run's
-   * arm was consumed or disarmed, and `LO_BOOT_PROFILE` for a profile that cannot be written into an iPXE script.
+   * arm was consumed or disarmed (but see `wipesAfterReading`), and `LO_BOOT_PROFILE` for a profile that cannot be written into an iPXE
+   * script.
    */
   arm(machine: string, request: ArmRequest): Promise<void>;
   /** The machine's last arm. */
@@ -68,6 +69,10 @@ export interface Arms {
    */
   disarm(machine: string, options: { readonly run?: string; readonly why: string }): Promise<Arm | undefined>;
 }
+
+/** The only case in which a run may arm a machine twice: it has booted the machine to read its disks, and now wipes it. */
+export const wipesAfterReading = ({ profile, state }: Arm, next: BootProfile): boolean =>
+  state === "consumed" && profile.wipe !== true && next.wipe === true;
 
 /** A refused request from a client that claims to be an armed machine. */
 export interface Refusal {

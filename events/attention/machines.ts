@@ -1,6 +1,6 @@
 import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
-import { type LedgerEntry, switchedOffBy } from "../ledger.ts";
+import { type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers } from "../settings.ts";
 import { byPlace, type Found, isDown, isOff, patienceMs, type SiteRecords } from "./site.ts";
@@ -8,9 +8,13 @@ import { byPlace, type Found, isDown, isOff, patienceMs, type SiteRecords } from
 /** Machines that are down and that no run takes care of, machines that wait for a person's decision, and BMCs that do not answer. */
 export function entriesOfMachines(site: SiteRecords): Found[] {
   const busy = new Set(site.runs.filter((run) => looksAfter(run, site)).map(({ key }) => key));
-  const unattended = (machine: string) => isDown(machine, site) && !busy.has(machine) && !site.ledger.get(machine)?.quarantine;
+  const unattended = (machine: string) => {
+    const entry = site.ledger.get(machine);
+    return isDown(machine, site) && !busy.has(machine) && !entry?.quarantine && !entry?.oldEtcd;
+  };
   return [
     ...quarantined(site),
+    ...withOldEtcd(site),
     ...foundOff(site, unattended),
     ...lost(site, unattended),
     ...silentBmcs(site),
@@ -40,6 +44,20 @@ const quarantined = (site: SiteRecords): Found[] =>
       machines: [machine],
       commands: [`lightsout why ${machine}`, `lightsout release ${machine}`],
       since: quarantine.since,
+    };
+  });
+
+const withOldEtcd = (site: SiteRecords): Found[] =>
+  [...site.ledger.values()].flatMap(({ machine, oldEtcd }) => {
+    if (!oldEtcd || !site.placeOf(machine)) return [];
+    const isOn = site.power.get(machine)?.state === "on" && !site.runs.some(({ key }) => key === machine);
+    return {
+      id: `old-etcd/${machine}`,
+      severity: isOn ? "urgent" : "normal",
+      what: `${machine} ${isOn ? "is on, but should be off" : "is kept off"}: ${oldEtcdText(oldEtcd)}`,
+      why: "If the restore has succeeded, rebuild it. If not, it may have the only good data: confirm that it may start",
+      machines: [machine],
+      commands: [`lightsout rebuild ${machine}`, `lightsout power on ${machine} --confirm ${machine}`],
     };
   });
 

@@ -13,7 +13,12 @@ export const bootstrapRequested = defineEvent("bootstrap-requested", {
 
 /** Start etcd on its first member: once in the life of a cluster, or again from a snapshot. */
 export const etcdBootstrapRequested = defineEvent("etcd-bootstrap-requested", {
-  schema: z.strictObject({ machine, snapshot: z.string().optional() }),
+  schema: z.strictObject({
+    machine,
+    snapshot: z.string().optional(),
+    /** The snapshot's checksum and the machine's uuid and serial, as the person saw them who agreed to the restore. */
+    agreed: z.strictObject({ sha256: z.string(), identity: z.string() }).optional(),
+  }),
   key: (data) => data.machine,
 });
 

@@ -7,9 +7,7 @@ export const untilItAnswers = 200;
 
 type Arming = Pick<Ports, "netboot">;
 
-/**
- * Longer than a machine may take to load everything. If the run is delayed for longer, it arms the machine again before it switches it on.
- */
+/** Longer than a machine may take to load everything. */
 const within: Duration = "3h";
 
 /** Allows the machine to load `profile` once. Calling it again while the arm is open changes nothing. */
@@ -17,21 +15,25 @@ export async function arm(machine: string, profile: BootProfile, step: Pick<Step
   await ports.netboot.arms.arm(machine, { run: step.self.run, profile, within });
 }
 
-/** Arms a machine for one installation and does `work`. If that fails in any way, the machine is disarmed. */
+/**
+ * Records that `work` arms the machine, and does it. If it fails in any way, the machine is disarmed.
+ *
+ * @param purpose is added to the names of the steps, if the machine is not armed for its installation
+ */
 export async function whileArmed<Result>(
   machine: string,
-  profile: BootProfile,
+  purpose: string,
   step: Step,
   ports: Arming,
   work: () => Promise<Result>,
 ): Promise<Result> {
   try {
-    await step.run("arm", () => arm(machine, profile, step, ports), {
+    await step.run(`arm${purpose}`, () => undefined, {
       leaves: { kind: "arm", machine, undo: `lightsout disarm ${machine}` },
     });
     return await work();
   } catch (error) {
-    await step.run("disarm", () => disarm(machine, explain(error), step, ports), { clears: "arm", attempts: untilItAnswers });
+    await step.run(`disarm${purpose}`, () => disarm(machine, explain(error), step, ports), { clears: "arm", attempts: untilItAnswers });
     throw error;
   }
 }
@@ -51,12 +53,12 @@ export async function disarmEarlier(machine: string, step: Step, ports: Arming):
   await step.run("take the arm of an earlier run back", take, { clears: "arm", attempts: untilItAnswers });
 }
 
-/** Ends the arm for good, because the machine has its configuration. */
-export async function endArm(machine: string, step: Step, ports: Arming): Promise<void> {
+/** Ends the arm for good, because the machine has booted with it. */
+export async function endArm(machine: string, purpose: string, step: Step, ports: Arming): Promise<void> {
   const end = async () => {
-    await ports.netboot.arms.consume(machine, step.self.run, "it has its configuration");
+    await ports.netboot.arms.consume(machine, step.self.run, `it has booted${purpose}`);
   };
-  await step.run("end its arm", end, { clears: "arm", attempts: untilItAnswers });
+  await step.run(`end its arm${purpose}`, end, { clears: "arm", attempts: untilItAnswers });
 }
 
 /** The current arm of this run, or `undefined` if it was disarmed. */

@@ -1,7 +1,7 @@
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import { explain, type Json, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
-import { identityOf } from "./disks.ts";
+import { type DiskPlan, identityOf, installsOf } from "./disks.ts";
 import { etcdAnywhere } from "./etcd.ts";
 import { whatItDoes } from "./idle.ts";
 
@@ -86,19 +86,19 @@ const nameOf = (disk: NonNullable<Declared["disk"]>) => ("serial" in disk ? `ser
 export const agreement = { function: "bootstrap", asked: "make the cluster", emitted: (machine: string) => `install ${machine}` };
 
 /**
- * Whether this event comes from a bootstrap that is still going, and a person has agreed to exactly this machine, disk and version in its
- * plan.
+ * Whether this event comes from a bootstrap that is still going, and a person has agreed to exactly this machine, disk, role and version in
+ * its plan.
  */
 export async function isAgreed(
   machine: string,
+  found: DiskPlan,
   event: { readonly source: string; readonly id: string },
-  ports: Pick<Ports, "inventory" | "configs" | "childRuns">,
+  ports: Pick<Ports, "childRuns">,
 ): Promise<boolean> {
   const plan = await ports.childRuns.agreed(event, { ...agreement, emitted: agreement.emitted(machine) });
   const planned = (plan as ClusterPlan | undefined)?.machines.find((one) => one.machine === machine);
   if (!planned) return false;
-  const { disk, version } = ports.configs.declared(machine);
-  const identity = identityOf(ports.inventory.machine(machine));
   // Plans of earlier versions do not name the machine's identity.
-  return disk !== undefined && planned.disk === nameOf(disk) && planned.talos === version && (planned.identity ?? identity) === identity;
+  const { disk, identity = found.machine, role, talos } = planned;
+  return found.declared === `the disk with ${disk}` && found.installs === installsOf(talos, role) && found.machine === identity;
 }

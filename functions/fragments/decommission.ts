@@ -1,79 +1,20 @@
-import type { PodView } from "#adapters/cluster/port.ts";
-import { type Act, type Json, RefusedError, type Step } from "#events";
+import type { BootProfile } from "#adapters/netboot/port.ts";
+import { type Act, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
-import { untilItAnswers } from "./arm.ts";
-import { agreedTo, type DiskPlan, demandAgreed, isAsShown, planDisks, whileAgreed } from "./disks.ts";
-import { findMember, leaveEtcd, type Member, removeDeadMember } from "./etcd.ts";
+import { onlyIf } from "./agreed.ts";
+import { disarmEarlier } from "./arm.ts";
+import { demandAgreed } from "./disks.ts";
+import { demandNoMember, leaveEtcd, removeDeadMember } from "./etcd.ts";
 import { demandNoErrors } from "./install.ts";
 import { forfeitLeadership } from "./leadership.ts";
 import { halfInstalled } from "./netboot.ts";
-import { mustBeOff } from "./off.ts";
-import { forceOff, powerOn, stayOff } from "./power.ts";
-import { drain, takeOutOfService } from "./service.ts";
+import { forceOff, stayOff } from "./power.ts";
+import { drain, orBackInService, takeOutOfService } from "./service.ts";
+import { readSilentDisks } from "./silent-disks.ts";
 import { type Taken, takeSnapshot } from "./snapshot.ts";
+import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
 
 type Wiping = Pick<Ports, "inventory" | "power" | "cluster" | "os" | "talos" | "configs" | "history" | "netboot" | "snapshots" | "storage">;
-
-/** What was found on a machine that is to be wiped. */
-export type Found = {
-  /** Its kubelet reports, so the machine can be drained. */
-  readonly serves: boolean;
-  /** Its Talos answers as a member of our cluster. */
-  readonly answers: boolean;
-  readonly disks: DiskPlan;
-  /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
-  readonly pods: readonly string[];
-  readonly member: Member;
-} & { readonly [key: string]: Json | undefined };
-
-/** Looks at a machine before anything is done to it. Refuses a machine that must not be wiped. */
-async function lookBeforeWiping(machine: string, ports: Wiping, signal?: AbortSignal): Promise<Found> {
-  // If the BMC does not answer, the machine could be taken down but not brought back.
-  await ports.power.of(machine).state(signal);
-  const disks = await planDisks(machine, ports, signal);
-  const node = await ports.cluster.node(machine, signal);
-  const pods = await ports.cluster.pods(machine, signal);
-  const { role } = ports.inventory.machine(machine);
-  return {
-    serves: node?.ready === "true" || node?.ready === "false",
-    answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
-    disks,
-    pods: pods.filter((pod) => !pod.daemonSet && !pod.mirror).map(podLine),
-    member: role === "control-plane" ? await findMember(machine, ports, signal) : null,
-  };
-}
-
-const podLine = ({ namespace, name, irreplaceable }: PodView) => `${namespace}/${name}${irreplaceable ? ` (${irreplaceable})` : ""}`;
-
-/** How many pods the question names. The plan names all. */
-const shown = 8;
-
-/** Has a person agree to a wipe, and returns what is on the machine then. */
-export const agreeToWipe = (machine: string, step: Step, ports: Wiping): Promise<Found> =>
-  agreedTo(
-    { name: "look at what would be wiped", read: (signal) => lookBeforeWiping(machine, ports, signal) },
-    "wipe it",
-    (found, name) => askToWipe(machine, found, name, step, ports),
-    // Whoever agreed to wipe a dead machine has not agreed to stop what it runs by now.
-    (shown, now) => isAsShown(shown.disks, now.disks) && (shown.serves || !now.serves),
-    step,
-  );
-
-/**
- * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person.
- */
-async function askToWipe(machine: string, found: Found, name: string, step: Step, ports: Pick<Ports, "inventory">): Promise<void> {
-  const { disposable, role } = ports.inventory.machine(machine);
-  const { disks, pods } = found;
-  const unread = disks.unread === undefined ? "" : ` Its disks could not be read: ${disks.unread}.`;
-  const more = pods.length > shown ? ` and ${pods.length - shown} more` : "";
-  const running = pods.length === 0 ? "" : ` Pods on it: ${pods.slice(0, shown).join(", ")}${more}.`;
-  const ask = `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?${unread}${running}`;
-  const plan = { machine, role, version: disks.version, disks, pods };
-  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed: !disposable });
-}
 
 /**
  * Checks that the cluster can do without the machine. Storage must be healthy. If its pods do not fit elsewhere, a person may decide to go
@@ -103,43 +44,65 @@ async function healthyStorage(machine: string, ports: Wiping, signal: AbortSigna
  */
 export async function decommission(
   machine: string,
-  { serves, disks }: Found,
-  snapshot: Taken | undefined,
+  { found, profile, snapshot }: { readonly found: Found; readonly profile: BootProfile; readonly snapshot: Taken | undefined },
   step: Step,
   ports: Wiping,
 ): Promise<void> {
-  await takeOutOfService(machine, step, ports, !serves);
-  if (disks.unread !== undefined) await restartToRead(machine, step, ports);
-  await step.read("see that it may still be wiped", (signal) => demandUnchanged(machine, disks, ports, signal));
-  // Guards may have held the run back for hours, in which a dead machine may have come back, and joined etcd again.
-  const now = await step.read("see whether it serves, and its etcd member", (signal) => lookBeforeWiping(machine, ports, signal));
-  if (!serves && now.serves) await drain(machine, step, ports);
+  const { disks } = found;
+  let isDrained = found.serves;
+  const drainIfItServes = async ({ serves }: Found) => {
+    if (serves && !isDrained) await drain(machine, step, ports);
+    isDrained ||= serves;
+  };
+  const mayTakeDown = async (signal: AbortSignal) => {
+    await demandAgreed(machine, disks, ports, signal);
+    if (isDrained || !reports(await ports.cluster.node(machine, signal))) return;
+    throw new RefusedError(`${machine} was dead when a person agreed to wipe it, and serves again`, {
+      hint: "Nothing was wiped. Request it again",
+    });
+  };
+
+  await takeOutOfService(machine, step, ports, !found.serves);
+  await disarmEarlier(machine, step, ports);
+  const again = await orBackInService(machine, step, ports, async () => {
+    await step.read("see that it may still be wiped", () => demandNoErrors(machine, ports));
+    return agreeAgain(machine, found, step, ports);
+  });
+  await drainIfItServes(again);
+  if (disks.unread !== undefined && again.disks.unread !== undefined)
+    await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile }, step, ports);
+  const now = await step.read("see whether it serves, and its etcd member", (signal) => lookBeforeWiping(machine, ports, signal, disks));
+  await drainIfItServes(now);
+  // A machine that this run has started may report a moment after its Talos answers. It is cordoned, and was dead until now.
+  isDrained ||= !again.answers && now.answers;
+
   const { member } = now;
   const able = await step.read("see what it can do by itself", (signal) => abilities(machine, ports, signal));
+  const staysMember = member !== null && !able.leave;
+  const maySwitchOff = async (signal: AbortSignal) => {
+    await mayTakeDown(signal);
+    if (!staysMember) await demandNoMember(machine, ports, signal);
+  };
   if (member && able.leave) {
     await forfeitLeadership(machine, step, ports);
-    await leaveSoonAfter(snapshot, "leave etcd", whileAgreed(leaveEtcd(machine, member, ports), disks, ports), step, ports);
+    await orBackInService(machine, step, ports, () =>
+      leaveSoonAfter(snapshot, "leave etcd", onlyIf(mayTakeDown, leaveEtcd(machine, member, ports)), step, ports),
+    );
   }
-  if (able.wipe) await step.act("wipe its system disk", whileAgreed(wipeBySelf(machine, ports), disks, ports));
-  else await step.act("power off", whileAgreed(forceOff(machine, ports), disks, ports));
-  await stayOff(machine, step, ports, able.wipe ? "wipe its system disk" : "power off");
-  if (!member || able.leave) return;
+  const [name, off] = able.wipe ? ["wipe its system disk", wipeBySelf(machine, ports)] : ["power off", forceOff(machine, ports)];
+  const switchOff = () => step.act(name, onlyIf(maySwitchOff, off));
+  // A control plane that has left etcd must not look healthy.
+  await (member ? switchOff() : orBackInService(machine, step, ports, switchOff));
+  await stayOff(machine, step, ports, name);
+  if (!staysMember) return;
   const remove = { ...removeDeadMember(machine, member, ports), leaves: halfInstalled(machine) };
-  await leaveSoonAfter(snapshot, "take its dead member out of etcd", remove, step, ports);
-}
-
-/**
- * Restarts a machine whose Talos does not answer, from its own disk. If it has only hung, its disks can be read afterwards, before anything
- * is written to them. If it does not answer even so, what a person agreed to without knowing the disks counts.
- */
-async function restartToRead(machine: string, step: Step, ports: Wiping): Promise<void> {
-  const off = "switch it off, to read its disks";
-  await step.act(off, forceOff(machine, ports));
-  await step.sleep("let it be off, before its disks are read", ports.inventory.machine(machine).offFor, { since: off });
-  await step.run("see that it is really off", (signal) => mustBeOff(machine, ports, signal), { attempts: untilItAnswers });
-  await step.act("switch it on, to read its disks", powerOn(machine, ports));
-  const answers = async (signal: AbortSignal) => ["ours", "maintenance"].includes((await ports.talos.of(machine).presence(signal)).is);
-  await step.until("its disks can be read", answers, { every: "5s", within: bootPatience(machine, ports), planned: true });
+  await leaveSoonAfter(
+    snapshot,
+    "take its dead member out of etcd",
+    onlyIf((signal) => demandAgreed(machine, disks, ports, signal), remove),
+    step,
+    ports,
+  );
 }
 
 /** A snapshot that is older than this is taken again before a member leaves etcd. */
@@ -162,12 +125,6 @@ async function leaveSoonAfter(snapshot: Taken | undefined, name: string, leave: 
     if (seen !== old) return;
     at = (await takeSnapshot(step, ports, ` (${times + 1})`)).at;
   }
-}
-
-/** People may take hours to agree, and so may guards. Check that what was agreed to is still true. */
-async function demandUnchanged(machine: string, agreed: DiskPlan, ports: Wiping, signal: AbortSignal): Promise<void> {
-  await demandNoErrors(machine, ports);
-  demandAgreed(machine, agreed, await planDisks(machine, ports, signal, { agreed }));
 }
 
 /**

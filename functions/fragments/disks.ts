@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { Declared } from "#adapters/machineconfig/port.ts";
+import type { Declared, Target } from "#adapters/machineconfig/port.ts";
 import type { SystemInformation, TalosDisk, TalosMaintenance } from "#adapters/os/port.ts";
-import { type Act, compareIdentity, explain, type Json, RefusedError, type Step } from "#events";
+import { compareIdentity, explain, type Json, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
 
 type Reading = Pick<Ports, "inventory" | "configs" | "talos">;
@@ -17,6 +17,7 @@ export type DiskPlan = {
   /** What a run installs is settled when a person agrees: a version that is declared later is for the next run. */
   readonly version?: string;
   readonly schematic?: string;
+  readonly kubernetes?: string;
   /** The disk that is wiped and installed on. */
   readonly wiped: string;
   /** The disks that are left alone; `undefined` if the disks could not be read. */
@@ -41,12 +42,12 @@ export async function planDisks(
 ): Promise<DiskPlan> {
   const declared = declaredDisk(machine, ports);
   const { role } = ports.inventory.machine(machine);
-  const { schematic, version } = { ...ports.configs.declared(machine), ...targetOf(agreed) };
+  const target = { ...ports.configs.declared(machine), ...targetOf(agreed) };
   const meant = {
     machine: identityOf(ports.inventory.machine(machine)),
     declared: nameOf(declared),
-    installs: `Talos ${version} as a ${role}`,
-    ...{ version, schematic },
+    installs: installsOf(target.version, role),
+    ...targetOf(target),
   };
   const talos = ports.talos.of(machine, at);
   const { is, seen } = await talos.presence(signal);
@@ -63,8 +64,9 @@ export async function planDisks(
   }
 }
 
-/** The version and the schematic of a plan. Plans of earlier versions have neither. */
-export const targetOf = ({ schematic, version }: Partial<DiskPlan> = {}) => ({
+/** The versions and the schematic of a plan. Plans of earlier versions have none. */
+export const targetOf = ({ kubernetes, schematic, version }: Target = {}): Target => ({
+  ...(kubernetes !== undefined && { kubernetes }),
   ...(schematic !== undefined && { schematic }),
   ...(version !== undefined && { version }),
 });
@@ -77,34 +79,13 @@ export const isAsShown = (shown: DiskPlan, now: DiskPlan): boolean =>
   (now.unread !== undefined || now.wiped === shown.wiped);
 
 /**
- * Asks a person, and looks again afterwards, because it may take them hours to answer. If something else is there by then, they are asked
- * again. Returns what they have agreed to, as it is now.
- *
- * @param look.name the step that looks the first time
- * @param ask gets the name of the step that asks
- */
-export async function agreedTo<Found extends Json>(
-  look: { readonly name: string; readonly read: (signal: AbortSignal) => Promise<Found> },
-  question: string,
-  ask: (found: Found, name: string) => Promise<void>,
-  isSame: (shown: Found, now: Found) => boolean,
-  step: Step,
-): Promise<Found> {
-  let shown = await step.read(look.name, look.read);
-  for (let times = 1; ; times += 1) {
-    const again = times === 1 ? "" : ` (${times})`;
-    await ask(shown, `${question}${again}`);
-    const now = await step.read(`${look.name} after the answer${again}`, look.read);
-    if (isSame(shown, now)) return now;
-    shown = now;
-  }
-}
-
-/**
  * Throws if the declared machine, its disk or what is installed is no longer what was agreed to: lightsout.yaml may have changed since, and
- * a yes counts only for what was shown.
+ * a yes counts only for what was shown. Reads the disks again if the machine answers, and returns them.
+ *
+ * @param at where the machine answers now, if not at its usual address
  */
-export function demandAgreed(machine: string, agreed: DiskPlan, now: DiskPlan): void {
+export async function demandAgreed(machine: string, agreed: DiskPlan, ports: Reading, signal: AbortSignal, at?: string): Promise<DiskPlan> {
+  const now = await planDisks(machine, ports, signal, { agreed, at });
   for (const [key, what] of [
     ["machine", "wipe a disk of"],
     ["declared", "wipe"],
@@ -115,34 +96,11 @@ export function demandAgreed(machine: string, agreed: DiskPlan, now: DiskPlan): 
     if (before === undefined || now[key] === before) continue;
     throw refused(machine, `a person agreed to ${what} ${before}, but ${now[key]} is declared now`, "Request it again");
   }
+  return now;
 }
 
-/**
- * An act that is done only while what a person agreed to is still true. `before` is called again after every wait for guards, people and
- * slots, so the comparison is at most seconds old when the request is sent.
- */
-export function whileAgreed(act: Act, agreed: DiskPlan, ports: Reading): Act {
-  let refusal: RefusedError | undefined;
-  return {
-    ...act,
-    async before(signal) {
-      const seen = await (act.before ?? act.observe)(signal);
-      if (seen.is !== "not-done") return seen;
-      refusal = undefined;
-      try {
-        demandAgreed(act.machine, agreed, await planDisks(act.machine, ports, signal, { agreed }));
-      } catch (error) {
-        if (!(error instanceof RefusedError)) throw error;
-        refusal = error;
-      }
-      return seen;
-    },
-    async perform(permit) {
-      if (refusal) throw refusal;
-      return act.perform(permit);
-    },
-  };
-}
+/** What is installed, as a plan says it. */
+export const installsOf = (version: string, role: Machine["role"]) => `Talos ${version} as a ${role}`;
 
 /** A machine by what its inventory says, and not by its name, which can move to another machine. */
 export const identityOf = ({ serial = "none", uuid = "none" }: Machine) => `the machine with uuid ${uuid}, serial ${serial}`;

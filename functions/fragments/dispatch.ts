@@ -2,12 +2,13 @@ import {
   componentUpgradeRequested,
   type Duration,
   type EventDefinition,
+  etcdBootstrapRequested,
   runCancelRequested,
   type Step,
   TerminalError,
   upgradeRequested,
 } from "#events";
-import type { Ended } from "../child-runs.ts";
+import type { Ended, Queue } from "../child-runs.ts";
 import type { Ports } from "../define.ts";
 
 /** A run that another run starts for one machine. */
@@ -26,7 +27,7 @@ export async function dispatch<Data>(child: ChildRun<Data>, step: Step, ports: P
 }
 
 /** Waits until no other run of this kind is going over the machines. */
-export async function untilItsTurn(queue: "rollout" | "kubernetes-upgrade", step: Step, ports: Pick<Ports, "childRuns">): Promise<void> {
+export async function untilItsTurn(queue: Queue, step: Step, ports: Pick<Ports, "childRuns">): Promise<void> {
   const isTurn = async () => (await ports.childRuns.isTurnOf(step.self.run, queue)) || undefined;
   const name = `no other ${queue} is under way`;
   if (await step.until(name, isTurn, { every: "30s", within: "30d", planned: true })) return;
@@ -45,8 +46,8 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
     planned: { run: "plan", status: "ok", reason: "planned" } as const,
   });
   if (ended) return ended;
-  // Nobody expects an upgrade days after its rollout has failed.
-  if (event.type === upgradeRequested.type || event.type === componentUpgradeRequested.type) {
+  // Nobody expects an upgrade days after its rollout has failed, or a new etcd days after its restore.
+  if ([upgradeRequested, componentUpgradeRequested, etcdBootstrapRequested].some(({ type }) => type === event.type)) {
     const run = ports.childRuns.idOf(step.self.run, name, event as EventDefinition);
     await step.emit(`${name}: end it`, runCancelRequested, { run, reason: `it has not ended within ${within}` });
   }

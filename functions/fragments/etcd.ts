@@ -34,12 +34,22 @@ export type Member = { readonly id: string; readonly name: string } | null;
  * Finds the machine's etcd member. Refuses the last voter: wiping it would wipe the cluster.
  */
 export async function findMember(machine: string, ports: Asking, signal?: AbortSignal): Promise<Member> {
+  if (ports.inventory.machine(machine).role !== "control-plane") return null;
   if (controlPlanesOf(ports).length < 2) throw lastMember(machine);
   const { members } = await membersElsewhere(machine, ports, signal);
   const own = memberNameOf(ports.inventory.machine(machine), members);
   const mine = members.find(({ name }) => name === own);
   if (mine && members.every(({ learner, name }) => learner || name === own)) throw lastMember(machine);
   return mine ? { id: mine.id, name: mine.name } : null;
+}
+
+/** Refuses to wipe a machine that has joined etcd again, as it does whenever it starts. */
+export async function demandNoMember(machine: string, ports: Asking, signal: AbortSignal): Promise<void> {
+  const member = await findMember(machine, ports, signal);
+  if (!member) return;
+  throw new RefusedError(`${machine} has joined etcd as member ${member.id} while this run waited`, {
+    hint: "Nothing was wiped. Request it again",
+  });
 }
 
 const lastMember = (machine: string) =>

@@ -2,10 +2,12 @@ import type { BootProfile } from "#adapters/netboot/port.ts";
 import { type Act, DeviceError, explain, type Json, type Observation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
-import { disarmEarlier, endArm, whileArmed } from "./arm.ts";
-import { bootOnce, clearOverride, demandBootOnce } from "./boot.ts";
-import { type DiskPlan, demandAgreed, isDisk, mustBe, planDisks, targetOf, whileAgreed } from "./disks.ts";
-import { bootFromNetwork, nextBoot, switchOn } from "./netboot.ts";
+import { onlyIf } from "./agreed.ts";
+import { endArm, whileArmed } from "./arm.ts";
+import { clearOverride, demandBootOnce } from "./boot.ts";
+import { type DiskPlan, demandAgreed, isDisk, mustBe, targetOf } from "./disks.ts";
+import { demandNoMember } from "./etcd.ts";
+import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
 
 export type Installing = Pick<Ports, "inventory" | "power" | "talos" | "configs" | "netboot">;
 
@@ -66,16 +68,22 @@ const plain = ({ kernel, initramfs, args, wipe = false }: BootProfile) => ({ ker
  */
 export async function installMachine(machine: string, found: Idle, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
   const way = ports.netboot.way(machine);
-  await disarmEarlier(machine, step, ports);
+  const condition = async (signal: AbortSignal) => {
+    await demandAgreed(machine, agreed, ports, signal);
+    if (found.is === "off" && found.profile.wipe === true) await demandNoMember(machine, ports, signal);
+  };
   if (found.is === "off" && way.by !== "media") {
-    await whileArmed(machine, found.profile, step, ports, async () => {
-      const at = await bootFromNetwork(machine, found.profile, step, ports, (act) => whileAgreed(act, agreed, ports));
+    await whileArmed(machine, "", step, ports, async () => {
+      const at = await bootFromNetwork(machine, found.profile, condition, step, ports);
       await waitsInMaintenance(machine, at, step, ports);
       await configure(machine, agreed, at, step, ports);
-      await endArm(machine, step, ports);
+      await endArm(machine, "", step, ports);
     });
   } else {
-    if (found.is === "off") await bootFromMedium(machine, step, ports);
+    if (found.is === "off") {
+      await startFromNetwork(machine, { condition }, step, ports);
+      await waitsInMaintenance(machine, undefined, step, ports);
+    }
     await configure(machine, agreed, undefined, step, ports);
   }
   await answersAsOurs(machine, step, ports);
@@ -83,13 +91,6 @@ export async function installMachine(machine: string, found: Idle, agreed: DiskP
   if (sent || step.self.marks.includes("boot-override")) await clearOverride(machine, step, ports);
   await runsAsDeclared(machine, agreed, step, ports);
   await step.run("it is installed", () => undefined, { clears: "half-installed" });
-}
-
-async function bootFromMedium(machine: string, step: Step, ports: Installing): Promise<void> {
-  const next = nextBoot(ports.netboot.way(machine));
-  if (next) await step.act("send it to the image", bootOnce(machine, next, ports));
-  await switchOn(machine, step, ports);
-  await waitsInMaintenance(machine, undefined, step, ports);
 }
 
 /** @param at the address that its Talos has reported, if it has */
@@ -128,20 +129,19 @@ async function demandRead(
   agreed: DiskPlan,
   at: string | undefined,
   ports: Installing,
-  signal?: AbortSignal,
+  signal: AbortSignal,
 ): Promise<Json> {
-  const plan = await planDisks(machine, ports, signal, { agreed, at });
+  const plan = await demandAgreed(machine, agreed, ports, signal, at);
   if (plan.unread !== undefined) {
     const about = { target: machine, operation: "read its disks in maintenance", effect: "none" } as const;
     throw new DeviceError("LO_TALOS_UNREACHABLE", about, plan.unread);
   }
-  demandAgreed(machine, agreed, plan);
   return plan;
 }
 
 function firstConfiguration(machine: string, agreed: DiskPlan, at: string | undefined, ports: Installing): Act {
   /** Composed right before the guards are asked: people and guards may have taken hours since the disks were read. */
-  let configuration: string | RefusedError = "";
+  let configuration = "";
   const look = async (signal: AbortSignal): Promise<Observation> => {
     // Once the machine has its configuration, it answers at its usual address.
     const usual = ports.talos.of(machine).presence(signal);
@@ -149,26 +149,16 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
     if (now.is === "ours") return { is: "done", seen: now.seen };
     return { is: is === "maintenance" ? "not-done" : "cannot-tell", seen };
   };
-  const compose = async (signal: AbortSignal): Promise<string> => {
+  const compose = async (signal: AbortSignal) => {
     await demandRead(machine, agreed, at, ports, signal);
     await demandNoErrors(machine, ports);
-    return (await ports.configs.render(machine, targetOf(agreed))).text;
+    configuration = (await ports.configs.render(machine, targetOf(agreed))).text;
   };
-  return {
+  return onlyIf(compose, {
     machine,
     verb: "configure",
     observe: look,
-    async before(signal) {
-      const seen = await look(signal);
-      if (seen.is !== "not-done") return seen;
-      configuration = await compose(signal).catch((error: unknown) => {
-        if (error instanceof RefusedError) return error;
-        throw error;
-      });
-      return seen;
-    },
     async perform(permit) {
-      if (configuration instanceof RefusedError) throw configuration;
       // From here on every start must boot from the disk, or the machine could be installed twice.
       await ports.netboot.arms.consume(machine, permit.run, "it is given its configuration");
       const arm = at === undefined ? undefined : await ports.netboot.arms.of(machine);
@@ -190,7 +180,7 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
     settle: "10m",
     every: "5s",
     undo: `lightsout power off ${machine} --hard`,
-  };
+  });
 }
 
 /** Waits until the machine proves that it has its configuration: it answers with our cluster's certificate, and it is the right machine. */

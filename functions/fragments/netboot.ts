@@ -1,7 +1,8 @@
 import type { Arm, BootProfile, BootWay, Evidence } from "#adapters/netboot/port.ts";
-import { type Act, type Duration, type Obligation, type Step, TerminalError } from "#events";
+import { type Act, type Duration, type Obligation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
+import { type Condition, onlyIf } from "./agreed.ts";
 import { arm, armOf } from "./arm.ts";
 import { bootOnce, type NextBoot } from "./boot.ts";
 import { powerOn } from "./power.ts";
@@ -9,26 +10,25 @@ import { powerOn } from "./power.ts";
 type Booting = Pick<Ports, "inventory" | "power" | "netboot">;
 
 /**
- * Starts an armed machine that is off, and follows what it loads until its Talos runs in memory. Returns the address of that Talos. Each
+ * Arms and starts a machine that is off, and follows what it loads until its Talos runs in memory. Returns the address of that Talos. Each
  * stage has a deadline. If a stage is not reached in time, the error says what that means.
  */
 export async function bootFromNetwork(
   machine: string,
   profile: BootProfile,
+  condition: Condition,
   step: Step,
   ports: Booting,
-  bound: (act: Act) => Act,
 ): Promise<string> {
   const next = nextBoot(ports.netboot.way(machine));
   const asks = bootPatience(machine, ports);
-  await override("send it to the network", machine, next, step, ports);
-  await switchOn(machine, step, ports, profile, bound);
+  await startFromNetwork(machine, { profile, condition }, step, ports);
   if (profile.wipe === true) {
     await reach(machine, { ...stages.asks, name: "it asks what to boot, to be wiped", within: asks, seen: asked }, step, ports);
     await reach(machine, { ...stages.loads, name: "it has loaded what wipes it", within: "10m", seen: wipes }, step, ports);
     // After the wipe the machine restarts through its firmware, which finds nothing on the disk.
     const used = async () => toInstall(await armOf(machine, step, ports))?.detail;
-    await override("send it to the network again", machine, next && { ...next, used }, step, ports);
+    if (next) await step.act("send it to the network again", bootOnce(machine, { ...next, used }, ports));
   }
   await reach(machine, { ...stages.asks, name: "it asks what to boot, to be installed", within: asks, seen: toInstall }, step, ports);
   await reach(machine, { ...stages.loads, name: "it has loaded what installs it", within: "10m", seen: loaded }, step, ports);
@@ -37,39 +37,54 @@ export async function bootFromNetwork(
 }
 
 /** The boot override that the machine needs; `undefined` if it boots from the network by itself. */
-export function nextBoot(way: BootWay): NextBoot | undefined {
+function nextBoot(way: BootWay): NextBoot | undefined {
   if (way.by === "first") return undefined;
   if (way.by === "pxe") return { target: "pxe" };
   return { target: way.by === "http" ? "http" : "cd", uri: way.uri };
 }
 
-async function override(name: string, machine: string, next: NextBoot | undefined, step: Step, ports: Booting): Promise<void> {
-  if (next) await step.act(name, bootOnce(machine, next, ports));
-}
-
 /** The old system is gone and the new one is not installed yet: if the machine is switched off now, it stays that way. */
 export const halfInstalled = (machine: string): Obligation => ({ kind: "half-installed", machine, undo: `lightsout rebuild ${machine}` });
 
-/** Switches the machine on. With a profile, it is armed first: its arm may have expired while the run was delayed. */
-export async function switchOn(
+interface Start {
+  /** What the machine is armed for; absent if it boots an image. */
+  readonly profile?: BootProfile;
+  readonly condition: Condition;
+  /** Is added to the names of the steps. */
+  readonly purpose?: string;
+}
+
+/**
+ * Sends a machine that is off to the network or to its image, and switches it on. It is armed only in that moment: if somebody starts it
+ * while the run waits, it boots from its disk, and the run ends.
+ */
+export async function startFromNetwork(
   machine: string,
+  { condition, profile, purpose = "" }: Start,
   step: Step,
   ports: Booting,
-  profile?: BootProfile,
-  bound = (act: Act) => act,
 ): Promise<void> {
+  const startedByOthers = () =>
+    new RefusedError(`Somebody switched ${machine} on while this run waited, and it may be in use again`, {
+      hint: "Look at the machine, and request it again",
+    });
+  const whileOff = async (signal: AbortSignal) => {
+    if ((await ports.power.of(machine).state(signal)).state === "on") throw startedByOthers();
+    await condition(signal);
+  };
+  const next = nextBoot(ports.netboot.way(machine));
+  if (next) await step.act(`send it to the ${profile ? "network" : "image"}${purpose}`, onlyIf(whileOff, bootOnce(machine, next, ports)));
   const on = powerOn(machine, ports);
-  await step.act(
-    "power on",
-    bound({
-      ...on,
-      ...(profile?.wipe === true && { leaves: halfInstalled(machine) }),
-      async perform(permit) {
-        if (profile) await arm(machine, profile, step, ports);
-        return on.perform(permit);
-      },
-    }),
-  );
+  const armed: Act = {
+    ...on,
+    ...(profile?.wipe === true && { leaves: halfInstalled(machine) }),
+    async perform(permit) {
+      if (profile) await arm(machine, profile, step, ports);
+      return on.perform(permit);
+    },
+  };
+  const { result } = await step.act(`power on${purpose}`, onlyIf(condition, armed));
+  if (result === "already") throw startedByOthers();
 }
 
 interface Stage {

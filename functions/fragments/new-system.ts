@@ -1,7 +1,7 @@
-import { DeniedError, RefusedError, type Step } from "#events";
+import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
-import { uncordon } from "./service.ts";
+import { orBackInService } from "./service.ts";
 import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow } from "./talos.ts";
 import { isThere, type Started, type Target } from "./upgraded.ts";
 
@@ -16,17 +16,13 @@ interface NewSystem {
 }
 
 /** Installs the new system on a drained machine and restarts it. If a person says no, the machine serves again. */
-export async function startNewSystem(machine: string, system: NewSystem, step: Step, ports: Starting): Promise<Started> {
-  try {
+export const startNewSystem = (machine: string, system: NewSystem, step: Step, ports: Starting): Promise<Started> =>
+  orBackInService(machine, step, ports, async () => {
     for (let times = 1; ; times += 1) {
       const started = await unlessChanged(machine, system, times === 1 ? "" : ` (${times})`, step, ports);
       if (started) return started;
     }
-  } catch (error) {
-    if (error instanceof DeniedError) await leaveAsFound(machine, step, ports);
-    throw error;
-  }
-}
+  });
 
 /** Sends nothing and returns `undefined` if somebody has restarted or upgraded the machine while the installation waited. */
 async function unlessChanged(machine: string, system: NewSystem, again: string, step: Step, ports: Starting): Promise<Started | undefined> {
@@ -35,7 +31,6 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
   if (isThere(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
   const obstacle = upgradeObstacle({ from: from.version, to: target.version, gpus: 0 });
   if (obstacle !== undefined) {
-    await leaveAsFound(machine, step, ports);
     throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
   }
   const mode = cold ? "power-cycle" : "default";
@@ -45,9 +40,4 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
   const { result } = await step.act("restart", reboot(machine, from.bootId, mode, ports));
   if (result === "done") return { from, restart: "ours" };
   return { from, restart: seen === installed.seen ? "theirs" : "early" };
-}
-
-/** Takes back the cordon of this run. One that an earlier run has left stays. */
-async function leaveAsFound(machine: string, step: Step, ports: Starting): Promise<void> {
-  if (!step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
 }

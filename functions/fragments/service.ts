@@ -121,12 +121,20 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
   });
   if (report.left.length === 0) return;
   const ask = `${machine} still runs: ${report.left.join("; ")}. Stop them and continue?`;
+  const plan = { machine, left: report.left, ...(report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } }) };
+  await orBackInService(machine, step, ports, () => step.approve("go on with these pods", { ask, plan, within: "4h" }));
+}
+
+/**
+ * Does work that has not changed the machine yet if a person says no, or if what they agreed to is no longer true. Then the cordon of this
+ * run is removed, so that the machine serves again. A guard's refusal removes nothing: somebody holds the machine, or wants it off.
+ */
+export async function orBackInService<Result>(machine: string, step: Step, ports: Serving, work: () => Promise<Result>): Promise<Result> {
   try {
-    const plan = { machine, left: report.left, ...(report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } }) };
-    await step.approve("go on with these pods", { ask, plan, within: "4h" });
+    return await work();
   } catch (error) {
-    // The machine stays on, so it may serve again.
-    if (error instanceof DeniedError && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
+    const isCalledOff = error instanceof DeniedError || (error instanceof RefusedError && error.code !== "LO_GUARD");
+    if (isCalledOff && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
     throw error;
   }
 }

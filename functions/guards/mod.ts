@@ -10,6 +10,7 @@ import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
 import { petGuard, repeatGuard, selfProtectionGuard } from "./machine.ts";
+import { oldEtcdGuard } from "./old-etcd.ts";
 import { quorumGuard } from "./quorum.ts";
 import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
@@ -99,6 +100,7 @@ export function createGuards(
     }),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
     repeatGuard({ incidents: cached(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
+    oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
     budgetGuard({ reservations, now }),
     burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),

@@ -3,7 +3,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { EtcdMember, TalosMachines } from "#adapters/os/port.ts";
 import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs } from "#events";
 import { controlPlanesOf, type EtcdPicture, memberNameOf, pictureOf } from "../etcd-picture.ts";
-import { byOperator, isHardOrder, mayStopWork } from "../rules/acts.ts";
+import { byOperator, isHardOrder, isNamedAgain, mayStopWork } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
@@ -134,9 +134,6 @@ export function quorumGuard(options: QuorumOptions): Guard {
     );
   }
 }
-
-const isNamedAgain = (intent: ActIntent): boolean =>
-  byOperator(intent) !== undefined && (intent.event.data as { confirm?: string }).confirm === intent.machine;
 
 /**
  * The command with which a person can cut the power of a control plane although quorum is lost or unknown. Often that is what brings the

@@ -11,6 +11,10 @@ export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boo
 export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): boolean =>
   byOperator(intent) !== undefined && (intent.event.data as { hard?: boolean }).hard === true;
 
+/** Whether the person who requested this run has repeated the machine's name (`--confirm`). */
+export const isNamedAgain = (intent: ActIntent): boolean =>
+  byOperator(intent) !== undefined && (intent.event.data as { confirm?: string }).confirm === intent.machine;
+
 /** Acts that do not interrupt the machine: they change its records in the cluster or its running configuration. */
 export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>
   ["approve-serving", "settle-node", "apply-config"].includes(intent.verb);

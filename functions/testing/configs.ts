@@ -1,4 +1,4 @@
-import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs } from "#adapters/machineconfig/port.ts";
+import type { ConfigProblem, Declared, KubernetesComponent, MachineConfigs, Target } from "#adapters/machineconfig/port.ts";
 import { LightsoutError } from "#events";
 
 /** The declared configurations of the fake world. Everything may be changed at any time. */
@@ -58,7 +58,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       hint: "Declare its version and schematic",
     });
   };
-  const text = (machine: string, target: { readonly version?: string; readonly schematic?: string } = {}) => {
+  const text = (machine: string, target: Target = {}) => {
     const { schematic, disk, kubernetes = fakeKubernetes, version } = { ...of(machine), ...target };
     const role = machines.find(({ name }) => name === machine)?.role ?? "worker";
     return [

@@ -128,8 +128,11 @@ export interface FakeRestrictions extends MachineRestrictions {
 export function createFakeRestrictions(): FakeRestrictions {
   const said: FakeRestrictions["said"] = new Map();
   const gone: FakeRestrictions["gone"] = new Set();
+  const old = new Map<string, unknown>();
   return {
     ...{ said, gone },
+    hasOldEtcd: async (machine) => old.get(machine) !== undefined,
+    setOldEtcd: async (machine, oldEtcd) => void old.set(machine, oldEtcd),
     isMeantToBeGone: async (machine) => gone.has(machine),
     switchedOffBy: async () => undefined,
     against: async (machine) => said.get(machine),

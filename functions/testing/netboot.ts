@@ -1,4 +1,12 @@
-import type { Arm, BootProfile, BootWay, Evidence, Netboot, Stage } from "#adapters/netboot/port.ts";
+import {
+  type Arm,
+  type BootProfile,
+  type BootWay,
+  type Evidence,
+  type Netboot,
+  type Stage,
+  wipesAfterReading,
+} from "#adapters/netboot/port.ts";
 import { canonical, LightsoutError, milliseconds, RefusedError } from "#events";
 import type { FakeConfigs } from "./configs.ts";
 import type { Timeline } from "./timeline.ts";
@@ -53,7 +61,7 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
         const now = read(machine);
         const refused = (code: "LO_ARMED" | "LO_ARM_SPENT", why: string) => new RefusedError(`${machine}: ${why}`, { code });
         if (now?.run !== run && isOpen(now)) throw refused("LO_ARMED", `it is armed already, by run ${now.run}`);
-        if (now?.run === run) {
+        if (now?.run === run && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw refused("LO_ARM_SPENT", `the arm of run ${run} is used up: it is ${now.state}`);
           if (isOpen(now) && canonical(now.profile) === canonical(profile)) return;
           if (isOpen(now)) throw refused("LO_ARMED", `run ${run} has armed it for ${now.profile.kernel}`);

@@ -6,6 +6,7 @@ import { createChildRuns } from "#functions/child-runs.ts";
 import csrApprover from "#functions/csr-approver.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import { isAgreed } from "#functions/fragments/cluster-plan.ts";
+import { planDisks } from "#functions/fragments/disks.ts";
 import install from "#functions/install.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { endOf, story } from "./clusters.ts";
@@ -241,11 +242,12 @@ test("an approved plan counts only for its own machines, for the steps that inst
     now: () => rig.clock.now(),
   });
   const source = `lightsout/test/run/${run}`;
-  const agreed = (machine: string, sent: { source?: string; id?: string } = {}) =>
+  const agreed = async (machine: string, sent: { source?: string; id?: string } = {}) =>
     isAgreed(
       machine,
+      await planDisks(machine === "gpu-09" ? "gpu-01" : machine, rig.world.ports, new AbortController().signal),
       { source, id: stableId(run, `install ${machine}`), ...sent },
-      { childRuns, configs: rig.world.configs, inventory: rig.world.ports.inventory },
+      { childRuns },
     );
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   expect(await agreed("gpu-01")).toBe(false);

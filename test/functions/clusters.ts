@@ -18,11 +18,10 @@ export async function cluster(
   return Object.assign(rig, { box: rig.world.machine(options.machines ? (given[0]?.name ?? "") : "gpu-02") });
 }
 
-/** The machine hangs, and its system does not start any more. Another version is declared, which does. */
+/** The machine hangs, and its system does not start any more. */
 export async function breakSystem(rig: Rig, machine = "gpu-02"): Promise<void> {
   const box = rig.world.machine(machine);
-  box.system.faults.badVersions.set("v1.13.9", "hangs");
-  rig.world.configs.declare(machine, { version: "v1.13.10" });
+  box.system.unbootable = true;
   box.hang();
   await rig.clock.sleep(60_000);
 }

@@ -38,6 +38,7 @@ test("a control plane leaves etcd after a snapshot, and comes back as a voter; t
 test("the member of a control plane that does not answer is removed by another one, after the machine is proven off", async () => {
   const rig = await cluster();
   await breakSystem(rig, "cp-02");
+  rig.world.machine("cp-02").system.configuration = undefined;
   const { run, status } = await rebuilt(rig, "cp-02");
   expect(status).toBe("ok");
   const steps = await story(rig, run);

@@ -32,6 +32,7 @@ test("a worker is wiped, reinstalled on its declared disk alone, and proven befo
       "cordon: cordon",
       "drain",
       "see that it may still be wiped",
+      "look at it again, out of service",
       "see whether it serves, and its etcd member",
       "see what it can do by itself",
       "power off: force-off",
@@ -127,7 +128,8 @@ test("a machine whose system does not start is rebuilt too, and the question say
     ask: expect.stringContaining("on the disk with serial S-gpu-02? Its disks could not be read: its Talos does not answer"),
     plan: { disks: { unread: expect.stringContaining("does not answer") } },
   });
-  expect(rig.box.did).toMatchObject({ drain: 0, wipe: 1, install: 1 });
+  // Started from the network, Talos finds its configuration on the disk and serves.
+  expect(rig.box.did).toMatchObject({ drain: 1, wipe: 1, install: 1 });
   await inService(rig);
 });
 

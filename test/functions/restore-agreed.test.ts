@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
+import type { FakeWorld } from "#functions/testing/mod.ts";
 import { controlPlanes, endOf } from "./clusters.ts";
 import { question } from "./reload.ts";
 import { startRig } from "./rig.ts";
@@ -79,4 +80,40 @@ test("a snapshot that was replaced since it was shown is not restored", async ()
   await rig.answer(run, true);
   expect.soft((await endOf(rig, run)).status).not.toBe("ok");
   expect(restored(rig)).toEqual([]);
+});
+
+/** A restore that was agreed to, and that a freeze holds back before it starts etcd. */
+async function frozenAfterTheYes() {
+  const rig = await withoutEtcd(false);
+  rig.world.api.reachable = false;
+  const run = await rig.say("etcd-restore-requested", { machine: "cp-01", snapshot: "test-old.db" });
+  await rig.answer(run, true);
+  await rig.clock.sleep(30_000);
+  await rig.say("freeze-requested", { reason: "wait" });
+  return { rig, run };
+}
+
+test.each<[string, (world: FakeWorld) => unknown]>([
+  ["The cluster's API answers", (world) => Object.assign(world.api, { reachable: true })],
+  ["cp-02 is off and may have the old data", (world) => world.machine("cp-02").press("off")],
+  [
+    "no longer the snapshot that was shown",
+    ({ snapshots }) => snapshots.kept.delete("test-old.db") && snapshots.store("test-old.db", whole(3)),
+  ],
+])("what changes after the yes is found before etcd starts: %s", async (reason, change) => {
+  const { rig, run } = await frozenAfterTheYes();
+  await change(rig.world);
+  await rig.clock.sleep(600_000);
+  await rig.say("freeze-released", {});
+  expect((await endOf(rig, run)).reason).toContain(reason);
+  expect(rig.world.machine("cp-01").did.bootstrap).toBe(0);
+});
+
+test("a restore that has given up does not start etcd when the freeze ends", async () => {
+  const { rig, run } = await frozenAfterTheYes();
+  await rig.clock.sleep(25 * 3_600_000);
+  expect((await endOf(rig, run)).status).toBe("failed");
+  await rig.say("freeze-released", {});
+  await rig.clock.sleep(600_000);
+  expect(rig.world.machine("cp-01").did.bootstrap).toBe(0);
 });

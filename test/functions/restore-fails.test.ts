@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
+import { createAttention } from "#events";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import powerOn from "#functions/power-on.ts";
 import { controlPlanes, endOf } from "./clusters.ts";
 import { startRig } from "./rig.ts";
 
-test("a restore that restores nothing tells nobody to rebuild the machines that may have the last good data", async () => {
-  const rig = await startRig({ machines: controlPlanes, etcd: true, functions: [etcdRestore, etcdBootstrap, powerOn] });
+test("after a restore that restores nothing, a person can start the machines that may have the last good data", async () => {
+  const rig = await startRig({ machines: controlPlanes, etcd: true, watch: true, functions: [etcdRestore, etcdBootstrap, powerOn] });
   async function* whole() {
     yield Buffer.from("etcd of revision 7\nwhole");
   }
@@ -27,10 +28,12 @@ test("a restore that restores nothing tells nobody to rebuild the machines that 
   expect([end.status, rig.world.machine("cp-01").did.bootstrap]).toEqual(["failed", 0]);
   await rig.clock.sleep(600_000);
   // Their data may be the last good one. A person who knows that starts them.
-  const holds = (await rig.runtime.settings.holds(rig.clock.now())).map(({ name, reason }) => `${name}: ${reason}`);
-  const why = "etcd is being restored from test-old.db. If that fails, this machine may have the only good data";
-  expect(holds).toEqual([`cp-02: ${why}`, `cp-03: ${why}`]);
-  await rig.say("hold-released", { scope: "machine", name: "cp-02" });
-  await rig.say("power-on-requested", { machine: "cp-02" });
+  const entries = await createAttention(rig.runtime.store, rig.clock).all();
+  expect(entries.find(({ id }) => id === "old-etcd/cp-02")).toMatchObject({
+    why: expect.stringContaining("it may have the only good data"),
+    commands: expect.arrayContaining(["lightsout power on cp-02 --confirm cp-02"]),
+  });
+  await rig.say("power-on-requested", { machine: "cp-02", confirm: "cp-02" });
   await rig.until("it is on", () => rig.world.machine("cp-02").power() === "on");
+  await rig.until("it is no longer marked", async () => (await rig.runtime.ledger.of("cp-02")).oldEtcd === undefined);
 });

@@ -3,7 +3,8 @@ import coldStart from "#functions/cold-start.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import powerOn from "#functions/power-on.ts";
-import { controlPlanes, endOf } from "./clusters.ts";
+import rebuild from "#functions/rebuild.ts";
+import { controlPlanes, endOf, rebuilt } from "./clusters.ts";
 import { question } from "./reload.ts";
 import { startRig } from "./rig.ts";
 
@@ -13,7 +14,7 @@ async function* whole() {
 
 /** cp-01 was cleared by hand (docs/restore.md); cp-02 and cp-03 are off, with the data of the old cluster on their disks. */
 async function twoOldMembersOff() {
-  const rig = await startRig({ machines: controlPlanes, etcd: true, functions: [etcdRestore, etcdBootstrap, coldStart, powerOn] });
+  const rig = await startRig({ machines: controlPlanes, etcd: true, functions: [etcdRestore, etcdBootstrap, coldStart, powerOn, rebuild] });
   await rig.world.snapshots.store("test-old.db", whole());
   for (const name of ["cp-02", "cp-03"]) rig.world.machine(name).press("off");
   await rig.clock.sleep(60_000);
@@ -36,4 +37,38 @@ test("after a restore, a cold start does not bring the members of the old cluste
   await rig.clock.sleep(600_000);
   // Two of three members of the old cluster are a majority: a second cluster.
   expect(["cp-02", "cp-03"].filter((name) => rig.world.machine(name).power() === "on")).toEqual([]);
+});
+
+test("neither a release nor a plain power on starts a member of the old cluster; a rebuild does", async () => {
+  const { rig, run } = await twoOldMembersOff();
+  await rig.answer(run, true);
+  await endOf(rig, run);
+  await rig.say("hold-released", { scope: "machine", name: "cp-02" });
+  const on = await rig.say("power-on-requested", { machine: "cp-02" });
+  expect(await endOf(rig, on)).toMatchObject({ status: "refused", reason: expect.stringContaining("lightsout rebuild cp-02") });
+  expect(await rebuilt(rig, "cp-02")).toMatchObject({ status: "ok" });
+  expect((await rig.runtime.ledger.of("cp-02")).oldEtcd).toBeUndefined();
+});
+
+test("a rebuild does not start a member of the old cluster while another one is on", async () => {
+  const { rig, run } = await twoOldMembersOff();
+  await rig.answer(run, true);
+  await endOf(rig, run);
+  rig.world.machine("cp-03").press("on");
+  const rebuilding = await rig.say("rebuild-requested", { machine: "cp-02" });
+  await rig.answer(rebuilding, true);
+  await rig.until("it waits", async () => (await rig.summary(rebuilding))?.reason?.includes("cp-03 is on, and has old etcd data too"));
+  expect(rig.world.machine("cp-02").power()).toBe("off");
+});
+
+test("a confirmed power on that is cancelled before it acts leaves the machine marked", async () => {
+  const { rig, run } = await twoOldMembersOff();
+  await rig.answer(run, true);
+  await endOf(rig, run);
+  await rig.say("freeze-requested", { reason: "wait" });
+  const on = await rig.say("power-on-requested", { machine: "cp-02", confirm: "cp-02" });
+  await rig.clock.sleep(60_000);
+  await rig.say("run-cancel-requested", { run: on });
+  await endOf(rig, on);
+  expect((await rig.runtime.ledger.of("cp-02")).oldEtcd).toBeDefined();
 });

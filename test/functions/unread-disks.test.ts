@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import install from "#functions/install.ts";
-import { cluster, endOf } from "./clusters.ts";
+import { breakSystem, cluster, endOf, rebuilt } from "./clusters.ts";
 import { question } from "./reload.ts";
 
 test("rebuild: a silent machine whose declared disk carries Ceph is not wiped before its disks were read", async () => {
@@ -59,4 +59,20 @@ test("an install that is approved late does not arm a machine that runs by now",
   expect.soft([armed, rig.box.writes.map(({ verb }) => verb)], reason).toEqual([false, []]);
   expect.soft((await rig.runtime.ledger.of("gpu-02")).quarantine).toBeUndefined();
   expect(status).toBe("refused");
+});
+
+test("rebuild: the disks of a machine that cannot start from them are read over the network, and Ceph is not wiped", async () => {
+  const rig = await cluster();
+  await breakSystem(rig);
+  rig.box.system.disks[0]?.found.push("bluestore");
+  expect(await rebuilt(rig)).toMatchObject({ status: "refused", reason: expect.stringContaining("bluestore") });
+  expect([rig.box.did.wipe, rig.world.netboot.isArmed("gpu-02")]).toEqual([0, false]);
+});
+
+test("rebuild: a machine whose Talos never answers is not wiped", async () => {
+  const rig = await cluster();
+  rig.box.host.neverBoots = true;
+  await breakSystem(rig);
+  expect(await rebuilt(rig)).toMatchObject({ status: "refused", reason: expect.stringContaining("The disks of gpu-02 cannot be read") });
+  expect([rig.box.did.wipe, rig.world.netboot.isArmed("gpu-02")]).toEqual([0, false]);
 });

@@ -12,7 +12,7 @@ export interface Kept extends History {
 const minutes = 60;
 const hours = 60 * minutes;
 
-const happening = (at: number, what: What, machine: string, lasts = 20, nth = 0): Happening => ({ at, what, machine, lasts, nth });
+export const happening = (at: number, what: What, machine: string, lasts = 20, nth = 0): Happening => ({ at, what, machine, lasts, nth });
 const kept = (defect: string, invariant: string, happenings: readonly Happening[], processes = 1): Kept => ({
   ...{ defect, invariant, happenings, processes },
   ...{ seed: 1, days: 0.2, machines: 10, pace: "close" as const },

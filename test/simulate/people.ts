@@ -66,7 +66,7 @@ export async function sayWhatHappened({ say, store, world }: Scene, { key, run, 
   // What is done in the operating system cannot be tried again where none runs.
   const canBeTried = wanted !== undefined || step === "power on" || up();
   const word = happened ? "happened" : canBeTried ? "did-not-happen" : "abandon";
-  say(runResumeRequested.type, { run, step, word });
+  say(runResumeRequested.type, { run, step, word, ...(word === "abandon" && { confirm: key }) });
 }
 
 const otherVersion = ({ world }: Scene, machine: string) =>

@@ -1,6 +1,8 @@
-import { type FunctionSpec, nodeLost } from "#events";
+import { type FunctionSpec, nodeLost, type Step } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";
+import type { Happening } from "./happenings.ts";
+import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
 
 const without = (...names: readonly string[]): Sabotage => ({ guards: (guards) => guards.filter(({ name }) => !names.includes(name)) });
@@ -83,4 +85,53 @@ export const sabotages: readonly Sabotaged[] = [
   },
   { does: "tells nobody what needs a person", invariant: list, first: 1, sabotage: { store: deafList("put") } },
   { does: "goes on telling what is over", invariant: list, first: 1, sabotage: { store: deafList("delete") } },
+];
+
+/** This function goes on as if a person had agreed. */
+function unasked(id: string): Sabotage {
+  const approve: Step["approve"] = async () => ({ by: "nobody" });
+  const changed = (spec: FunctionSpec): FunctionSpec => ({
+    ...spec,
+    handler: (context) => spec.handler({ ...context, step: { ...context.step, approve } }),
+  });
+  return { functions: (functions) => functions.map((spec) => (spec.id === id ? changed(spec) : spec)) };
+}
+
+/** Sabotages of rare operations, each with a short day of maintenance that shows it. */
+export const maintenanceSabotages: readonly (Omit<Sabotaged, "first"> & { readonly happenings: readonly Happening[] })[] = [
+  {
+    does: "wipes without asking",
+    invariant: "no disk is written unless a person said yes to its serial",
+    sabotage: unasked("rebuild"),
+    happenings: [happening(600, "rebuild, agreed", "worker-4")],
+  },
+  {
+    does: "restores without asking",
+    invariant: "a yes is used once, for what it was said to",
+    sabotage: unasked("etcd-restore"),
+    happenings: [happening(600, "etcd is lost", "cp-1")],
+  },
+  {
+    does: "starts members of the etcd that a restore has replaced",
+    invariant: "there is one etcd cluster at any time",
+    sabotage: without("old-etcd"),
+    happenings: [happening(600, "etcd is lost", "cp-1"), happening(3000, "on", "cp-2"), happening(3010, "on", "cp-3")],
+  },
+  {
+    does: "rebuilds two storage machines at once",
+    invariant: "no storage group loses two members to us",
+    sabotage: without("storage"),
+    happenings: [happening(600, "rebuild, agreed", "worker-1"), happening(610, "rebuild, agreed", "worker-2")],
+  },
+  {
+    does: "installs an older Talos without saying so",
+    invariant: "no version goes backwards",
+    sabotage: unasked("rebuild"),
+    happenings: [
+      happening(500, "another version is declared", "worker-4", 20, 1),
+      happening(600, "rebuild, agreed", "worker-4"),
+      happening(3500, "another version is declared", "worker-4"),
+      happening(3600, "rebuild, agreed", "worker-4"),
+    ],
+  },
 ];

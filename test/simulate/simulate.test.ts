@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { historyOf } from "./happenings.ts";
 import { known, mended } from "./kept.ts";
-import { sabotages } from "./sabotage.ts";
+import { maintenanceSabotages, sabotages } from "./sabotage.ts";
 import { simulate } from "./simulation.ts";
 
 const timeout = 240_000;
@@ -9,7 +9,7 @@ const timeout = 240_000;
 /** What known defects break is not asked of histories drawn at random: with the last of them mended, it is. */
 const brokenToday = new Set(known.map(({ invariant }) => invariant));
 
-test.each([301, 313, 337])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
+test.each([301, 313, 2012])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
   const { story, violations } = await simulate(historyOf(seed, 1));
   const broken = violations.filter(({ invariant }) => !brokenToday.has(invariant));
   expect(broken, story.join("\n")).toEqual([]);
@@ -51,5 +51,11 @@ describe("the judge finds a program that", () => {
     const history = await found();
     // Whoever does nothing wrong is not accused.
     expect((await simulate(history, { only: invariant })).violations).toEqual([]);
+  });
+
+  test.each(maintenanceSabotages)("$does, on a day of maintenance", { timeout }, async ({ happenings, invariant, sabotage }) => {
+    const history = { seed: 1, days: 0.1, machines: 10, processes: 1, maintenance: true, happenings };
+    expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
+    expect((await simulate(history)).violations).toEqual([]);
   });
 });

@@ -18,7 +18,7 @@ export function powerCommand(program: Command, shell: Shell): void {
     .option("--hard", "cut the power, even while the cluster is down; without --hard the operating system shuts down")
     .option(
       "--confirm <machine>",
-      "the machine's name again; needed if it runs Lightsout, would be left half installed, or etcd may need it",
+      "the machine's name again; needed if it runs Lightsout, would be left half installed, etcd may need it, or it has old etcd data",
     );
   choosingOptions(sendingOptions(command)).action(
     shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, ...given }: Given) => {

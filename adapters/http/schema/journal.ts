@@ -45,7 +45,7 @@ export const entry = component<Entry>()(
       fact("released", {}),
       fact("inherited", { from: z.string(), obligations: z.array(obligation) }),
       fact("done", { step, result: json.exactOptional(), position: position.exactOptional() }),
-      fact("failed", { step, attempt, error: z.string() }),
+      fact("failed", { step, attempt, error: z.string(), refused: z.string().exactOptional() }),
       fact("waiting", {
         step,
         reason,

@@ -106,6 +106,10 @@ const ledgerEntry = component<LedgerEntry>()(
       ...desiredPower.shape,
       machine: z.string(),
       quarantine: z.strictObject({ reason: z.string(), run: z.string(), since: z.string() }).exactOptional(),
+      oldEtcd: z
+        .strictObject({ snapshot: z.string() })
+        .exactOptional()
+        .describe("it was off when etcd was restored from this snapshot, and is kept off"),
       turn: text,
       left: z
         .strictObject({ run: z.string(), obligations: z.array(obligation) })

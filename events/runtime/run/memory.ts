@@ -1,4 +1,4 @@
-import { LightsoutError } from "../../errors.ts";
+import { explain, LightsoutError, RefusedError } from "../../errors.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
@@ -27,6 +27,25 @@ export function createStepMemory(context: RunContext): StepMemory {
   let open: StepMemory["open"];
   let over: StepMemory["over"];
   const done = (name: string) => journal.entries.find((entry): entry is Done => entry.is === "done" && entry.step === name);
+  let caught: { readonly step: string; readonly error: RefusedError } | undefined;
+  /**
+   * A handler that catches a refusal takes another path, for example to remove its cordon. So the refusal is journaled before the next step,
+   * and thrown again after a restart, even if its cause is gone. Guards are always asked again.
+   */
+  async function withRefusals<Result>(step: string, work: () => Promise<Result>): Promise<Result> {
+    if (caught)
+      await journal.append({ is: "failed", step: caught.step, attempt: 1, error: explain(caught.error), refused: caught.error.code });
+    caught = undefined;
+    for (const entry of journal.entries) {
+      if (entry.is === "failed" && entry.step === step && entry.refused) throw new RefusedError(entry.error, { code: entry.refused });
+    }
+    try {
+      return await work();
+    } catch (error) {
+      if (error instanceof RefusedError && error.code !== "LO_GUARD") caught = { step, error };
+      throw error;
+    }
+  }
   return {
     context,
     done,
@@ -48,7 +67,7 @@ export function createStepMemory(context: RunContext): StepMemory {
       if (names.has(name))
         throw new LightsoutError("LO_STEP_TWICE", `step name "${name}" is used twice in one run: steps are remembered by name`);
       names.add(name);
-      const working = work();
+      const working = withRefusals(name, work);
       open = { name, ended: working.catch(() => undefined) };
       try {
         return await working;

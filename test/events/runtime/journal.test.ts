@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { createMemoryStore, type Entry, type EventStore, type Fact, type Json, type Step } from "#events";
+import { createMemoryStore, type Entry, type EventStore, type Fact, type Json, RefusedError, type Step } from "#events";
 import { createJournal, journalFormat, RunLostError, readJournal } from "#events/journal.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig, storeThrough } from "./rig.ts";
@@ -37,6 +37,31 @@ for (const [name, { after, did: expected }] of Object.entries(changes)) {
     expect(did).toEqual(expected);
   });
 }
+
+test("a refusal that a handler has caught is thrown again after a restart, although its cause is gone", async () => {
+  const rig = createRig();
+  let isAllowed = false;
+  const check = () => {
+    if (!isAllowed) throw new RefusedError("it has another disk");
+  };
+  const spec = toyFunction(
+    async ({ step }) => {
+      await step.run("check", check).catch(async (error: unknown) => {
+        await step.sleep("clean up", "5m");
+        throw error;
+      });
+    },
+    { acts: [] },
+  );
+  const old = await rig.spawn({ functions: [spec] });
+  const id = await rig.send(pressed, { machine: "box" });
+  await rig.untilLine(spec, id, 'waiting "clean up"');
+  old.kill();
+  isAllowed = true;
+  await rig.spawn({ functions: [spec] });
+  await rig.untilLine(spec, id, "finished");
+  expect((await rig.lines(spec, id)).at(-1)).toMatch(/finished refused.*it has another disk/);
+});
 
 /** Runs one handler without acts to its end and answers the journal's lines. */
 async function ended(handler: (step: Step) => Promise<void>): Promise<string[]> {

@@ -1,0 +1,105 @@
+import type { NodeView, PodView } from "#adapters/cluster/port.ts";
+import { type Json, RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { isOlder } from "../rules/versions.ts";
+import { agreedTo, type Question } from "./agreed.ts";
+import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
+import { findMember, type Member } from "./etcd.ts";
+
+type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs">;
+
+/** What was found on a machine that is to be wiped. */
+export type Found = {
+  /** Its kubelet reports, so the machine can be drained. */
+  readonly serves: boolean;
+  /** Its Talos answers as a member of our cluster. */
+  readonly answers: boolean;
+  readonly disks: DiskPlan;
+  /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
+  readonly pods: readonly string[];
+  readonly member: Member;
+  /** The version of Talos that it runs, if that is newer than the one to be installed. */
+  readonly newer?: string;
+} & { readonly [key: string]: Json | undefined };
+
+/** Has a person agree to a wipe, and returns what is on the machine then. */
+export const agreeToWipe = (machine: string, step: Step, ports: Looking): Promise<Found> =>
+  agreedTo({ ...questionOf(machine, step, ports), steps: { read: "look at what would be wiped", ask: "wipe it" } }, step);
+
+/** Looks at a machine that is out of service by now, and asks again if it is not what was shown: guards may have taken hours. */
+export async function agreeAgain(machine: string, shown: Found, step: Step, ports: Looking): Promise<Found> {
+  const steps = { read: "look at it again, out of service", ask: "wipe it as it is now" };
+  const question = { ...questionOf(machine, step, ports, shown.disks), steps };
+  const now = await step.read(steps.read, question.read);
+  return question.covers(shown, now) ? now : agreedTo(question, step, now);
+}
+
+const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPlan): Omit<Question<Found>, "steps"> => ({
+  read: (signal) => lookBeforeWiping(machine, ports, signal, agreed),
+  ask: (found, name) => askToWipe(machine, found, name, step, ports),
+  covers: (shown, now) =>
+    isAsShown(shown.disks, now.disks) &&
+    // Whoever agreed to wipe a dead machine has not agreed to stop what it runs by now.
+    (shown.serves || !now.serves) &&
+    (now.member === null || now.member.id === shown.member?.id) &&
+    (now.newer === undefined || now.newer === shown.newer),
+});
+
+/** Whether the kubelet reports. */
+export const reports = (node: NodeView | undefined): boolean => node?.ready === "true" || node?.ready === "false";
+
+/** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
+export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<Found> {
+  // If the BMC does not answer, the machine could be taken down but not brought back.
+  await ports.power.of(machine).state(signal);
+  const disks = await (agreed ? demandAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
+  const node = await ports.cluster.node(machine, signal);
+  if (node && !agreed) await demandNoOlderKubernetes(machine, ports, signal);
+  const pods = await ports.cluster.pods(machine, signal);
+  const [runs] = /v\d[^\s)]*/.exec(node?.osImage ?? "") ?? [];
+  return {
+    serves: reports(node),
+    answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
+    disks,
+    pods: pods.filter((pod) => !pod.daemonSet && !pod.mirror).map(podLine),
+    member: await findMember(machine, ports, signal),
+    ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
+  };
+}
+
+const podLine = ({ namespace, name, irreplaceable }: PodView) => `${namespace}/${name}${irreplaceable ? ` (${irreplaceable})` : ""}`;
+
+/** An upgrade of Kubernetes changes the running configuration, and people forget to declare its version too. */
+async function demandNoOlderKubernetes(machine: string, { cluster, configs }: Looking, signal: AbortSignal): Promise<void> {
+  const { text } = await configs.render(machine);
+  for (const { component, version } of await cluster.components(machine, signal)) {
+    const declared = configs.kubernetesVersion(text, component);
+    if (declared === undefined || !isOlder(declared, version)) continue;
+    throw new RefusedError(`${machine} runs ${component} ${version}, and a rebuild would install the older ${declared}`, {
+      hint: `Declare Kubernetes ${version} in lightsout.yaml. Nothing was done`,
+    });
+  }
+}
+
+/** How many pods the question names. The plan names all. */
+const podsNamed = 8;
+
+/**
+ * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
+ * person or the machine would get an older Talos.
+ */
+async function askToWipe(machine: string, found: Found, name: string, step: Step, ports: Looking): Promise<void> {
+  const { disposable, role } = ports.inventory.machine(machine);
+  const { disks, member, newer, pods } = found;
+  const more = pods.length > podsNamed ? ` and ${pods.length - podsNamed} more` : "";
+  const sentences = [
+    `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`,
+    newer !== undefined && `This version is older than ${newer}, which it runs now.`,
+    disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
+    member && `Its etcd member ${member.id} will be removed.`,
+    pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
+  ];
+  const ask = sentences.filter(Boolean).join(" ");
+  const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }) };
+  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed: !disposable || newer !== undefined });
+}

@@ -1,0 +1,53 @@
+import {
+  type ActIntent,
+  filterAsync,
+  type Guard,
+  type Ledger,
+  oldEtcdText,
+  powerOnRequested,
+  type Reservations,
+  type Runs,
+  rebuildRequested,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { controlPlanesOf } from "../etcd-picture.ts";
+import { isNamedAgain } from "../rules/acts.ts";
+import { createSlot } from "./slot.ts";
+import { type Answer, allow, refuse, wait } from "./verdict.ts";
+
+/**
+ * Keeps control planes off that were off during a restore of etcd: two of them could start a second cluster with their old data. A rebuild
+ * may start one while the others are off. A person who repeats its name may switch one on, because after a failed restore it may have the
+ * only good data.
+ */
+export function oldEtcdGuard(
+  options: Pick<Ports, "inventory" | "power"> & { ledger: Pick<Ledger, "of">; reservations: Reservations; runs: Runs; now: () => number },
+): Guard {
+  const { ledger, power } = options;
+  const slot = createSlot("old-etcd", options);
+
+  /** `undefined` for a rebuild that starts such a machine. */
+  const byLedger = async (intent: ActIntent): Promise<Answer | undefined> => {
+    const { event, function: spec, machine, verb } = intent;
+    const { oldEtcd } = await ledger.of(machine);
+    if (!oldEtcd) return allow("it was not off during a restore of etcd");
+    if (event.type === rebuildRequested.type) return verb === "power-on" ? undefined : allow("it is being rebuilt");
+    if (event.type === powerOnRequested.type && isNamedAgain(intent)) return allow("a person has confirmed that it may start");
+    if (!spec.acts.includes("power-on")) return allow("it is not switched on");
+    return refuse(
+      `${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: lightsout power on ${machine} --confirm ${machine}`,
+    );
+  };
+  const mayRun = async (name: string) => (await ledger.of(name)).oldEtcd !== undefined && (await power.of(name).state()).state !== "off";
+  const alone = async ({ machine, run }: ActIntent): Promise<Answer> => {
+    const holder = await slot.take(run);
+    if (holder !== undefined) return wait(`run ${holder} rebuilds another control plane with old etcd data`, holder);
+    const [other] = await filterAsync(controlPlanesOf(options), async (name) => name !== machine && mayRun(name));
+    if (other === undefined) return allow("no other control plane with old etcd data is on");
+    await slot.giveBack(run);
+    return wait(`${other} is on, and has old etcd data too. Switch it off: lightsout power off ${other} --hard`);
+  };
+  const preview = async (intent: ActIntent) => (await byLedger(intent)) ?? allow("it is being rebuilt");
+
+  return { name: "old-etcd", reserves: true, preview, atGate: preview, check: async (intent) => (await byLedger(intent)) ?? alone(intent) };
+}
