@@ -9,7 +9,7 @@ import { demandNoErrors } from "./install.ts";
 import { forfeitLeadership } from "./leadership.ts";
 import { halfInstalled } from "./netboot.ts";
 import { forceOff, stayOff } from "./power.ts";
-import { drain, orBackInService, takeOutOfService } from "./service.ts";
+import { drain, empty, orBackInService, takeOutOfService } from "./service.ts";
 import { readSilentDisks } from "./silent-disks.ts";
 import { type Taken, takeSnapshot } from "./snapshot.ts";
 import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
@@ -51,26 +51,30 @@ export async function decommission(
   const { disks } = found;
   let isDrained = found.serves;
   const drainIfItServes = async ({ serves }: Found) => {
-    if (serves && !isDrained) await drain(machine, step, ports);
+    if (serves && !isDrained) await (isCordoned ? drain : empty)(machine, step, ports);
     isDrained ||= serves;
   };
   const mayTakeDown = async (signal: AbortSignal) => {
     await demandAgreed(machine, disks, ports, signal);
-    if (isDrained || !reports(await ports.cluster.node(machine, signal))) return;
-    throw new RefusedError(`${machine} was dead when a person agreed to wipe it, and serves again`, {
-      hint: "Nothing was wiped. Request it again",
-    });
+    const node = await ports.cluster.node(machine, signal);
+    if (!reports(node) || (isDrained && node?.unschedulable)) return;
+    const why = isDrained ? "is not cordoned, and may have new pods" : "was dead when a person agreed to wipe it, and serves again";
+    throw new RefusedError(`${machine} ${why}`, { hint: "Nothing was wiped. Request it again" });
   };
 
-  await takeOutOfService(machine, step, ports, !found.serves);
+  const { isCordoned } = await takeOutOfService(machine, step, ports, !found.serves);
   await disarmEarlier(machine, step, ports);
   const again = await orBackInService(machine, step, ports, async () => {
     await step.read("see that it may still be wiped", () => demandNoErrors(machine, ports));
     return agreeAgain(machine, found, step, ports);
   });
   await drainIfItServes(again);
-  if (disks.unread !== undefined && again.disks.unread !== undefined)
+  if (disks.unread !== undefined && again.disks.unread !== undefined) {
     await readSilentDisks(machine, { agreed: disks, mayCut: mayTakeDown, profile }, step, ports);
+    // Now that it runs, it registers a Node and joins etcd if it can. It must not be switched off in the middle of that.
+    const joinsEtcd = again.member === null && ports.inventory.machine(machine).role === "control-plane";
+    if (joinsEtcd || !isCordoned) await step.sleep("give it the time to join", "2m");
+  }
   const now = await step.read("see whether it serves, and its etcd member", (signal) => lookBeforeWiping(machine, ports, signal, disks));
   await drainIfItServes(now);
   // A machine that this run has started may report a moment after its Talos answers. It is cordoned, and was dead until now.

@@ -18,6 +18,8 @@ export type DiskPlan = {
   readonly version?: string;
   readonly schematic?: string;
   readonly kubernetes?: string;
+  /** Set if the machine is declared disposable, which takes the place of a person's yes. */
+  readonly disposable?: boolean;
   /** The disk that is wiped and installed on. */
   readonly wiped: string;
   /** The disks that are left alone; `undefined` if the disks could not be read. */
@@ -41,13 +43,14 @@ export async function planDisks(
   { agreed, at }: { readonly agreed?: DiskPlan; readonly at?: string | undefined } = {},
 ): Promise<DiskPlan> {
   const declared = declaredDisk(machine, ports);
-  const { role } = ports.inventory.machine(machine);
+  const { disposable, role } = ports.inventory.machine(machine);
   const target = { ...ports.configs.declared(machine), ...targetOf(agreed) };
   const meant = {
     machine: identityOf(ports.inventory.machine(machine)),
     declared: nameOf(declared),
     installs: installsOf(target.version, role),
     ...targetOf(target),
+    ...(disposable && { disposable }),
   };
   const talos = ports.talos.of(machine, at);
   const { is, seen } = await talos.presence(signal);
@@ -76,6 +79,7 @@ export const targetOf = ({ kubernetes, schematic, version }: Target = {}): Targe
  */
 export const isAsShown = (shown: DiskPlan, now: DiskPlan): boolean =>
   (["machine", "declared", "installs"] as const).every((key) => shown[key] === now[key]) &&
+  (!shown.disposable || now.disposable === true) &&
   (now.unread !== undefined || now.wiped === shown.wiped);
 
 /**
@@ -96,6 +100,7 @@ export async function demandAgreed(machine: string, agreed: DiskPlan, ports: Rea
     if (before === undefined || now[key] === before) continue;
     throw refused(machine, `a person agreed to ${what} ${before}, but ${now[key]} is declared now`, "Request it again");
   }
+  if (agreed.disposable && !now.disposable) throw refused(machine, "it is no longer declared disposable", "Request it again");
   return now;
 }
 

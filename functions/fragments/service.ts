@@ -77,14 +77,14 @@ export async function takeOutOfService(
   step: Step,
   ports: Switching,
   hard: boolean,
-): Promise<{ readonly power: PowerStatus["state"]; readonly undone?: string }> {
+): Promise<{ readonly power: PowerStatus["state"]; readonly undone?: string; readonly isCordoned?: true }> {
   const power = await step.read("see that its BMC answers", async (signal) => (await ports.power.of(machine).state(signal)).state);
   const node = await step.read("find its Node", (signal) => nodeNow(machine, hard || power === "off", ports, signal));
   if (node === null) return { power };
   if (typeof node !== "string") return { power, undone: node.undone };
   await cordon(machine, step, ports, { unlessAway: hard });
   if (!hard) await drain(machine, step, ports);
-  return { power };
+  return { power, isCordoned: true };
 }
 
 async function nodeNow(
