@@ -22,7 +22,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
-  "etcd-bootstrap": clusterOnly,
+  "etcd-bootstrap": ["power-on", ...clusterOnly],
   "csr-approver": ["drift-repair"],
 };
 
@@ -45,6 +45,8 @@ export const precedence: Precedence = (by, holder) => {
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
+  // Whatever the other run waits for, it cannot finish without etcd.
+  if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
   if (!isOrder(by)) return false;
   // An order that cuts the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
   if ((holder.function in answered || strength(by) > 0) && waitsForCluster(holder.entries)) return true;
@@ -63,6 +65,8 @@ export const precedence: Precedence = (by, holder) => {
 function isOvertaken(by: Contender, holder: Contender): boolean {
   // An operator's order to switch the machine on wants the same result, and already asks a person if it cannot continue.
   if (holder.function === "power-on") return false;
+  // No machine can be seen to return before etcd runs.
+  if (holder.function === "etcd-bootstrap") return false;
   if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && tookAway(holder.entries) === undefined;
   return by.function === "recover" && holder.function === "node-lost" && !hasActed(holder.entries, "force-off");
 }
@@ -85,6 +89,12 @@ function onlyWaits(entries: readonly Entry[]): boolean {
 function waitsForCluster(entries: readonly Entry[]): boolean {
   const last = entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
   return last?.is === "waiting" && last.left !== undefined;
+}
+
+/** Whether a run waits for a person, a guard or the cluster. */
+function isHeldUp(entries: readonly Entry[]): boolean {
+  const last = entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+  return waitsFor(entries) !== undefined || waitsForCluster(entries) || (last?.is === "waiting" && last.paused === true);
 }
 
 /** Whether the run was started by an operator's order about the power of a machine. */

@@ -82,6 +82,8 @@ interface QuorumOptions {
 export function quorumGuard(options: QuorumOptions): Guard {
   const { inventory, runs } = options;
   const slot = createSlot("control-plane", options);
+  // Not the same slot: a run that had that one when etcd was lost keeps it until etcd is back.
+  const starting = createSlot("etcd-start", options);
 
   const judged = async (intent: ActIntent): Promise<Answer> => {
     const consent = isNamedAgain(intent);
@@ -101,7 +103,7 @@ export function quorumGuard(options: QuorumOptions): Guard {
     preview: async (intent) => (await exemption(intent, options)) ?? (await judged(intent)),
     async check(intent) {
       // Before its bootstrap etcd has no quorum to check. The slot keeps two runs from bootstrapping etcd at the same time.
-      if (intent.verb === "bootstrap") return (await oneAtATime(await slot.take(intent.run))) ?? allow("no other run is starting etcd");
+      if (intent.verb === "bootstrap") return (await oneAtATime(await starting.take(intent.run))) ?? allow("no other run is starting etcd");
       const exempt = await exemption(intent, options);
       if (exempt) return exempt;
       const holder = await slot.take(intent.run);
