@@ -10,7 +10,7 @@ export interface LedgerEntry extends DesiredPower {
   readonly quarantine?: { readonly reason: string; readonly run: string; readonly since: string };
   /**
    * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines
-   * would start a second cluster. So it is kept off until it is rebuilt, or a person confirms that it may start.
+   * would start a second cluster. So it is kept off until it is installed anew, or a person has started it and it is a member of etcd.
    */
   readonly oldEtcd?: { readonly snapshot: string };
   /** The run that claimed the machine last and has not finished there. Only this run may record what it left; delayed workers cannot. */

@@ -22,13 +22,16 @@ export default defineFunction(
     await step.sleep("give etcd the time to start where it lives", "2m");
     if (snapshot !== undefined) await uploadSnapshot(machine, snapshot, agreed?.sha256, step, ports);
     const start = startEtcd(machine, snapshot !== undefined, ports);
-    const act = agreed ? onlyIf((signal) => demandRestorable(machine, agreed.identity, ports, signal), start) : start;
-    const { result, seen } = await step.act("start etcd", act, { attempts: 60 });
-    if (snapshot !== undefined && result === "already")
+    const act = agreed ? onlyIf((signal) => demandRestorable(machine, agreed, ports, signal), start) : start;
+    const { seen } = await step.act("start etcd", act, { attempts: 60 });
+    if (snapshot !== undefined && seen.endsWith(notOurs))
       throw new RefusedError(`${snapshot} was not restored: ${seen}`, { hint: "Somebody else has started etcd" });
     await memberHealthy(machine, step, ports);
   },
 );
+
+/** Marks an etcd that was found before a request. The act's result cannot tell: it is `done` after any attempt, even a refused one. */
+const notOurs = ", and this run has not started it";
 
 /** Timeout for the last check before etcd is started. */
 const lookMs = 2000;
@@ -47,7 +50,11 @@ function startEtcd(machine: string, recover: boolean, ports: Starting): Act {
   return {
     machine,
     verb: "bootstrap",
-    before: async (signal) => (pause-- > 0 ? { is: "cannot-tell", seen: "it was not ready" } : look(signal, "not-done")),
+    async before(signal) {
+      if (pause-- > 0) return { is: "cannot-tell", seen: "it was not ready" };
+      const { is, seen } = await look(signal, "not-done");
+      return { is, seen: is === "done" ? `${seen}${notOurs}` : seen };
+    },
     observe: (signal) => look(signal, "cannot-tell"),
     async perform(permit) {
       pause = 2;

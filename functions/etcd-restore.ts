@@ -1,5 +1,6 @@
 import { etcdBootstrapRequested, etcdRestoreRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { controlPlanesOf } from "./etcd-picture.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
 import { apiAnswers } from "./fragments/new-cluster.ts";
@@ -27,8 +28,9 @@ export default defineFunction(
     await step.read("look again", (signal) => demandDeadCluster(ports, signal));
     for (const name of off) await step.run(`keep ${name} off`, () => ports.restrictions.setOldEtcd(name, { snapshot }));
     const start = { name: `start etcd on ${machine} from the snapshot`, event: etcdBootstrapRequested, within: "24h" } as const;
-    await mustDispatch({ ...start, data: { machine, snapshot, agreed: { sha256, identity } } }, step, ports);
-    await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
+    await mustDispatch({ ...start, data: { machine, snapshot, agreed: { sha256, identity, off: [...off] } } }, step, ports);
+    for (const name of controlPlanesOf(ports).filter((one) => !off.includes(one)))
+      await step.run(`${name} has no old etcd data`, () => ports.restrictions.setOldEtcd(name, undefined));
     await apiAnswers(machine, step, ports);
   },
 );

@@ -14,7 +14,7 @@ export default defineFunction(
   {
     id: "install",
     on: installRequested,
-    uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy"],
+    uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions"],
     acts: ["boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
     timeout: "4h",
@@ -39,6 +39,8 @@ export default defineFunction(
     const found: Idle = is === "off" ? { is, profile: await prepareBoot(machine, false, step, ports) } : { is };
     await disarmEarlier(machine, step, ports);
     await installMachine(machine, found, disks, step, ports);
+    if (ports.inventory.machine(machine).role === "control-plane")
+      await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     // Without a cluster, a control plane waits for etcd. The run that starts etcd checks the rest.
     if (!joins) return;
     await proveJoined(machine, step, ports, null);

@@ -1,6 +1,7 @@
 import { powerOnRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { memberHealthy } from "./fragments/joined.ts";
 import { stayOffSince, switchOn } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 
@@ -9,7 +10,7 @@ export default defineFunction(
   {
     id: "power-on",
     on: powerOnRequested,
-    uses: ["inventory", "power", "cluster", "netboot", "history", "restrictions"],
+    uses: ["inventory", "power", "cluster", "talos", "netboot", "history", "restrictions"],
     acts: ["power-on", "boot-once"],
     aim: "on",
     timeout: "3h",
@@ -20,10 +21,12 @@ export default defineFunction(
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
     const result = await switchOn(machine, step, ports);
-    const isConfirmed = confirm === machine && event.lsactor !== undefined;
-    if (isConfirmed) await step.run("it may start with its etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, result === "already" ? null : before.bootId, before.system);
     await uncordon(machine, step, ports);
+    if (confirm !== machine || !(await step.read("see whether it was kept off", () => ports.restrictions.hasOldEtcd(machine)))) return;
+    // Until it is a member, it may run the old etcd, and a rebuild must not start another old member beside it.
+    await memberHealthy(machine, step, ports);
+    await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
   },
 );

@@ -16,8 +16,8 @@ export const etcdBootstrapRequested = defineEvent("etcd-bootstrap-requested", {
   schema: z.strictObject({
     machine,
     snapshot: z.string().optional(),
-    /** The snapshot's checksum and the machine's uuid and serial, as the person saw them who agreed to the restore. */
-    agreed: z.strictObject({ sha256: z.string(), identity: z.string() }).optional(),
+    /** The snapshot's checksum, the machine's uuid and serial, and the control planes that are off, as a person has agreed to them. */
+    agreed: z.strictObject({ sha256: z.string(), identity: z.string(), off: z.array(machine).optional() }).optional(),
   }),
   key: (data) => data.machine,
 });

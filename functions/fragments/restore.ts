@@ -58,12 +58,24 @@ export async function demandDeadCluster(ports: Restoring, signal: AbortSignal): 
   return off;
 }
 
-/** Refuses unless the machine is the one that was shown, the cluster is still dead, and every control plane that is off is kept off. */
-export async function demandRestorable(machine: string, identity: string, ports: Restoring, signal: AbortSignal): Promise<void> {
+/** Refuses unless the machine is the one that was shown, the cluster is still dead, and the same control planes are off and kept off. */
+export async function demandRestorable(
+  machine: string,
+  agreed: { readonly identity: string; readonly off?: readonly string[] | undefined },
+  ports: Restoring,
+  signal: AbortSignal,
+): Promise<void> {
+  const { identity } = agreed;
   const now = identityOf(ports.inventory.machine(machine));
   if (now !== identity) throw changed(`A person agreed to restore etcd on ${identity}, but ${machine} is ${now} now`);
   const off = await demandDeadCluster(ports, signal);
-  const [mayStart] = await filterAsync(off, async (name) => !(await ports.restrictions.hasOldEtcd(name)));
+  // Talos answers some time before it starts etcd.
+  const started = agreed.off?.find((name) => !off.includes(name));
+  if (started !== undefined) throw changed(`${started} was switched on, and may be about to start etcd with the old data`);
+  const [mayStart] = await filterAsync(
+    off,
+    async (name) => agreed.off?.includes(name) === false || !(await ports.restrictions.hasOldEtcd(name)),
+  );
   if (mayStart !== undefined) throw changed(`${mayStart} is off and may have the old data, but nothing keeps it from starting`);
 }
 

@@ -2,6 +2,7 @@ import {
   type ActIntent,
   filterAsync,
   type Guard,
+  installRequested,
   type Ledger,
   oldEtcdText,
   powerOnRequested,
@@ -17,8 +18,8 @@ import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
 /**
  * Keeps control planes off that were off during a restore of etcd: two of them could start a second cluster with their old data. A rebuild
- * may start one while the others are off. A person who repeats its name may switch one on, because after a failed restore it may have the
- * only good data.
+ * or an installation may start one while the others are off. A person who repeats its name may switch one on, because after a failed
+ * restore it may have the only good data.
  */
 export function oldEtcdGuard(
   options: Pick<Ports, "inventory" | "power"> & { ledger: Pick<Ledger, "of">; reservations: Reservations; runs: Runs; now: () => number },
@@ -26,12 +27,13 @@ export function oldEtcdGuard(
   const { ledger, power } = options;
   const slot = createSlot("old-etcd", options);
 
-  /** `undefined` for a rebuild that starts such a machine. */
+  /** `undefined` for a rebuild or an installation that starts such a machine. */
   const byLedger = async (intent: ActIntent): Promise<Answer | undefined> => {
     const { event, function: spec, machine, verb } = intent;
     const { oldEtcd } = await ledger.of(machine);
     if (!oldEtcd) return allow("it was not off during a restore of etcd");
-    if (event.type === rebuildRequested.type) return verb === "power-on" ? undefined : allow("it is being rebuilt");
+    if (event.type === rebuildRequested.type || event.type === installRequested.type)
+      return verb === "power-on" ? undefined : allow("it is being rebuilt");
     if (event.type === powerOnRequested.type && isNamedAgain(intent)) return allow("a person has confirmed that it may start");
     if (!spec.acts.includes("power-on")) return allow("it is not switched on");
     return refuse(
@@ -45,7 +47,7 @@ export function oldEtcdGuard(
     const [other] = await filterAsync(controlPlanesOf(options), async (name) => name !== machine && mayRun(name));
     if (other === undefined) return allow("no other control plane with old etcd data is on");
     await slot.giveBack(run);
-    return wait(`${other} is on, and has old etcd data too. Switch it off: lightsout power off ${other} --hard`);
+    return wait(`${other} is on, and has old etcd data too. Switch it off: lightsout power off ${other} --hard --confirm ${other}`);
   };
   const preview = async (intent: ActIntent) => (await byLedger(intent)) ?? allow("it is being rebuilt");
 

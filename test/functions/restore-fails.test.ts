@@ -35,5 +35,6 @@ test("after a restore that restores nothing, a person can start the machines tha
   });
   await rig.say("power-on-requested", { machine: "cp-02", confirm: "cp-02" });
   await rig.until("it is on", () => rig.world.machine("cp-02").power() === "on");
+  await rig.say("power-on-requested", { machine: "cp-03", confirm: "cp-03" });
   await rig.until("it is no longer marked", async () => (await rig.runtime.ledger.of("cp-02")).oldEtcd === undefined);
 });
