@@ -35,8 +35,8 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
 
 export interface OpenDriver<Settings> {
   /**
-   * Sends nothing before the first call to the returned `Power`, whose reads `limitReads` ends in time. Its `about` returns what `lightsout
-   * doctor` checks for this protocol alone. `port` is the usual one if none is configured.
+   * Sends nothing before the first call to the returned `Power`. Wrap it in `limitReads` or `basicPower`, or its reads may never end. Its
+   * `about` returns what `lightsout doctor` checks for this protocol alone. `port` is the usual one if none is configured.
    */
   create(machine: DrivenMachine, bmc: Settings & { readonly port: number }): Power & Surveyed;
   /** Closes what the machines share, such as a socket, after the machines themselves are closed. */

@@ -39,7 +39,7 @@ export interface Power {
   identify(seconds: number, signal?: AbortSignal): Promise<void>;
   /** Restarts the BMC itself, not the host. */
   resetController(permit: Permit): Promise<Receipt>;
-  /** Whether a firmware update or a boot is running. */
+  /** Whether a firmware update or a boot is running. A machine is not recovered while this fails, so every driver must answer it. */
   activity(signal?: AbortSignal): Promise<Activity>;
   /** Closes sessions and sockets. */
   close(): Promise<void>;

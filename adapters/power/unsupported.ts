@@ -1,10 +1,24 @@
-import type { UnsupportedError } from "#events";
-import type { Power } from "./port.ts";
+import { UnsupportedError } from "#events";
+import type { Power, Surveyed } from "./port.ts";
+import { limitReads } from "./reads.ts";
 
-/**
- * The power of a machine on which nothing can be done: every call rejects with the error that `refuse` returns for it. The driver of a
- * device that can do little begins with this, and adds what there is.
- */
+/** What every driver must implement itself. */
+type Essentials = Pick<Power, "machine" | "capabilities" | "state" | "identity" | "on" | "off">;
+
+/** Completes the `Power` of a device that can do little. Calls that `own` lacks are refused as unsupported, and reads get a time limit. */
+export function basicPower(own: Essentials & Partial<Power & Surveyed>): Power & Surveyed {
+  const { machine } = own;
+  return limitReads({
+    ...unsupportedPower(machine, (capability) => new UnsupportedError(machine, capability, "its device cannot do this")),
+    // A recovery takes a failure of `activity` for a silent BMC. So it must fail only if the device does not answer.
+    activity: async (signal) => ({ firmwareUpdate: false, raw: `power ${(await own.state(signal)).raw}` }),
+    lastReset: async () => undefined,
+    about: async () => ({ macs: [] }),
+    ...own,
+  });
+}
+
+/** The power of a machine on which nothing can be done: every call rejects with the error that `refuse` returns for it. */
 export function unsupportedPower(machine: string, refuse: (capability: string) => UnsupportedError): Power {
   const none = (capability: string) => async (): Promise<never> => {
     throw refuse(capability);

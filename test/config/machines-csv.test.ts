@@ -95,7 +95,7 @@ a;2;TRUE;switch:1 pdu:2;redfish;a.bmc;op;\${env:PW};yes;siderolabs/intel-ucode s
         schematic: { extensions: ["siderolabs/i915", "siderolabs/intel-ucode"] },
       },
     });
-    expect(machine?.bmc?.password.reveal()).toBe("hunter2");
+    expect(machine?.bmc && "password" in machine.bmc && machine.bmc.password.reveal()).toBe("hunter2");
   });
 
   it("are refused all at once, each with line, column, value and what to do", () => {

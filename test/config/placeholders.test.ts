@@ -41,7 +41,7 @@ describe("<name>, <rack> and <pool>", () => {
     expect(editorErrors(hall)).toEqual([]);
     const machines = site(["gpu-1", "cp-1"]).load(hall);
     expect(machines.map(({ domains }) => domains)).toEqual([["switch:r01", "pdu:r01-a"], ["pdu:r02-gpu-2"], ["switch:core"]]);
-    expect(machines.map(({ bmc }) => [bmc?.address, bmc?.user, bmc?.password.reveal()])).toEqual([
+    expect(machines.map(({ bmc }) => bmc && "user" in bmc && [bmc.address, bmc.user, bmc.password.reveal()])).toEqual([
       ["gpu-1.bmc.example", "op", "secret of gpu-1"],
       ["10.0.0.2", "op", "x"],
       ["cp-1.bmc.example", "control", "secret of cp-1"],

@@ -18,6 +18,6 @@ export function powerContract(name: string, make: MakeRig, differs: Differences 
 }
 
 /** The promises that only a simulator can show, because something has to go wrong for them. */
-export function powerFaultContract(name: string, make: (state: "on" | "off") => Promise<SimulatedRig>): void {
-  describe(`power contract, faults: ${name}`, () => faulty(make));
+export function powerFaultContract(name: string, make: (state: "on" | "off") => Promise<SimulatedRig>, differs: Differences = {}): void {
+  describe(`power contract, faults: ${name}`, () => faulty(make, differs));
 }

@@ -3,13 +3,13 @@ import type { Power } from "#adapters/power/port.ts";
 import { effectOf } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
 import type { Host } from "#test/lab/host.ts";
-import { codeOf, eventually, failure, type SimulatedRig } from "./rig.ts";
+import { codeOf, type Differences, eventually, failure, type SimulatedRig } from "./rig.ts";
 
 /**
  * What a power protocol promises when the machine or its BMC misbehaves. The simulator must read `faults.bmcDead` again before it
  * answers, so that a request can be executed and its answer lost.
  */
-export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>): void {
+export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, differs: Differences): void {
   let rig: SimulatedRig;
   let power: Power;
   let host: Host;
@@ -122,7 +122,7 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>): vo
     if ((await power.capabilities()).has("power-reading")) expect(await power.powerReading()).toBe(host.watts());
   });
 
-  it("reports a firmware update", async () => {
+  it.skipIf(differs.hidesFirmwareUpdates)("reports a firmware update", async () => {
     host.faults.firmwareUpdate = true;
     expect((await power.activity()).firmwareUpdate).toBe(true);
   });

@@ -1,10 +1,23 @@
 import { describe, expect, it } from "vitest";
-import type { Power } from "#adapters/power/port.ts";
+import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, effectOf, GateClosedError, type Permit } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
 import { codeOf, failure, type MakeRig, use } from "./rig.ts";
 
 const nowhere = { uuid: "7d0e1a52-93c4-4b1f-8a6e-0c2f5d917b34", serial: "SN-OF-ANOTHER" };
+
+const needs: Partial<Record<ActVerb, Capability>> = {
+  "power-off": "graceful-off",
+  reset: "reset",
+  "boot-once": "boot-once",
+  "reset-controller": "reset-controller",
+};
+
+/** The codes with which an act may refuse a wrong permit. A device that cannot do the act need not check the permit. */
+async function refusals(power: Power, verb: ActVerb): Promise<string[]> {
+  const needed = needs[verb];
+  return needed === undefined || (await power.capabilities()).has(needed) ? ["LO_PERMIT"] : ["LO_PERMIT", "LO_UNSUPPORTED"];
+}
 
 /** What a power protocol promises of whom it obeys and on which machine. */
 export function permitted(make: MakeRig): void {
@@ -19,9 +32,10 @@ export function permitted(make: MakeRig): void {
     ];
     it.each(acts)("%s refuses an invalid permit, and one for another machine or verb", async (_, verb, act) => {
       const { power, permit, pressed } = await use(make);
+      const allowed = await refusals(power, verb);
       const mine = permit(verb);
       for (const wrong of [{ ...mine }, mintPermit({ ...mine, machine: "another" }), mintPermit({ ...mine, verb: "cordon" })]) {
-        expect(codeOf(await failure(act(power, wrong)))).toBe("LO_PERMIT");
+        expect(codeOf(await failure(act(power, wrong)))).toBeOneOf(allowed);
       }
       expect(pressed()).toEqual([]);
     });
@@ -29,7 +43,7 @@ export function permitted(make: MakeRig): void {
     it("for a graceful off do not allow a hard off, and the reverse", async () => {
       const { power, permit, pressed } = await use(make);
       expect(codeOf(await failure(power.off(permit("power-off"), "hard")))).toBe("LO_PERMIT");
-      expect(codeOf(await failure(power.off(permit("force-off"), "graceful")))).toBe("LO_PERMIT");
+      expect(codeOf(await failure(power.off(permit("force-off"), "graceful")))).toBeOneOf(await refusals(power, "power-off"));
       expect(pressed()).toEqual([]);
     });
 

@@ -29,6 +29,8 @@ export interface Differences {
   readonly bootOnce?: "unmarked" | "every-start" | "kept";
   /** No operating system is behind it that would hear a graceful off. */
   readonly deaf?: true;
+  /** The protocol cannot report a firmware update. */
+  readonly hidesFirmwareUpdates?: true;
   /** The protocol has them, this BMC has not, and only trying shows it. */
   readonly lacks?: readonly Capability[];
 }
