@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 
-/** A whole number of an option, at least `least`: a run of nothing, or of what is no number, would find nothing wrong. */
+/** Reads an option as a whole number of at least `least`. A run with zero or NaN rounds would pass without testing anything. */
 export const whole =
   (least: number) =>
   (text: string): number => {

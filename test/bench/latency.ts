@@ -15,7 +15,7 @@ const poked = defineEvent("bench-poked", {
   key: ({ machine }) => machine,
 });
 const count = 400;
-/** So many come first, and are not counted: nothing is compiled yet. */
+/** This many warm up the compiler, and are not counted. */
 const warmUp = 100;
 const machines = Array.from({ length: count }, (_, n) => `m${n}`);
 
@@ -86,7 +86,7 @@ async function runLatency(store: EventStore): Promise<{ packet: number[]; end: n
   return { packet: packet.slice(warmUp), end: end.slice(warmUp) };
 }
 
-/** Simulated BMCs, all of machines that are on, and a client whose every packet is told. */
+/** Simulated BMCs of machines that are on, and a client that reports every packet. */
 async function startRack(onPacket: (machine: string) => void): Promise<{ powers: Powers; close(): Promise<void> }> {
   const transport = createIpmiTransport({ clock: systemClock });
   const bmcs = await Promise.all(

@@ -5,8 +5,8 @@ import { serveHttp } from "#adapters/http/mod.ts";
 import { createArms, createAssets, createNetboot } from "#adapters/netboot/mod.ts";
 import { createMemoryStore, systemClock } from "#events";
 
-// A boot server of its own, whose memory is only its own: `slow-readers-server.ts <ours|raw> <folder> <path>`. It tells its URL, and its memory on
-// SIGUSR2.
+// A boot server in a separate process, so that its memory can be measured: `slow-readers-server.ts <ours|raw> <folder> <path>`. It prints
+// its URL, and its memory on SIGUSR2.
 
 const [, , who = "", folder = "", path = ""] = process.argv;
 

@@ -56,7 +56,7 @@ async function grown(who: "ours" | "raw", folder: string): Promise<number> {
   }
 }
 
-/** What is reached when it no longer grows. */
+/** Waits until the memory stops growing. */
 async function settled(read: () => Promise<number>): Promise<number> {
   for (let last = await read(); ; ) {
     await new Promise((resolve) => setTimeout(resolve, 1000));

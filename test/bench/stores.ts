@@ -7,7 +7,7 @@ import { type EventStore, systemClock } from "#events";
 import { startNatsServer } from "#test/peers/nats-server.ts";
 import { peer } from "#test/peers/peer.ts";
 
-/** Runs `work` on each store that is at hand, in a folder of its own. */
+/** Runs `work` on each available store, in a separate folder. */
 export async function onEachStore(work: (name: string, store: EventStore) => Promise<void>): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-bench-"));
   const embedded = await createEmbeddedStore({ path: join(folder, "bench.db"), site: "bench", clock: systemClock });

@@ -2,7 +2,10 @@ import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
 
-/** A process of its own with simulated BMCs, so that whoever is measured does not share a thread with them: says its ports, and ends with its input. */
+/**
+ * Simulates BMCs in a separate process, so that they share no thread with the measured client. Prints its ports, and ends when its input
+ * ends.
+ */
 const count = Number(process.argv[2]);
 const bmcs = await Promise.all(
   Array.from({ length: count }, (_, index) => {

@@ -8,7 +8,7 @@ import { systemClock } from "#events";
 import { peer } from "#test/peers/peer.ts";
 
 const count = 1000;
-/** ipmitool serves one BMC a process: a part of them tells its rate. */
+/** ipmitool needs one process per BMC, so its rate is measured on a sample. */
 const some = 40;
 const rounds = 7;
 const run = promisify(execFile);
@@ -16,7 +16,7 @@ const run = promisify(execFile);
 interface Contender {
   readonly name: string;
   readonly ports: readonly number[];
-  /** Answers how many BMCs told their state. */
+  /** Returns how many BMCs told their state. */
   sweep(ports: readonly number[]): Promise<number>;
 }
 

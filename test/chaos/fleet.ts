@@ -58,7 +58,7 @@ const functions = [
   }),
 ];
 
-/** What a machine's line may be like for a while. */
+/** The temporary faults of a machine's network. */
 const moods: readonly (() => Partial<typeof goodLine>)[] = [
   () => ({}),
   () => ({ loss: 0.3 }),
@@ -77,8 +77,8 @@ interface Fleet {
 }
 
 /**
- * A fleet of BMCs behind lines that lose, double, delay and damage what passes, and fall silent. Nothing is killed: what is to be seen is that a
- * bad network never switches a machine twice.
+ * A fleet of BMCs behind networks that lose, repeat, delay and damage packets, or fall silent. No process is killed. This shows that a bad
+ * network never switches a machine twice.
  */
 export async function fleetStorm(options: { rounds: number; seed: number; say: (line: string) => void }): Promise<Figures> {
   const { rounds, seed, say } = options;
@@ -135,14 +135,14 @@ export async function fleetStorm(options: { rounds: number; seed: number; say: (
 const unfinished = async (worker: Worker): Promise<number> =>
   (await Array.fromAsync(worker.runs.newest())).filter(({ status }) => status !== "finished").length;
 
-/** A person looks at the box of every parked run, and says what is to be seen: it goes on from there. */
+/** A person checks the machine of every parked run and reports its state. The run then continues. */
 async function answerPeople(worker: Worker, store: EventStore, hosts: Fleet["hosts"]): Promise<void> {
   for (const { run, key, status, step = "", subject } of await Array.fromAsync(worker.runs.newest())) {
     if (status !== "parked") continue;
     const { entries } = await readJournal(store, subject);
     const intent = entries.findLast((entry) => entry.is === "intent" && entry.step === step);
     const power = hosts.get(key)?.power() ?? "off";
-    // In between there is nothing to say yet.
+    // The power is still changing, so the person cannot answer yet.
     if (power.startsWith("powering")) continue;
     const wanted = intent?.is === "intent" && intent.verb === "force-off" ? "off" : "on";
     const word = intent && power === wanted ? "happened" : "did-not-happen";

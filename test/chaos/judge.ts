@@ -8,11 +8,11 @@ export interface Figures {
   readonly events: number;
   /** Events that were accepted and have no run. */
   readonly lost: number;
-  /** Effects on a machine that no act of a run stands for, and acts of a run that were carried out twice. */
+  /** Effects on a machine that no act explains, and acts that were carried out twice. */
   readonly doubled: number;
   /** Runs that stopped to ask a person what had happened, at any time. */
   readonly parked: number;
-  /** Runs that neither ended nor ask when everything had been mended and had its time, or that do not say why. */
+  /** Runs that have neither ended nor asked a person some time after all faults were removed, or that give no reason. */
   readonly stuck: number;
 }
 
@@ -29,7 +29,7 @@ const effects: Readonly<Partial<Record<ActVerb, Effect>>> = {
   upgrade: "upgrade",
 };
 
-/** A run as it stands, when everything had been mended and had its time. */
+/** The state of a run some time after all faults were removed. */
 export interface Told extends Pick<RunSummary, "run" | "key" | "status" | "reason"> {
   readonly journal: readonly Entry[];
 }
@@ -41,11 +41,11 @@ interface Asked {
   readonly rounds: number;
   readonly runs: ReadonlySet<string>;
   readonly events: number;
-  /** Told a line for everything that is wrong. */
+  /** Called with one line for each problem. */
   say(line: string): void;
 }
 
-/** Reads every run of every machine, and counts what the machines say beside it. */
+/** Reads every run of every machine, and compares it with the machine's counters. */
 export async function judge(worker: WorkerProcess, place: Place, asked: Asked): Promise<Figures> {
   const told: Told[] = [];
   for (const name of names) {
@@ -66,7 +66,7 @@ function happenedTo({ site: { rack } }: Place, name: string): Happened {
   return { off: count.off, on: count.on, reset, reboot: how("reboot"), upgrade: how("upgrade") };
 }
 
-/** What the runs say beside what the machines say. */
+/** Compares the runs with the machines' counters. */
 export function account(runs: readonly Told[], machines: ReadonlyMap<string, Happened>, asked: Asked): Figures {
   const { rounds, events, say } = asked;
   const known = new Set(runs.map(({ run }) => run));
@@ -95,7 +95,7 @@ export function account(runs: readonly Told[], machines: ReadonlyMap<string, Hap
   return { rounds, events, lost: lost.length, doubled, parked, stuck: stuck.length };
 }
 
-/** It went well, or says why not; one that asks says what. */
+/** A run must have succeeded, or give a reason. */
 function ended({ status, reason, journal }: Told): boolean {
   if (journal.some((entry) => entry.is === "parked" && (entry.reason === "" || entry.undo.length === 0))) return false;
   if (status === "finished") return reason !== "";

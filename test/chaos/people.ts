@@ -3,7 +3,7 @@ import type { RunSummary } from "#events";
 import type { WorkerProcess } from "#test/e2e/outside.ts";
 import { names } from "./site.ts";
 
-/** Agrees to what is asked, abandons what is parked, releases what is quarantined and ends a freeze: there are always people. */
+/** Simulates people: approves questions, abandons parked runs, releases quarantines and ends a freeze. */
 export async function answerPeople(worker: WorkerProcess): Promise<void> {
   const attempt = (work: Promise<unknown>) => work.catch(() => undefined);
   const { questions = [] } = (await worker.call<{ questions: Question[] }>("GET", "/v1/questions").catch(() => undefined)) ?? {};

@@ -60,7 +60,7 @@ function declare(config: Written, rack: Rack, folder: string): void {
   writeFileSync(talosconfig, rack.talosconfig, { mode: 0o600 });
   Object.assign(config, {
     patience: "5s",
-    // What is to be seen here is whether anything is lost or doubled: nothing may end a story because it was told often.
+    // This test looks for lost and repeated acts, so no limit may stop a request because it is frequent.
     guards: { budget: { perMachine: ["100/10m"], fleet: "100/1m" }, storm: { share: "0.5", window: "1s", cooldown: "1s" } },
     talos: { talosconfig, version: "v1.13.9", kubernetes: "v1.36.3" },
     storage: "none",

@@ -15,11 +15,11 @@ export interface StormOptions {
   readonly seed: number;
   /** Default `mixed`. */
   readonly mix?: Mix;
-  /** Is told how far it is, and every thing that is wrong in the end. */
+  /** Receives the progress, and every problem that is found at the end. */
   say(line: string): void;
 }
 
-/** Lets events in, strikes workers, servers and clocks, breaks BMCs, mends everything, and judges. */
+/** Sends events, disturbs workers, servers, clocks and BMCs, removes all faults, and checks the result. */
 export async function storm(place: Place, options: StormOptions): Promise<Figures> {
   const { rounds, seed, mix = "mixed", say } = options;
   const { site, servers } = place;

@@ -21,14 +21,17 @@ export function breakSomething(place: Place, dice: Dice): void {
   if (how === 5) faults.refusesAlready = true;
 }
 
-/** Whatever was broken of it works again; a machine that hangs does so until it is started anew. */
+/** Removes the machine's faults. A machine that hangs still needs a restart. */
 export function mend(place: Place, name: string): void {
   const { faults } = place.site.rack.host(name);
   Object.assign(faults, { loss: 0, bmcDead: false, slowOffMs: 0, refusesAlready: false });
   faults.ignores.clear();
 }
 
-/** One blow: most often a worker is killed; else all of them, a server of the store, a worker's clock, or a worker is stopped for longer than it is believed. */
+/**
+ * Causes one fault. Usually it kills a worker. Otherwise it kills all workers or a server of the store, sets a worker's clock, or stops a
+ * worker until its lease has expired.
+ */
 export async function strike(place: Place, workers: WorkerProcess[], dice: Dice): Promise<void> {
   const { site, servers } = place;
   const at = dice(workers.length);
@@ -52,5 +55,5 @@ export async function strike(place: Place, workers: WorkerProcess[], dice: Dice)
   }
 }
 
-/** Longer than the gate is open and a lease is believed; one time in four longer than anything is waited for after the power was switched, too. */
+/** Longer than the gate's deadline and a lease. One time in four, also longer than every wait after a power request. */
 const stoppedFor = (dice: Dice): number => (dice(4) === 0 ? 130_000 : 20_000 + dice(30_000));

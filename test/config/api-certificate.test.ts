@@ -32,7 +32,7 @@ function open(tls: ApiTls, { host = "10.0.0.5", laterMs = 0 } = {}) {
   return { notes, opened: openCertificate(tls, { host, clock, log }) };
 }
 
-/** The certificate that a request to this server meets. */
+/** The certificate that this server shows. */
 const shownAt = (url: string) =>
   new Promise<string>((resolve, reject) => {
     const request = get(`${url}/readyz`, { rejectUnauthorized: false, agent: false }, (reply) => {

@@ -21,7 +21,7 @@ export const secrets = [
   ),
 ];
 
-/** A site of two declared machines and one of which nothing is said, with its files in a folder of its own. */
+/** A site with two declared machines and an undeclared one. Its files are in a separate folder. */
 export async function declaredSite(
   more: Record<string, unknown> = {},
   env: Readonly<Record<string, string>> = {},

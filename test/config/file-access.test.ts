@@ -25,7 +25,7 @@ const me = process.geteuid?.() ?? 0;
 const seenBy = (accounts: Accounts, uid = me): Host => ({ uid, accounts: () => accounts });
 const nobodyElse: Accounts = { users: [], groups: [] };
 
-/** The same file, as one that is somebody else's: it is given away where we may, else somebody else looks at it. */
+/** Makes the file belong to another user: changes its owner if we may, and otherwise checks it as another user. */
 function asAnothers(file: string): Host {
   if (me !== 0) return seenBy(nobodyElse, me + 1);
   chownSync(file, 4711, 4711);
@@ -54,7 +54,7 @@ describe("a file that controls machines", () => {
       message: expect.stringContaining(`${folder}/shared, on the way to ${file}, can be changed by every user`),
       fix: `chmod o-w ${folder}/shared`,
     });
-    // As /tmp: whoever may add files there cannot touch this one.
+    // As in /tmp: users who may add files there cannot change this one.
     chmodSync(join(folder, "shared"), 0o1777);
     expect(writableByOthers(file)).toBeUndefined();
   });
@@ -143,7 +143,7 @@ describe("a secret", () => {
 describe("a configuration", () => {
   const bmc = `machines: { a: { bmc: { kind: ipmi, address: 10.0.0.1, user: root, password: "\${file:./secret}" } } }\n`;
 
-  /** What is refused of a whole site, in which one file or folder has another mode. */
+  /** Returns the refusals for a site in which one file or folder has another mode. */
   function refusals(which: string, mode: number): string[] {
     const folder = place();
     const texts = {
@@ -197,7 +197,7 @@ describe("a configuration", () => {
       talos: { talosconfig: join(folder, "talosconfig") },
     });
     rmSync(join(folder, "kubeconfig"));
-    // Lightsout makes it with a new cluster, so it must be able to.
+    // Lightsout creates it for a new cluster, so it needs write access.
     expect(loadConfig(file, { env: { STATE_DIRECTORY: "/var/lib/lightsout" } }).config.cluster?.kubeconfig).toBe(
       "/var/lib/lightsout/kubeconfig",
     );

@@ -80,7 +80,7 @@ test("a file that everybody may write to is not used until its mode is corrected
 }, async () => {
   const { file, said, says } = serve(config("  - name: one\n"));
   await says("serves at");
-  // Editors and umasks are free to be careless; what Lightsout writes is not.
+  // Editors and umasks may leave wide permissions. Lightsout's own files must not have them.
   const { mode } = statSync(join(dirname(file), "lab.db"));
   expect((mode & 0o777).toString(8)).toBe("600");
   const url = /serves at (http:\/\/[\d.:]+)/.exec(said())?.[1] ?? "";

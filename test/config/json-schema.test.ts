@@ -139,7 +139,7 @@ describe("refuses what the loader refuses because of its structure", () => {
 });
 
 describe("has exactly the keys of the loader", () => {
-  // So far from every key that the loader lists all that it knows.
+  // The key resembles no known key, so the loader lists all of them.
   const stranger = "zzzzzzzzzzzzzzzz";
   it.each(places.map(({ path, keys }) => [path.join(".") || "the file", path, Object.keys(keys)] as const))("in %s", (_, path, keys) => {
     const text = at(path, { ...Object.fromEntries(keys.map((key) => [key, null])), [stranger]: "x" });

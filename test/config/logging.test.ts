@@ -79,7 +79,7 @@ test("texts from a hostile BMC in the output of serve do not control the termina
 test("console output of libraries and fatal errors cannot control the terminal either", async () => {
   const folder = await temporaryFolder();
   writeFileSync(join(folder, "lightsout.yaml"), 'http: { listen: "127.0.0.1:0" }\nmachines: [{ name: desk-01 }]\n');
-  // A defect, as soon as the program stands.
+  // Causes a bug as soon as the program has started.
   const text = JSON.stringify(evil);
   const defect = `setInterval(() => { if (process.listenerCount("uncaughtException") > 0) { console.log(${text}); throw new Error(${text}); } }, 5)`;
   const args = ["--import", `data:text/javascript,${encodeURIComponent(defect)}`, join(root, "config/main.ts"), "serve"];
@@ -98,7 +98,7 @@ test("only the printer that cleans each line writes to the terminal", () => {
   );
   const writes = /\bconsole[.[]\w|(?<!child\.)\bstd(out|err)\b(?!\.(columns|isTTY))|writeSync\([12]|destination\(/;
   const writers = files.filter((file) => writes.test(readFileSync(join(root, file), "utf8").replace(/^\s*(\/\/|\/?\*).*$/gm, "")));
-  // Three plain programs say in words of their own that Node is missing or too old.
+  // Three plain programs print their own message if Node is missing or too old.
   expect(writers.sort()).toEqual([
     "adapters/cli/terminal.ts",
     "config/bin.js",

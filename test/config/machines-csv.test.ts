@@ -8,7 +8,7 @@ import { editorErrors } from "./editor.ts";
 
 const env = { PW: "hunter2" };
 
-/** A folder with a configuration whose machines stand in `machines.csv`. */
+/** A folder with a configuration whose machines are in `machines.csv`. */
 function site(yaml = "machines: ./machines.csv\n") {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-csv-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 
 const main = new URL("../../config/main.ts", import.meta.url).pathname;
 
-/** Serves a file with two machines that nobody can reach, and answers all that is printed once `until` is among it and it has ended. */
+/** Serves a file with two unreachable machines until the output contains `until`. Returns all output after the server has ended. */
 async function served(more: string, until: RegExp): Promise<{ said: string; code: number | null }> {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-serve-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));

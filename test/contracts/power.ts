@@ -6,8 +6,8 @@ import { permitted } from "./power/permits.ts";
 import type { Differences, MakeRig, SimulatedRig } from "./power/rig.ts";
 
 /**
- * Every promise of the `Power` port that any BMC can show, run against one: a simulator, or a program that this project did not
- * write. `differs` names what that BMC is known to do otherwise, and with that what the client owes instead.
+ * Tests the `Power` port against one BMC: a simulator or a third-party program. `differs` names the known deviations of that BMC, which
+ * change what is expected of the client.
  */
 export function powerContract(name: string, make: MakeRig, differs: Differences = {}): void {
   describe(`power contract: ${name}`, () => {
@@ -17,7 +17,7 @@ export function powerContract(name: string, make: MakeRig, differs: Differences 
   });
 }
 
-/** The promises that only a simulator can show, because something has to go wrong for them. */
+/** Tests the `Power` port with faults, which only a simulator can produce. */
 export function powerFaultContract(name: string, make: (state: "on" | "off") => Promise<SimulatedRig>, differs: Differences = {}): void {
   describe(`power contract, faults: ${name}`, () => faulty(make, differs));
 }

@@ -132,11 +132,11 @@ describe("every lightsout command in the pages is understood by a running Lights
         demo: async () => 0,
         schema: async () => jsonSchema(),
         doctor: () => doctor({ config: join(folder, "lightsout.yaml"), env, osAddress: lab.rack.osAddress }),
-        // The addresses in the pages are nobody's: a BMC of the lab stands in for it.
+        // The addresses in the pages do not exist, so a BMC of the lab replaces them.
         init: (asked) => init({ ...asked, addresses: ["127.0.0.1"], kind: "redfish", port, out: join(folder, "lightsout.yaml") }, env),
       });
       const code = await cli.run(words(args).map((word) => (word.startsWith("https://") ? lab.lightsout.url : word)));
-      // 2 is a usage error, 3 nobody answers, 4 not authorised: none of them may come of what the pages tell people to type.
+      // 2 is a usage error, 3 no answer, 4 not authorised. No documented command may end with one of these.
       expect([0, 1, 5], lines.join("\n")).toContain(code);
     });
   }

@@ -12,7 +12,7 @@ import { createFakeOperator } from "#test/adapters/http/operator.ts";
 
 const root = new URL("../../", import.meta.url);
 
-/** The pages in docs/ of which parts follow from the code. */
+/** The pages in docs/ that have generated parts. */
 export const generatedPages = ["reference.md", "promises.md"];
 
 /** The parts that follow from the code, by the name between the markers. */
@@ -30,7 +30,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
   };
 }
 
-/** The page with every generated part as the code has it. Throws for markers of a part that there is not. */
+/** Returns the page with all generated parts up to date. Throws for the markers of an unknown part. */
 export async function written(page: string): Promise<string> {
   const all = await tables();
   return page.replace(/<!-- generated: ([\w-]+) -->\n[\s\S]*?<!-- end -->/g, (_, name: string) => {
@@ -62,7 +62,7 @@ function promises(): Readonly<Record<string, string>> {
   return Object.fromEntries([...held].map(([number, tests]) => [`promise-${number}`, tests.join("\n")]));
 }
 
-/** What the code itself says of a thing: the TSDoc above its declaration, by the name that the declaration gives it. */
+/** Reads the TSDoc above each declaration, by the declared name. */
 function sentences(folder: string, declaration: RegExp): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
   for (const file of readdirSync(new URL(folder, root)).filter((name) => name.endsWith(".ts"))) {
@@ -186,7 +186,7 @@ function kinds(): string {
 
 type Key = readonly [path: string, said: string, usual: string];
 
-/** The keys of lightsout.yaml. What defaults and pools say of machines stands once, with the machines. */
+/** The keys of lightsout.yaml. Keys that defaults and pools share with machines are listed once, under the machines. */
 function keys(): string {
   const all = keysIn(jsonSchema(), "");
   const ofMachines = new Set(all.map(([path]) => path).filter((path) => path.startsWith("machines.<name>.")));

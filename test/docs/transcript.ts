@@ -6,7 +6,7 @@ export interface Shown {
 
 type Part = Shown | { readonly scene: string };
 
-/** What stands behind `$ ` in the `console` blocks of a page, in order, and what happens to the lab in between: `<!-- lab: … -->`. */
+/** Reads the commands after `$ ` in a page's `console` blocks, in order, and the `<!-- lab: … -->` instructions between them. */
 export function transcript(page: string): Part[] {
   return [...page.matchAll(/^<!-- lab: (.+?) -->$|^```console\n([\s\S]*?)^```$/gm)].flatMap(([, scene, block = ""]): Part[] => {
     if (scene !== undefined) return [{ scene }];
@@ -20,10 +20,10 @@ export function transcript(page: string): Part[] {
   });
 }
 
-/** A command line taken apart at its blanks; what stands in double quotes is one word. */
+/** Splits a command line at its spaces. Text in double quotes is one word. */
 export const words = (line: string): string[] => [...line.matchAll(/"([^"]*)"|\S+/g)].map(([word, quoted]) => quoted ?? word);
 
-/** Outputs of a page held against real ones. What differs from run to run is known by its form; the ids of runs are remembered. */
+/** Compares the outputs on a page with real ones. Values that vary are matched by their format, and run ids are remembered. */
 export interface Comparison {
   /** The command with the ids that runs really have here. */
   real(command: string): string;
@@ -31,7 +31,7 @@ export interface Comparison {
   matches(lines: readonly string[], output: string): boolean;
 }
 
-/** What is other in every run, and recognised where it stands. */
+/** Patterns for the values that differ in every run. */
 const forms = {
   time: String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z|\d\d:\d\d:\d\dZ|\d{4}-\d\d-\d\d`,
   uuid: "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
@@ -52,7 +52,7 @@ const escaped = (text: string) => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 
 /** Compares what one lab answers, from its first command to its last. */
 export function comparison(): Comparison {
-  /** By the first twelve digits that the page has, the twelve of this run. */
+  /** Maps the first twelve digits of an id on the page to those of the real run. */
   const ids = new Map<string, string>();
   const idPattern = (id: string, fresh: Map<string, string>): string => {
     const key = id.slice(0, 12);

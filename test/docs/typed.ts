@@ -12,9 +12,9 @@ const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
-/** What only looks is typed again until it shows what the page shows, as a person would. */
+/** A command that only reads is repeated until its output matches the page. */
 const looks = /^(?:npx )?lightsout (machines|runs|show|why|questions|shadow)\b/;
-/** No page fails by this: it ends one that would wait for ever. */
+/** This limit only ends a test that would wait for ever. */
 const patienceMs = 240_000;
 
 type Ending = Pick<TestContext, "onTestFinished">;
@@ -84,7 +84,7 @@ async function lightsout(url: string, command: string): Promise<string> {
   const others = { serve: never, demo: never, doctor: never, init: never, schema: never };
   const cli = createCli({ out: say, err: say, env: { LIGHTSOUT_URL: url }, terminal: undefined, ...others });
   const code = await cli.run(words(command.replace(/^npx /, "")).slice(1));
-  // 2 is a usage error, 3 nobody answers, 4 not authorised: none of them may come of what a page tells people to type.
+  // 2 is a usage error, 3 no answer, 4 not authorised. No documented command may end with one of these.
   expect([0, 1, 5], `${command}\n${said.join("\n")}`).toContain(code);
   return said.join("\n");
 }

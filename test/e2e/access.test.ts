@@ -82,7 +82,7 @@ test("two people log in over TLS with Lightsout's own certificate, and neither c
   expect(listed.out).not.toContain(bob.sha256);
   expect((await asBob(["token", "list"])).exit).toBe(4);
 
-  // Bob leaves: what he has open ends, and his token opens nothing any more.
+  // Bob's token is removed: his open streams end, and new requests are refused.
   const next = JSON.parse((await asAlice(["cold-start", "--json"])).out) as { runs: string[] };
   const open = asBob(["show", next.runs[0] ?? "", "--follow"]);
   await eventually(async () => expect((await asAlice(["questions"])).out).toContain("cold-start"));

@@ -25,7 +25,7 @@ async function natsSite(context: Pick<TestContext, "onTestFinished">): Promise<S
 }
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-/** Longer than the machine is given to come back, the fence and the boot take together, in milliseconds of the wall. */
+/** Longer than the machine is given to come back, the fence and the boot take together, in milliseconds of real time. */
 const recoveryMs = 5500;
 
 /** Every machine was seen healthy, then the GPU worker hangs; resolves when a run works on it. */
@@ -105,7 +105,7 @@ describe.skipIf(!peer("nats-server")).concurrent("several workers on nats-server
       const [first, second] = await Promise.all([site.start(), site.start()]);
       await hangs(site, first);
       await sleep(roll() * recoveryMs);
-      // Whichever of the two has the run.
+      // Either of the two workers may own the run.
       const owner = worksOnIt(first) ? first : second;
       const other = owner === first ? second : first;
       await owner.signal("SIGSTOP");

@@ -8,7 +8,7 @@ export async function beginCycle(site: Site, worker: WorkerProcess): Promise<voi
   await worker.call("POST", "/v1/machines/gpu/power", { action: "cycle", hard: true, reason: "a test" });
 }
 
-/** What the journal of that cycle has of its off. */
+/** The journal entries of that cycle's power-off. */
 export async function ofTheOff(site: Site, worker: WorkerProcess, is: "intent" | "outcome"): Promise<Entry | undefined> {
   const found = await site.run(worker, "power-cycle");
   return found?.journal.find((entry) => entry.is === is && entry.step === "power off");

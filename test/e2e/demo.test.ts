@@ -8,7 +8,7 @@ import { describe, type TestContext, test } from "vitest";
 
 const script = (name: string) => fileURLToPath(new URL(`../../config/${name}`, import.meta.url));
 
-/** Starts a program in an empty folder; what it says is gathered. */
+/** Starts a program in an empty folder, and collects its output. */
 function start(test: Pick<TestContext, "onTestFinished">, name: string, args: readonly string[] = [], env: Record<string, string> = {}) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-demo-"));
   const child = spawn(process.execPath, [script(name), ...args], { cwd: folder, env: { ...process.env, ...env } });

@@ -4,10 +4,7 @@ import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { hostileLog, hostileLogs } from "#test/lab/redfish-hostile.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
-/**
- * Goes round with the event loop until it is stopped, and answers how many rounds there were and the processor's time of the longest: for so long
- * nothing else could run.
- */
+/** Measures the event loop until it is stopped. Returns the number of turns and the CPU time of the longest one. */
 function goRound() {
   let going = true;
   const rounds = (async () => {
@@ -46,7 +43,7 @@ test.each(Object.keys(hostileLogs) as (keyof typeof hostileLogs)[])(
     expect(end).toEqual(backInService);
     expect(asked).toBeGreaterThan(0);
     expect(rounds).toBeGreaterThan(100);
-    // One id of 100,000 digits took more than ten seconds of the processor when its length was squared, and takes less than a tenth now.
+    // An id of 100,000 digits took over ten seconds of CPU time with a quadratic parser. Now it takes less than a tenth.
     expect(longestMs).toBeLessThan(5000);
   },
   300_000,

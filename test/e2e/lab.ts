@@ -16,7 +16,7 @@ import { createReferee } from "#test/adapters/http/referee.ts";
 import type { Host } from "#test/lab/host.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
 
-/** Ten times as fast as the wall: the gate's five seconds are then half a second, which workers on a busy machine still keep. */
+/** Ten times real time. The gate's five seconds are then half a second, which is enough for workers on a busy host. */
 export const scale = 10;
 
 /** What a lab's `lightsout.yaml` may say besides what the rack says. */
@@ -36,9 +36,9 @@ export interface Scene {
   /** Every line and fact that was logged. */
   readonly told: string[];
   host(name: string): Host;
-  /** Calls the HTTP API and answers its JSON, which must be as the OpenAPI document has it. Throws for an error, with the whole answer. */
+  /** Calls the HTTP API and returns its JSON, which must be as the OpenAPI document has it. Throws for an error, with the whole answer. */
   call<Answer = unknown>(method: string, path: string, body?: unknown): Promise<Answer>;
-  /** Asks until it answers something; throws with all that was told when twenty minutes of the lab have passed. */
+  /** Polls until there is a result. Throws with the whole log after twenty minutes of lab time. */
   until<Answer>(what: string, look: () => Promise<Answer | undefined | false> | Answer | undefined | false): Promise<Answer>;
   /** The newest run of a function on a machine. */
   run(machine: string, functionId?: string): Promise<{ summary: RunSummary; journal: readonly Entry[] } | undefined>;
@@ -47,9 +47,9 @@ export interface Scene {
   /** The question that a run on the machine asks. */
   question(machine: string): Promise<Question>;
   decide(question: Question, approve: boolean): Promise<unknown>;
-  /** Ends Lightsout and starts it anew on the same store and rack. */
+  /** Ends Lightsout and starts it again on the same store and rack. */
   restart(): Promise<void>;
-  /** Has it serve another configuration, what was written at first with these parts in it, and answers what that changes. */
+  /** Reloads with the first configuration plus these parts, and returns the changes. */
   reload(parts: (config: Written) => object, environment?: Record<string, string>): Promise<readonly string[]>;
   sleep(labMs: number): Promise<void>;
   counts(machine: string): { off: number; on: number; reset: number };
@@ -181,7 +181,7 @@ export async function startScene(
   return scene;
 }
 
-/** What a recovery that went well looks like: of the run, the journal, the machine and the Node. */
+/** Checks the run, the journal, the machine and the Node after a successful recovery. */
 export async function recovered(scene: Scene, machine: string) {
   const run = await scene.ended(machine);
   const node = scene.rack.kube.node(machine);
@@ -212,5 +212,5 @@ export const backInService = {
   forbidden: [],
 };
 
-/** Powered not at all. */
+/** The machine's power was not switched. */
 export const untouched = { off: 0, on: 0, reset: 0 };

@@ -25,7 +25,7 @@ test("every answer of a running Lightsout matches its OpenAPI document", { timeo
   expect(await send("POST", `/v1/runs/${summary.run}/cancel`)).toBe(409);
   for (const { method, path } of referee.routes.filter((route) => route.method === "GET")) {
     const asked = path.replace("{name}", "gpu").replace("{id}", summary.run);
-    // What the scene has not configured is refused, and a Talos that it has not does not answer: as documented.
+    // Parts that are not configured are refused, and the missing Talos does not answer. Both answers are documented.
     expect([200, 409, 502], asked).toContain(await send(method, asked));
   }
 });

@@ -37,7 +37,7 @@ function leaks(secrets: Readonly<Record<string, string>>, where: string, text: s
 
 const routes = createApp({} as OperatorApi, { tokens: [] }).specs;
 
-/** Asks every route, once as it should be and once with rubbish, and answers all that came back. */
+/** Asks every route, once as it should be and once with rubbish, and returns all that came back. */
 async function everyAnswer(worker: WorkerProcess, run: string, token: string): Promise<string> {
   const bodies: Record<string, unknown> = {
     "/v1/events": { type: "power-cycle", data: { machine: "nobody" } },
@@ -139,7 +139,7 @@ describe.concurrent("no secret is ever written down", { timeout: 300_000 }, () =
       const session = String(bmc.requests.findLast(({ headers }) => headers["x-auth-token"])?.headers["x-auth-token"] ?? "");
       const secrets = { bmcPassword: site.rack.env.LAB_BMC_PASSWORD ?? "", session, kubeToken, apiToken, natsToken, wrongPassword };
       const stored = nats ? await everyStream(nats.url, natsToken) : everyFile(site.folder);
-      // What is looked through holds what it should hold.
+      // Makes sure that the searched texts have the expected content.
       context.expect(worker.said.join("\n")).toContain("rejected the login");
       context.expect(worker.said.some((line) => line.startsWith("{"))).toBe(true);
       context.expect(stored).toContain("node-lost");

@@ -10,10 +10,10 @@ import { type Clock, type RuntimeLog, systemClock } from "#events";
 // A worker of its own, to be killed and stopped: `worker.ts <lightsout.yaml>`. It says where it listens, and logs in both ways there are. On SIGUSR2
 // somebody sets its wall clock: three minutes on, three minutes back, and so on. On SIGWINCH it says what it uses.
 
-/** What the process that has the rack tells about it. */
+/** What the process that simulates the rack passes to this worker. */
 export interface Outside {
   readonly scale: number;
-  /** The lab's time, as this worker's wall clock has it, and the wall's at the same moment. */
+  /** The lab's time on this worker's wall clock, and the real time at the same moment. */
   readonly labNow: number;
   readonly wallNow: number;
   readonly osAddress: Readonly<Record<string, { host: string; kubeletPort: number; talosPort: number }>>;

@@ -8,7 +8,7 @@ storeContract("memory", async () => {
   return { store, second: async () => store, close: () => store.close() };
 });
 
-/** A clock that stands still; whoever sleeps is noted and woken at once. */
+/** A clock that does not advance. It records each sleep and ends it at once. */
 function stillClock(): Clock & { now: () => number; at: number; readonly slept: number[] } {
   const clock = {
     at: 1_700_000_000_000,

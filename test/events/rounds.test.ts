@@ -157,7 +157,7 @@ test("promise 3: a recovery that did nothing is retried less and less often, and
   await clock.sleep(minutes(2));
   expect(await rounds()).toEqual([1, 2, 3]);
   await clock.sleep(minutes(12 * 60));
-  // Not one each half hour: each is twice as rare as the one before.
+  // The pause doubles with each round.
   expect((await rounds()).length).toBeLessThan(10);
   expect((await runtime.incidents.of("m1"))?.last).toMatchObject({ why: "its recovery ended failed: the kubelet still answers" });
 });

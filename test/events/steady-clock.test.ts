@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { steadyClock } from "#events/testing/mod.ts";
 
-/** Keeps this process from getting any turn for so long. */
+/** Blocks the event loop for this long. */
 const stall = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
 test("a process that stalls for 300 ms counts at most 20 ms of them", () => {

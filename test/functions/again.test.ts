@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { lost, type Rig, rack, shows, startRig } from "./rig.ts";
 
-/** It is lost, cycled, and does not come back; then somebody releases it. Answers the failed run and the round that follows. */
+/** It is lost, cycled, and does not come back; then somebody releases it. Returns the failed run and the round that follows. */
 async function released(rig: Rig) {
   const box = rig.world.machine("gpu-02");
   await rig.clock.sleep(120_000);

@@ -6,7 +6,7 @@ import { createFakeTime } from "#events/testing/mod.ts";
 import { lost, rack, startRig } from "./rig.ts";
 
 const minutes = 60_000;
-/** Odd machines hang on one switch, the others on another; gpu-10 has no BMC. */
+/** Machines with odd numbers are on one switch, the others on another. gpu-10 has no BMC. */
 const placeOf = (machine: string) =>
   rack.includes(machine)
     ? { pool: "gpu", rack: "a", domains: [`switch:${Number(machine.slice(-1)) % 2}`], ...(machine === "gpu-10" ? {} : { bmc: {} }) }
@@ -79,7 +79,7 @@ test("a machine that a cancelled recovery switched off is listed as switched off
     commands: ["lightsout power on gpu-02", "lightsout power off gpu-02", `lightsout show ${run}`],
   });
   expect(await rig.ids()).not.toContain("off/rack a");
-  // Whoever has it recovered all the same is asked once, and not whether somebody else has switched it off.
+  // A person who orders the recovery anyway is asked once, and not about who switched the machine off.
   await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
   await rig.until("another recovery asks", async () => (await rig.runsOf("gpu-02"))[1]?.status === "asking");
   const next = (await rig.runsOf("gpu-02"))[1] as { run: string; reason: string };

@@ -79,7 +79,7 @@ test("budgets: a recovery that waits for etcd until its machine is back by itsel
   const rig = await startRig({ machines: ["cp-1", "cp-2", "cp-3"].map((name) => ({ name, role: "control-plane" as const })) });
   const { etcd, machine } = rig.world;
   const box = machine("cp-1");
-  // Another member falls ill after the cordon, before the power is cut.
+  // Another member fails after the cordon, before the power is cut.
   Object.defineProperty(etcd.of("cp-2"), "errors", { get: () => (box.did.cordon > 0 ? ["NOSPACE"] : []) });
   const run = await lost(rig, "cp-1");
   await shows(rig, run, "etcd member cp-2 has errors");

@@ -201,7 +201,7 @@ test("power-on: the state of a Node from before the blackout does not prove that
   box.host.neverBoots = true;
   const run = await rig.say("power-on-requested", { machine: "gpu-01" });
   await rig.until("it is on", () => box.did.on === 1);
-  // Its Node still reads Ready: nobody has missed it yet.
+  // Its Node still reads Ready, because the cluster has not noticed the outage yet.
   rig.world.api.reachable = true;
   expect(await rig.ended(run)).toBe("failed");
   expect(await lastOf(rig, run)).toContain("has not booted into the cluster in time");

@@ -151,7 +151,7 @@ test("labels and taints are repaired if the policy allows it, and nothing else i
   expect(box.node.taints).toEqual({ dedicated: "gpu:NoSchedule" });
   expect(box.did).toMatchObject({ settle: 1, apply: 0, upgrade: 0, reboot: 0 });
   expect(box.system.running?.version).toBe("v1.13.9");
-  // What was put right is gone from the next news.
+  // The next report no longer contains what was repaired.
   await check(rig);
   const left = (await told(rig)).at(-1);
   expect(Array.isArray(left) && left.map(({ of }) => of)).toEqual(["configuration", "version"]);

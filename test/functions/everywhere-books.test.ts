@@ -111,7 +111,7 @@ async function check(story: Story, { world: scene, hit, reason, status }: Histor
     const { approve, apply, settle } = world.machine(name).did;
     expect(approve + apply + settle, where).toBe(0);
   }
-  // The wrong word would be to say that nobody knows: what was done can be read back.
+  // The outcome must not be unknown, because the change can be read back.
   expect(status, where).toBe("ok");
   expect(await story.done(scene), where).toBe(true);
   const ledger = await createLedger(store).of(machine);

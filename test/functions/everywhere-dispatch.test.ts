@@ -17,7 +17,7 @@ import { crashEverywhere, createFakeWorld, type FakeWorld, type History } from "
 import { agreeing, notTheSameLookAgain } from "./everywhere.ts";
 import { guardsOf } from "./rig.ts";
 
-/** What was handed out: what it is, and from when to when somebody worked on it. */
+/** A child run: what it did, and when it began and ended. */
 interface Handed {
   readonly id: string;
   readonly what: string;
@@ -33,7 +33,7 @@ interface Scene {
 
 const workMs = 20_000;
 
-/** Other functions' workers, as far as those who hand out can tell: what is in the store is done once, and takes a while. */
+/** Simulates the workers of child runs: each stored event is processed once, which takes a while. */
 function childRunsOf(scene: Scene, clock: Clock, work: (data: Record<string, string>) => string): ChildRuns {
   return {
     agreed: async () => undefined,
@@ -152,7 +152,7 @@ async function check({ expected, spec, type }: Story, { hit, reason, status, wor
   const events = (await scene.store.log.read("events", ">")).map(({ data }) => data as unknown as CloudEvent);
   const out = events.filter((one) => one.type === type);
   expect(new Set(out.map(({ id }) => id)).size, where).toBe(expected.length);
-  // Whoever has typed the machines' names is not asked whether he means them.
+  // A person who has typed the machines' names is not asked to confirm them.
   if (spec !== recoverEach) {
     const decided = events.findIndex((one) => one.type === "approval-decided");
     expect(decided, where).toBeGreaterThanOrEqual(0);

@@ -18,13 +18,13 @@ export interface Story {
   readonly data: unknown;
   readonly machines: readonly FakeMachineOptions[];
   readonly prepare?: (world: FakeWorld) => void | Promise<void>;
-  /** Steps that only read are hit where others tell of them: a long story is hit where it acts, emits, asks and waits. */
+  /** Other tests crash the worker at steps that only read. A long run is crashed only where it acts, emits, asks and waits. */
   readonly long?: boolean;
   /** The machine that the run holds, if it holds one. */
   readonly machine?: string;
-  /** What must be so however it ended. */
+  /** Checks what must hold after any end. */
   readonly always: (world: FakeWorld, where: string) => void;
-  /** What must be so when it ended well. */
+  /** Checks what must hold after a success. */
   readonly good: (world: FakeWorld, where: string) => void;
 }
 
@@ -47,7 +47,7 @@ export const losing = (world: FakeWorld): void => {
   }
 };
 
-/** Hits the story's worker at every point and looks at what became of the machines. */
+/** Crashes the worker at every point, and checks the machines. */
 export function tellInstalled(
   story: Story,
   what: string,

@@ -16,7 +16,7 @@ tellEverywhere({ spec: powerOff, where: "by the BMC", data: { machine, hard: fal
   ["honest", "stop"],
   ["lying", "crash"],
   ["answer-losing", "stop"],
-  // That it still runs says nothing of a shutdown that it was asked for: a person is asked.
+  // A machine that still runs may yet obey the shutdown request, so a person is asked.
   ["deaf", "crash", "parked"],
 ]);
 

@@ -60,7 +60,7 @@ test.each(["crash", "stop"] as const)(
     for (const { hit, world } of histories) {
       const bus = createBus(world.store, [upgradeRequested]);
       const asked = await Promise.all(names.map((name) => bus.since(upgradeRequested, name, 0)));
-      // Told twice after two minutes it is the same event, and makes the same run.
+      // If it is emitted again after two minutes, it is the same event and has the same run.
       for (const events of asked) expect(new Set(events.map(({ event }) => event.id)).size, hit?.label).toBe(1);
       const order = asked.map(([first], index) => ({ name: names[index], at: first?.position ?? 0 })).sort((a, b) => a.at - b.at);
       expect(

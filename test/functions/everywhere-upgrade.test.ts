@@ -11,7 +11,7 @@ interface Story {
   /** What it runs, and what it is to run. */
   readonly path: readonly [from: string, to: string];
   readonly faults?: Partial<TalosFaults>;
-  /** How it ends when nobody is hit. */
+  /** How the run ends without a crash. */
   readonly ends: "ok" | "failed";
   /** Restarts that are asked for at most. */
   readonly reboots: number;

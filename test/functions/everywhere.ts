@@ -15,7 +15,7 @@ import { guardsOf } from "./rig.ts";
 
 export const machine = "gpu-02";
 
-/** What BMCs are like. */
+/** The behaviours of BMCs that are tested. */
 export const devices = {
   honest: {},
   slow: { latencyMs: 20_000, transitional: true },
@@ -34,7 +34,7 @@ export interface Story {
   readonly meanwhile?: typeof agreeing;
   /** The power in the end, when all went well. */
   readonly ends: "on" | "off";
-  /** How many of the same looks are hit. Default 5. */
+  /** At how many repetitions of the same read the worker is crashed. Default 5. */
   readonly looks?: number;
   /** What may be sent at most. */
   readonly off: number;
@@ -46,7 +46,7 @@ interface Scene {
   readonly store: EventStore;
 }
 
-/** Hits the story's worker at every point, with each of these devices, and looks at what became of the machine. */
+/** Crashes the worker at every point, with each of these devices, and checks the machine. */
 export function tellEverywhere(
   story: Story,
   told: readonly (readonly [keyof typeof devices, "crash" | "stop", unhit?: "ok" | "parked"])[],
@@ -97,7 +97,7 @@ async function everywhere(
   );
 }
 
-/** Waiting is the same look over and over: being hit in the first `most` tells it all. What is `always` hit is hit wherever it is written. */
+/** A wait repeats the same read, so crashes at the first `most` repetitions are enough. Points that match `always` are never skipped. */
 export function notTheSameLookAgain(most = 5, always = /append/): (point: Point) => boolean {
   const seen = new Map<string, number>();
   return ({ label }) => {

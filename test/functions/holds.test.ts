@@ -27,7 +27,7 @@ describe("a hold by an annotation on the Node", () => {
     expect(await rig.ended(await cycle(rig))).toBe("ok");
   });
 
-  // What Date alone would take for a moment long ago must not end a hold.
+  // A text that `Date` would read as a time long ago must not end a hold.
   test.each(["tomorrow", "5", "2020-01-01", "2020-01-01T10:00", "2020-13-45T99:00:00Z", ""])(
     "applies without an end if the end is %j, and says so",
     async (until) => {

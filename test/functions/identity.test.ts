@@ -51,7 +51,7 @@ test("a Node that runs on another machine than its name says is refused", async 
 });
 
 const zeros = "00000000-0000-0000-0000-000000000000";
-/** A box that only its serial tells from another: the firmware left its uuid out. */
+/** A machine that only its serial identifies, because its firmware has no uuid. */
 const nameless = (rig: Rig) => {
   const box = rig.world.machine("gpu-02");
   Object.assign(box.facts, { uuid: undefined });

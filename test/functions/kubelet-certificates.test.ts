@@ -119,7 +119,7 @@ test("csr-approver: a request that Talos confirms is approved once", async () =>
   `);
   expect(rig.world.api.approved).toEqual(["csr-1"]);
   expect(rig.world.machine("gpu-02").did.approve).toBe(1);
-  // Certificates are no power cycles.
+  // Approving a certificate does not count as a power cycle.
   expect(await rig.runtime.reservations.uses("machine/gpu-02")).toEqual([]);
 });
 

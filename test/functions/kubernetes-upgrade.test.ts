@@ -105,7 +105,7 @@ test("upgrades one component after another on the control planes, then the kubel
   expect([...rig.world.machine("cp-01").system.pulled]).toContain("registry.k8s.io/kube-apiserver:v1.37.0");
   expect([...rig.world.machine("gpu-01").system.pulled]).toEqual(["ghcr.io/siderolabs/kubelet:v1.37.0"]);
   expect(rig.world.violations()).toEqual([]);
-  // Configurations are no power cycles.
+  // Changing a configuration does not count as a power cycle.
   expect(await rig.runtime.reservations.uses("machine/cp-01")).toEqual([]);
 });
 

@@ -51,7 +51,7 @@ test("a hold that is placed after a mark was set makes the run wait, and the mar
   expect((await rig.summary(run))?.obligations).toEqual([]);
 });
 
-/** What stands on the machine, as the ledger keeps it and people are told. */
+/** The machine's marks in the ledger, and what people are told about them. */
 const standing = async ({ clock, runtime, world }: Rig, machine = "gpu-02") => {
   const { left, quarantine } = await runtime.ledger.of(machine);
   const stop = keepAttention({ runtime, placeOf: world.ports.inventory.machine, sources: {}, own: () => [] });
@@ -66,7 +66,7 @@ const order = async (rig: Rig, action: "on" | "off" | "cycle", data: object = {}
   return { run, status: await rig.ended(run) };
 };
 
-/** A machine in the middle of its recovery: cut, cordoned and tainted, and its volumes do not let go. */
+/** A machine in the middle of its recovery: off, cordoned and tainted. Its volumes stay attached. */
 async function fenced() {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
@@ -198,7 +198,7 @@ test("an order that would leave a control plane half installed is refused, unles
   expect(await rig.ended(meant)).toBe("ok");
   expect(box.power()).toBe("off");
   expect((await standing(rig, "cp-01")).quarantine).toBeUndefined();
-  // Whoever rebuilds it finishes what was begun.
+  // A rebuild completes the installation.
   const again = await rig.say("rebuild-requested", { machine: "cp-01" });
   await rig.answer(again, true);
   expect(await rig.ended(again)).toBe("ok");

@@ -176,7 +176,7 @@ test("an order that was carried out only in part is reported until a run has bro
   expect(await rig.ended(order)).toBe("cancelled");
   await rig.until("it says so", async () => (await said()).partly !== undefined);
   expect(await said()).toMatchObject({ want: "on", partly: expect.stringMatching(/^power-cycle ended cancelled: /) });
-  // Who keeps the cluster's books settles no order.
+  // A run that only changes objects in the cluster settles no order.
   expect(await rig.ended(await rig.say("drift-check-requested", { machine: "gpu-02" }))).toBe("ok");
   expect(await said()).toMatchObject({ want: "on", partly: expect.any(String) });
   await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
@@ -199,7 +199,7 @@ test.each(["refuses", "never gets"])(
     };
     if (how === "refuses") await expect(rig.worker.accept({ ...order, id })).rejects.toThrow("no answer");
     log.append = append;
-    // Its worker died between the word and the event.
+    // Its worker died after it wrote the ledger and before it stored the event.
     const since = new Date(rig.clock.now()).toISOString();
     if (how === "never gets") await rig.runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", since, event: id, before: {} }));
     await rig.clock.sleep(6 * 60_000);

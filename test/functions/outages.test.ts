@@ -97,7 +97,7 @@ test("time in which the machine could have been seen still counts, however often
   expect(await lastOf(rig, run)).toContain("It is not cycled again");
 });
 
-/** The API of the history that is told now. */
+/** The API of the current history. */
 let api: FakeWorld["api"] | undefined;
 
 tellEverywhere(

@@ -3,7 +3,7 @@ import { witnessesThatAgree } from "#functions/guards/mod.ts";
 import { createPreflight } from "#functions/preflight.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
 
-/** What stands against acting on a machine, in lines. */
+/** The guards' objections to acting on a machine, as lines. */
 async function against(rig: Rig, machine: string): Promise<string[]> {
   const { guards, specs } = rig.runtime;
   return (await createPreflight(guards, specs)(machine)).map((one) => `${one.against.join("+")} ${one.says} ${one.guard}: ${one.reason}`);

@@ -26,7 +26,7 @@ test.each([3, 5])(
       const told = await live(members, happenings);
       taken += told.taken;
       expect(told.wrong).toEqual([]);
-      // A machine that hangs while another is on its way down is nobody's doing: then only what was sent is judged.
+      // Lightsout cannot prevent that a machine hangs while another goes down. In that case only the sent requests are checked.
       if (nobodyHangs(happenings)) expect(told.violations).toEqual([]);
     });
     await fc.assert(property, { numRuns: 500, seed: 2026 + members });

@@ -58,7 +58,7 @@ export interface Told {
 const names = (members: number) => Array.from({ length: members }, (_, index) => `cp-0${index + 1}`);
 const afterwardsMs = 600_000;
 
-/** Lives through what happens, with two workers on one store, and tells what became of etcd. */
+/** Plays the history with two workers on one store, and returns what happened to etcd. */
 export async function live(members: number, happenings: readonly Happening[], guarded = true): Promise<Told> {
   const time = createFakeTime();
   const root = time.clock();
@@ -130,7 +130,7 @@ export async function live(members: number, happenings: readonly Happening[], gu
   }
 }
 
-/** The world's ports; whatever takes a control plane away tells, in the moment it is sent, how many voters it leaves serving. */
+/** The world's ports. Each request that takes a control plane down reports, when it is sent, how many voters still serve. */
 function watched(world: FakeWorld, takes: (what: string, left: number, voters: number) => void): Ports {
   const note = (machine: string, what: string) => {
     const voters = world.etcd.members.filter(({ learner }) => !learner);

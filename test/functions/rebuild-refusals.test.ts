@@ -3,7 +3,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import { cluster, endOf, rebuilt, wasUntouched } from "./clusters.ts";
 import { type Rig, shows } from "./rig.ts";
 
-/** Asks for it; answers how it ended without anybody having been asked. */
+/** Asks for it; returns how it ended without anybody having been asked. */
 async function refusal(rig: Rig): Promise<string> {
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   const { status, reason } = await endOf(rig, run);

@@ -222,7 +222,7 @@ test("machines lost within minutes: if the first does not come back, the others 
     box.hang();
   }
   await rig.clock.sleep(3_600_000);
-  // A clock that jumps is as good as two days of waiting.
+  // A jump of the clock replaces two days of waiting.
   rig.clock.set(48 * 3_600_000);
   await rig.clock.sleep(3_600_000);
   expect(boxes.map((box) => box.did.off).toSorted()).toEqual([0, 0, 1]);
@@ -234,7 +234,7 @@ test("machines lost within minutes: a machine that comes back before its power i
   const boxes = fleet.slice(0, 4).map((name) => rig.world.machine(name));
   const idle = { firmwareUpdate: false, raw: "idle" };
   for (const box of boxes) {
-    // What is cordoned first shows a sign of life then, and is not cut.
+    // The machine that is cordoned first then shows a sign of life, so its power is not cut.
     const isFirst = () => box.did.cordon > 0 && boxes.every((other) => other === box || other.did.cordon === 0);
     Object.defineProperty(box.bmc, "activity", { get: () => (isFirst() ? { firmwareUpdate: true, raw: "updating BIOS" } : idle) });
     box.host.neverBoots = true;

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { FakePod } from "#functions/testing/faults.ts";
 import { type Rig, rack, shows, startRig, untouched } from "./rig.ts";
 
-/** gpu-02 is lost with these pods on it and recovered, and an hour later gpu-07 is lost with those. Answers the run about gpu-07. */
+/** gpu-02 is lost with these pods on it and recovered, and an hour later gpu-07 is lost with those. Returns the run about gpu-07. */
 async function twoLosses(first: readonly FakePod[], second: readonly FakePod[]): Promise<{ rig: Rig; run: string }> {
   const rig = await startRig({ machines: rack, watch: true });
   await rig.clock.sleep(120_000);

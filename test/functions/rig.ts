@@ -67,23 +67,23 @@ export interface Rig {
   readonly runtime: RuntimeContext;
   /** Set to a path to have a STOP file. */
   stopFile: string | undefined;
-  /** An operator's word; answers the first run it starts. */
+  /** Sends an event as an operator, and returns the first run that it starts. */
   say(type: string, data: unknown, how?: { actor?: string; id?: string; origin?: "operator" | "external" }): Promise<string>;
   summary(run: string): Promise<RunSummary | undefined>;
   journal(run: string): Promise<readonly Entry[]>;
   lines(run: string): Promise<readonly string[]>;
-  /** Waits until the run has ended or parked; answers the status, or `parked`. */
+  /** Waits until the run has ended or parked; returns the status, or `parked`. */
   ended(run: string): Promise<string>;
   /** Waits until `met`; throws after an hour of fake time (or `withinMs`). */
   until(what: string, met: () => Promise<unknown> | unknown, withinMs?: number): Promise<void>;
-  /** Answers the run's open question. */
+  /** Returns the run's open question. */
   answer(run: string, approve: boolean, actor?: string): Promise<void>;
   runsOf(machine: string): Promise<readonly RunSummary[]>;
   /** For a test of many rigs; the end of the test stops what is left. */
   stop(): Promise<void>;
 }
 
-/** A whole Lightsout with fake ports under fake time: every built-in function and every guard. */
+/** A Lightsout with fake ports and fake time. It has every guard, and by default `node-lost` and the power functions. */
 export async function startRig(
   options: FakeWorldOptions & { watch?: boolean; drills?: boolean; functions?: readonly FunctionSpec[]; approvals?: Approvals },
 ): Promise<Rig> {
@@ -193,13 +193,13 @@ export const rack: readonly string[] = Array.from({ length: 10 }, (_, index) => 
 /** A machine to which nothing was done. */
 export const untouched = nothingDone();
 
-/** Lightsout itself saw it healthy and then saw it go, as the watcher writes it down; an earlier loss had ended. */
+/** Opens an incident as the watcher does when a healthy machine disappears. Any earlier incident has ended. */
 export async function seenToGo({ runtime, clock }: Rig, machine = "gpu-02"): Promise<void> {
   await runtime.incidents.close(machine, clock.now());
   await runtime.incidents.open(machine, "seen to go", clock.now());
 }
 
-/** It hangs, and after a minute somebody says so; answers the run. */
+/** Makes the machine hang, and reports it lost after a minute. Returns the run. */
 export async function lost(rig: Rig, machine = "gpu-02"): Promise<string> {
   rig.world.machine(machine).hang();
   await rig.clock.sleep(60_000);

@@ -19,7 +19,7 @@ async function hung(options: { trust?: "observe" | "ask"; before?: (rig: Rig) =>
   return rig;
 }
 
-/** Waits for its first run to end, with the machine still lost and untouched; answers the status. */
+/** Waits for its first run to end, with the machine still lost and untouched; returns the status. */
 async function firstRound(rig: Rig): Promise<string> {
   await rig.until("a run begins", async () => (await rig.runsOf("gpu-02")).length > 0);
   const [run] = await rig.runsOf("gpu-02");
@@ -167,7 +167,7 @@ test.each([-2, 2])(
       });
       return worker;
     };
-    // Whichever of them drives the run and opens the incident.
+    // It does not matter which worker executes the run and opens the incident.
     const worker = await begin(clock);
     await begin(time.clock({ wallOffsetMs: off * minuteMs }));
     const byAlice = { origin: "operator", source: "test", actor: "alice" } as const;

@@ -8,9 +8,9 @@ import { type Dice, mutateBytes, mutateJson } from "./mutate.ts";
 import { pick, sample, type Words } from "./sample.ts";
 import { exchange } from "./wire.ts";
 
-/** A server that listens, and requests made from its own document: right ones, nearly right ones, and worse. */
+/** A listening server, and valid and invalid requests that are generated from its OpenAPI document. */
 export interface ApiFuzz {
-  /** One request, and all that must be true of its answer. Rejects for what must never be. */
+  /** Sends one request and checks its answer. Rejects if a check fails. */
   one(dice: Dice): Promise<void>;
   close(): Promise<void>;
 }

@@ -7,7 +7,7 @@ import { editorErrors } from "#test/config/editor.ts";
 import { type Dice, mutateBytes, mutateJson } from "./mutate.ts";
 import { pick } from "./sample.ts";
 
-/** Configurations from a person's hand, and from worse hands, through the loader. */
+/** Passes mistyped and hostile configurations through the loader. */
 export interface ConfigFuzz {
   /** One file: it is a configuration, or a list of problems with their places and without secrets. Throws for anything else. */
   one(dice: Dice): void;
@@ -108,7 +108,7 @@ function load(file: string, bytes: Buffer): void {
   }
 }
 
-/** Whether a password stands where nobody can tell it from an address or a name: under no key of its own, and in no URL that is one still. */
+/** Whether a password cannot be told from an address or a name: it is neither under its own key nor in a valid URL. */
 const isTold = (text: string): boolean =>
   text
     .replace(/\/\/user:\S*@/g, "")

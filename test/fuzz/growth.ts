@@ -1,10 +1,10 @@
 import type { Dice } from "./mutate.ts";
 import { pick } from "./sample.ts";
 
-/** Reads what a device sent, made of one hostile value. What it throws is its own business, but for errors of its own making. */
+/** Parses input that contains one hostile value. It may refuse the input, but must not fail from a bug. */
 export type Read = (hostile: unknown) => unknown;
 
-/** A hostile value of any size: the same things again and again, with something behind them that they do not lead to. */
+/** A hostile value of any size: a repeated pattern, followed by something that does not match it. */
 export interface Recipe {
   readonly name: string;
   readonly make: (size: number) => unknown;
@@ -15,7 +15,7 @@ interface Growth {
   readonly size: number;
   /** The processor's time for a value of this size, in milliseconds. */
   readonly ms: number;
-  /** The same for as much in sixteen pieces. */
+  /** The time for the same amount of input in sixteen pieces. */
   readonly inPiecesMs: number;
 }
 
@@ -102,7 +102,7 @@ function nested(depth: number): unknown {
 
 /** Largest hostile value tried. What grows with the square of its input shows long before. */
 const largest = 2 ** 18;
-/** Shorter than this is nobody's trouble, however it grows. */
+/** Shorter times are harmless, however they grow. */
 const harmlessMs = 50;
 /** Into how many pieces a value is cut for comparison. */
 const pieces = 16;
@@ -138,7 +138,7 @@ async function cost(read: Read, hostile: unknown, times: number): Promise<number
     try {
       await read(hostile);
     } catch {
-      // Refused, or broken: what it may throw is another test's business.
+      // Another test checks which errors it may throw.
     }
   }
   const { system, user } = process.threadCpuUsage(before);

@@ -28,14 +28,14 @@ const datagrams: readonly Buffer[] = [
   ),
 ];
 
-/** One mutated datagram through everything that reads bytes from a BMC. Throws for what must never be. */
+/** Passes one mutated datagram through every IPMI parser. Throws if a check fails. */
 export function fuzzIpmi(dice: Dice): void {
   const seed = datagrams[dice(datagrams.length)] ?? Buffer.alloc(0);
   const changed = mutateBytes(seed, dice);
   try {
     const packet = decodePacket(changed);
     if (packet) readPacket(packet);
-    // What a right signature has let through may still be anything.
+    // A payload with a valid signature may still be malformed.
     readMessage(mutateBytes(answer("0105e0000400000000"), dice));
     const data = mutateBytes(Buffer.from("dc0105e00004000000000000000000000000", "hex"), dice);
     readData(data);

@@ -29,12 +29,12 @@ import type { Dice } from "./mutate.ts";
 import { bodies, readBody } from "./redfish.ts";
 import { pick } from "./sample.ts";
 
-/** Something that reads what devices, clusters and other people's files say. */
+/** A parser of input from devices, clusters or files. */
 export interface Reader {
   readonly name: string;
   /** Whether a list or a nesting may stand in place of a text. */
   readonly lists: boolean;
-  /** One way of giving it something hostile: where it stands among the rest. */
+  /** One position of a hostile value in the parser's input. */
   readonly prepare: (dice: Dice) => Read;
 }
 
@@ -57,7 +57,7 @@ const json = (name: string, seeds: readonly Json[], read: (value: Json) => unkno
   },
 });
 
-/** Picks a place anywhere in the value; answers what makes the same value with something else there. */
+/** Picks a random place in the value. Returns a function that copies the value with something else in that place. */
 function placeIn(value: unknown, dice: Dice): (hostile: unknown) => unknown {
   if (typeof value !== "object" || value === null || Object.keys(value).length === 0 || dice(12) === 0) return (hostile) => hostile;
   const key = pick(Object.keys(value), dice);
@@ -109,7 +109,7 @@ const pod = {
   },
   status: { phase: "Running" },
 };
-/** Fits nowhere, and is tried everywhere. */
+/** This pod fits on no node, so every node is tried. */
 const stranger = { ...pod, spec: { ...pod.spec, nodeSelector: { pool: "other" } } };
 const nodes = Array.from({ length: 50 }, (_, index) => ({ ...node, metadata: { ...node.metadata, name: `w${index}` } }));
 const readObjects = (one: Json) => async () => (Array.isArray(one.items) ? one.items : [one]);

@@ -27,7 +27,7 @@ export const bodies: readonly Body[] = Object.values(personalities).flatMap((per
   ];
 });
 
-/** One mutated body through everything that reads Redfish. Throws for what must never be. */
+/** Passes one mutated body through every Redfish parser. Throws if a check fails. */
 export function fuzzRedfish(dice: Dice): void {
   const changed = mutateJson(bodies[dice(bodies.length)] ?? {}, dice);
   try {
@@ -37,7 +37,7 @@ export function fuzzRedfish(dice: Dice): void {
   }
 }
 
-/** Everything that reads a resource. Throws for what must never be. */
+/** Calls every parser of a resource. Throws if a check fails. */
 export function readBody(body: unknown, other: Body): void {
   notesOf(body);
   if (summarize(200, body, "secret").length > 300) throw new Error("a summary of more than 300 characters");

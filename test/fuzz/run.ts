@@ -20,14 +20,14 @@ const { seed, count } = new Command("fuzz")
   .opts<{ seed: number; count: number }>();
 let ok = true;
 
-/** Answers how many went well: all, or those before the first that did not. */
+/** Returns how many went well: all, or those before the first that did not. */
 async function fuzz(name: string, rounds: number, one: (dice: Dice) => void | Promise<void>): Promise<number> {
   const dice = createDice(seed);
   const started = performance.now();
   for (let done = 0; done < rounds; done += 1) {
     try {
       const going = one(dice);
-      // Waiting for what is done already would take longer than doing it.
+      // Awaiting a synchronous result would take longer than computing it.
       if (going) await going;
     } catch (error) {
       process.stderr.write(`${name}, seed ${seed}, after ${done}: ${error instanceof Error ? error.stack : String(error)}\n`);

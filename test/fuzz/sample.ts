@@ -1,7 +1,7 @@
 import type { Schema } from "#test/adapters/http/referee.ts";
 import type { Dice } from "./mutate.ts";
 
-/** Words that a text may be, beside anything: by the name of its field. */
+/** Likely values for a text, by the name of its field. */
 export type Words = Readonly<Record<string, readonly string[]>>;
 
 const odd = [

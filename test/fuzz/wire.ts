@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import type { Answered } from "#test/adapters/http/referee.ts";
 
-/** Sends bytes to a server and reads its answer; `undefined` where it closed without one. What is live is left when it begins. */
+/** Sends bytes to a server and reads its answer; `undefined` if it closed without one. A live stream is closed as soon as it begins. */
 export async function exchange(port: number, bytes: Buffer, end: boolean): Promise<Answered | undefined> {
   const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
   socket.on("error", () => undefined);
@@ -18,7 +18,7 @@ export async function exchange(port: number, bytes: Buffer, end: boolean): Promi
   return read(Buffer.concat(chunks));
 }
 
-/** The answer in the bytes, behind what says that it goes on (1xx). */
+/** Parses the answer, and skips informational responses (1xx). */
 function read(bytes: Buffer): Answered | undefined {
   const split = bytes.indexOf("\r\n\r\n");
   const [first = "", ...lines] = bytes.subarray(0, Math.max(0, split)).toString("latin1").split("\r\n");

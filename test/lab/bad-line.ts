@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { type Dice, mutateBytes } from "#test/fuzz/mutate.ts";
 
-/** What a line does to what passes over it; each share is between 0 and 1, and is asked anew for every piece. Read at every use. */
+/** The faults of a network link. Each is a probability from 0 to 1 for every packet or chunk. They may be changed at any time. */
 export interface Quality {
   /** Datagrams that never arrive; connections that are refused. */
   loss: number;

@@ -1,15 +1,15 @@
 import type { TalosSlot } from "./talos-storage.ts";
 
-/** What is made of a Talos for loading it. */
+/** The kinds of files that Talos is booted from. */
 export type BootAssetKind = "kernel" | "initramfs" | "image";
 
-/** A boot asset of the lab. It is small and says what it is, so that what was loaded is what starts. */
+/** A small boot asset that describes itself, so that the simulated machine starts what it has loaded. */
 export function bootAsset(kind: BootAssetKind, { version, schematic }: TalosSlot): Buffer {
   const head = Buffer.from(`lab ${kind} ${version} ${schematic ?? "none"}\n`);
   return Buffer.concat([head, Buffer.alloc(16_384 - head.length, ".")]);
 }
 
-/** What the bytes start, or `undefined` when they are no such asset, as firmware finds out by looking at them. */
+/** Reads which system the bytes start. Returns `undefined` if they are not such an asset. */
 export function readBootAsset(kind: BootAssetKind, bytes: Buffer): TalosSlot | undefined {
   const [, found, version, schematic] = /^lab (\w+) (\S+) (\S+)\n/.exec(bytes.subarray(0, 200).toString("latin1")) ?? [];
   if (found !== kind || version === undefined) return undefined;

@@ -15,8 +15,8 @@ export const schematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2e
 const scale = 40;
 
 /**
- * The rack with a boot server of ours and our client of its Talos; both end with the test. Where ours would have a machine wait for its
- * configuration, it is served whole: simulated machines are tried with all that a boot server may say.
+ * The rack with our boot server and our Talos client, until the test ends. Unlike the real one, this boot server serves the whole
+ * configuration, so that the simulated machines are tested with that too.
  */
 export async function createSite(machines: readonly RackMachine[], options: { config?: (machine: string) => string } = {}) {
   const rack = await createRack({ machines, scale });

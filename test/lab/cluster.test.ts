@@ -111,7 +111,7 @@ test("the Node of an upgraded machine shows the new version, also after a boot t
   const site = await createSite([{ name: "w1", bmc: "none", model: "Box1", bootMs: 4000, gpus: 2, nvidia: ["c".repeat(64)] }]);
   const { os } = site.rack.talos("w1");
   const gpus = () => site.rack.kube.node("w1").status.allocatable["nvidia.com/gpu"];
-  // What it is installed with is without NVIDIA's drivers.
+  // Its installed system has no NVIDIA drivers.
   expect(gpus()).toBeUndefined();
   expect(await upgraded(site, "w1", "v1.13.10", "power-cycle")).toBe("Talos (v1.13.10)");
   expect(os.boots.at(-1)).toEqual({ how: "firmware", version: "v1.13.10" });

@@ -9,12 +9,12 @@ type Device = "disk" | "pxe" | "http" | "cd";
 /** What starts; `undefined`: the next device is tried; `dead`: it ended in a panic. */
 type Try = Found | "dead" | undefined;
 
-/** Of the wall, for one file. */
+/** The timeout for one file, in real time. */
 const patienceMs = 15_000;
 
 /**
  * The firmware of a machine: what the BMC has set comes first, then the boot order, and whatever does not start leads to the next. From the
- * network it loads everything over real HTTP. Answers `undefined` where nothing starts.
+ * network it loads everything over real HTTP. Returns `undefined` where nothing starts.
  * @param bootUrl where DHCP sends it; nobody answers there without one
  */
 export function createFirmware(options: {

@@ -4,7 +4,7 @@ const pem = (what: string) => Buffer.from(`-----BEGIN ${what}-----\nMCowBQYDK2Vw
 const crt = pem("CERTIFICATE");
 const key = pem("ED25519 PRIVATE KEY");
 
-/** A configuration such as `talosctl gen config` writes it for 1.13, with secrets that open nothing. */
+/** A configuration as `talosctl gen config` writes it for 1.13, with dummy secrets. */
 export function generated(role: "worker" | "control-plane", more: { readonly documents?: readonly object[] } = {}): string {
   const controls = role === "control-plane";
   const main = {

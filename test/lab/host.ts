@@ -68,11 +68,11 @@ export type Loader = (how: StartHow, override: BootOverride, signal: AbortSignal
 export interface Host {
   readonly name: string;
   readonly identity: HostIdentity;
-  /** Of its network cards, the one that it boots from first. */
+  /** The MACs of its network cards. It boots from the first. */
   readonly macs: readonly string[];
   readonly gpus: number;
   readonly faults: Faults;
-  /** The truth. What a BMC answers is up to its simulator and the faults. */
+  /** The real state. A BMC's answer depends on its simulator and the faults. */
   power(): HostPower;
   /** What the BMC would say of it. */
   reportedPower(): HostPower;
@@ -81,7 +81,7 @@ export interface Host {
   bootId(): string;
   gpusUp(): number;
   posting(): boolean;
-  /** A request as it comes from a BMC or a finger. `already`: it is in that state; `done`: accepted. */
+  /** A request from a BMC or the power button. `already`: the machine is in that state; `done`: accepted. */
   press(action: HostAction, via: string): "done" | "already";
   /** From one kernel into the next: no POST, and whatever is set for the next start stays set. */
   kexec(): void;
@@ -90,7 +90,7 @@ export interface Host {
   bootOrder: "disk" | "network";
   /** What is in the virtual drive of its BMC, as the URL it came from. */
   medium: string | undefined;
-  /** Without one an operating system starts whatever happens. */
+  /** Without a loader, an operating system always starts. */
   loader: Loader | undefined;
   /** Passes time that the machine needs for its own work; it counts as busy. */
   work(ms: number, signal?: AbortSignal): Promise<void>;
@@ -98,7 +98,7 @@ export interface Host {
   lastReset(): number;
   watts(): number;
   readonly log: readonly HostLogEntry[];
-  /** How often power really went off, on, or was reset: what at-most-once is judged by. */
+  /** How often the power really went off, on, or was reset. Tests use this to check that nothing happens twice. */
   readonly count: { off: number; on: number; reset: number };
   /** Milliseconds the machine itself was busy (going off, booting), for the demo's figures. */
   busyMs(): number;
@@ -106,7 +106,7 @@ export interface Host {
   mains(on: boolean): void;
 }
 
-/** A kernel that starts another one needs so long at most. */
+/** The longest time that a kexec takes. */
 const KEXEC_MS = 10_000;
 
 /** The same name has the same address; locally administered. */

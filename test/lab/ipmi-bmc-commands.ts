@@ -33,7 +33,7 @@ const devices = new Map([
   [5, "cd"],
   [6, "bios"],
 ]);
-/** The slot of the account; the first is for nobody. */
+/** The slot of the account. The first slot is the anonymous user's. */
 const userId = 2;
 const operator = new Set(["0/2", "0/4", "0/8", "a/47", "6/44", "6/46"]);
 const administrator = new Set(["6/2"]);

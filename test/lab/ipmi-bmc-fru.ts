@@ -1,7 +1,7 @@
 import { checksum } from "#adapters/power/ipmi/message.ts";
 import type { Host } from "./host.ts";
 
-/** Of one letter it would be C1h, which ends the fields. */
+/** A field of one letter would begin with C1h, which marks the end of the fields. */
 const field = (text: string): Buffer => {
   if (text.length === 1) throw new RangeError(`a FRU field of one letter: ${text}`);
   return Buffer.concat([Buffer.from([0xc0 | text.length]), Buffer.from(text, "latin1")]);

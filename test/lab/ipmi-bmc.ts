@@ -41,7 +41,7 @@ interface BmcSession {
 
 /**
  * Starts a BMC. Like many real ones it executes an exact duplicate again, drops what is outside the sequence window or wrongly
- * signed without a word, and keeps half-open sessions until they expire.
+ * signed silently, and keeps half-open sessions until they expire.
  *
  * @param seed for the packet loss of `host.faults.loss`, both ways
  * @param oncePerPort is deaf to a second login from the port of the first; default false

@@ -1,4 +1,4 @@
-/** What iPXE came to: a kernel with what it was given, or the next thing that the firmware has. */
+/** The result of an iPXE script: a kernel with its arguments, or a return to the firmware. */
 export type IpxeEnd =
   | { readonly is: "boot"; readonly kernel: Buffer; readonly initrd: Buffer | undefined; readonly args: readonly string[] }
   | { readonly is: "leave"; readonly how: string };
@@ -13,7 +13,7 @@ export interface IpxeOptions {
   readonly say: (line: string) => void;
 }
 
-/** Longer than any script of ours; one that goes round in circles ends here. */
+/** More than any of our scripts needs. This ends a script that loops. */
 const mostLines = 1000;
 
 /**
@@ -77,7 +77,7 @@ export async function runIpxe(url: string, options: IpxeOptions): Promise<IpxeEn
     exit: ([code = "0"]) => leave(`exit ${code}`),
     sanboot: () => leave("sanboot"),
   };
-  /** What ends the line that it stands in, when it succeeds. */
+  /** Commands that end their line when they succeed. */
   const jumps = new Set(["goto", "chain", "exit", "sanboot", "boot"]);
 
   const runLine = async (line: string): Promise<boolean> => {

@@ -23,7 +23,7 @@ export interface KubeApi {
   readonly kubeletCa: string;
   /** An administrator's kubeconfig, with the CA and a token; as good as a file. */
   readonly kubeconfig: string;
-  /** The same of the account that `deploy/kubernetes` makes: it may do what the roles in the cluster allow it, and nothing else. */
+  /** The kubeconfig of the account from `deploy/kubernetes`. It may do only what the cluster's roles allow. */
   readonly accountKubeconfig: string;
   /** Every request since the start, newest last; at most the last 5000. */
   readonly requests: readonly KubeRequest[];
@@ -52,7 +52,7 @@ export interface KubeApi {
   breakWatches(how: "close" | "reset" | "gone"): void;
   /** Bookmarks on or off. */
   bookmarks(on: boolean): void;
-  /** Watches stay open and silent: a connection that died without a word. */
+  /** Watches stay open and get no data, as on a dead connection. */
   mute(on: boolean): void;
   watching(): number;
   /** How many TCP connections were ever accepted. */

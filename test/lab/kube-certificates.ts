@@ -10,9 +10,9 @@ type Request = KubeObject & {
   status?: { conditions?: { type: string; status: string; reason?: string; message?: string }[]; certificate?: string };
 };
 
-/** Kubelets that ask for their serving certificates, and the signer that gives them to those who were approved. */
+/** Simulates kubelets that request serving certificates, and the signer that issues approved ones. */
 export interface KubeCertificates {
-  /** Of the certificates that are given out, as PEM. */
+  /** The CA of the issued certificates, as PEM. */
   readonly ca: string;
   tick(): void;
 }

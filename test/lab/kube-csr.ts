@@ -20,7 +20,7 @@ import type { KubeObject } from "./kube-objects.ts";
 /** PKCS #9 (RFC 2985, 5.4.2). */
 const extensionRequest = "1.2.840.113549.1.9.14";
 
-/** What a kubelet puts into its request, and what a liar puts into theirs. */
+/** The content of a certificate request, genuine or forged. */
 export interface CsrSubject {
   readonly commonName: string;
   readonly organizations?: readonly string[];

@@ -24,10 +24,10 @@ interface World {
   readonly nodes: KubeNodes;
   /** Whether the account of a token may do something; `undefined` where nobody has that token. */
   readonly may: (token: string, asked: Attributes) => boolean | undefined;
-  /** Hears what it may not. */
+  /** Called for each forbidden request. */
   readonly forbid: (what: string) => void;
   readonly seen: (request: KubeRequest) => void;
-  /** What was taken from everybody; see `KubeApi.deny`. */
+  /** The rights that are denied to everybody; see `KubeApi.deny`. */
   readonly denied: (verb: string, resource: string) => boolean;
   /** Answers a request instead of the API; for errors a test wants once. */
   readonly intercept: (request: KubeRequest) => { code: number; body: unknown; headers?: Record<string, string> } | undefined;
@@ -90,7 +90,7 @@ function forbidden(world: World, { method, path }: KubeRequest, may: May): Answe
   return may(signer) ? undefined : refused(`approve for signer "${signer.name}"`);
 }
 
-/** What the account may, as the API server answers whoever asks about itself. */
+/** Answers an account's question about its own rights. */
 function onReview(world: World, { body }: KubeRequest, may: May): Answer {
   const review = parse(body) as { spec?: { resourceAttributes?: Partial<Attributes> & { subresource?: string } } } | undefined;
   const { resource, subresource, verb, ...more } = review?.spec?.resourceAttributes ?? {};
@@ -156,7 +156,7 @@ function list(store: KubeStore, { resource, namespace }: Route, query: URLSearch
   const selects = createSelector(query);
   const items = store.list(resource).filter((one) => (namespace === undefined || one.metadata.namespace === namespace) && selects(one));
   const apiVersion = group === "" ? version : `${group}/${version}`;
-  // In pieces where the client wants them, which goes on with the token that it was given.
+  // Returns pages if the client asks for them. The client continues with the token.
   const from = Number(query.get("continue") ?? 0);
   const to = from + Number(query.get("limit") || items.length);
   const metadata = { resourceVersion: String(store.version()), ...(to < items.length && { continue: String(to) }) };

@@ -27,7 +27,7 @@ export interface KubeNodes {
   register(): void;
   /** Moves everything to the present; call it every second of the clock. */
   tick(): void;
-  /** Gives every Node a new grace: whoever judges them was away. */
+  /** Gives every Node a new grace period, as the node controller does after an outage. */
   forgive(): void;
   /** Cuts the node off from the API: it runs on, its lease does not. */
   partition(node: string, cut: boolean): void;
@@ -187,7 +187,7 @@ export function createKubeNodes(options: {
   };
 }
 
-/** The kubelet of a machine of which nothing more is known. */
+/** The default kubelet of a machine. */
 function plainKubelet({ controlPlane = false, host, kubeletVersion, labels = {}, node, osImage }: Member): LabKubelet {
   return {
     runs: host.osUp(),

@@ -10,7 +10,7 @@ export function applyPatch(target: unknown, patch: unknown, contentType: string)
   const copy = structuredClone(target);
   if (contentType.startsWith("application/json-patch+json")) return jsonPatch(copy, patch);
   if (contentType.startsWith("application/merge-patch+json")) return merge(copy, patch, false);
-  // One manager's wish over what is there: enough for a simulator in which nobody else owns fields.
+  // Merges one manager's fields into the object. That is enough here, because no other manager owns fields.
   if (contentType.startsWith("application/apply-patch+yaml")) return merge(copy, patch, true);
   if (contentType.startsWith("application/strategic-merge-patch+json")) return merge(copy, patch, true);
   throw new PatchRefused(`the body of the request was in an unknown format: ${contentType}`);

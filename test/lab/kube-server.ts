@@ -7,7 +7,7 @@ import { status } from "./kube-resources.ts";
 /** What the API does with requests: `refused` closes the port, `reset` tears connections, `hang` never answers. */
 export type ApiMode = "ok" | "refused" | "unavailable" | "reset" | "hang";
 
-/** The HTTPS door of the simulated API and the ways in which it can be broken. */
+/** The HTTPS server of the simulated API, and its faults. */
 export interface KubeServer {
   readonly port: number;
   mode(mode: ApiMode): Promise<void>;
@@ -18,7 +18,7 @@ export interface KubeServer {
   close(): Promise<void>;
 }
 
-/** What stands behind the API: `down`, no API server runs; `no-etcd`, one runs and has nobody to ask. */
+/** The state of the control plane. `down`: no API server runs. `no-etcd`: one runs, but etcd does not answer. */
 export type ApiState = "up" | "down" | "no-etcd";
 
 export async function createKubeServer(options: {

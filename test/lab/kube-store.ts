@@ -23,7 +23,7 @@ export interface KubeStore {
   since(version: number): Change[] | undefined;
   /** Everything in it, as a text. */
   dump(): string;
-  /** Becomes what was dumped, or empty; whoever watches has to begin anew. */
+  /** Replaces all objects with a dump, or removes them. Watches have to start again. */
   load(dump: string | undefined): void;
   /** Forgets the history: every earlier resource version is too old from now on. */
   compact(): void;

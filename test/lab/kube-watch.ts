@@ -12,7 +12,7 @@ export interface KubeWatches {
   end(how: "close" | "gone"): void;
   /** Whether bookmarks are sent to those who ask for them. @default true */
   bookmarks: boolean;
-  /** While true, open watches stay open and get nothing: a connection that died without a word. @default false */
+  /** While true, watches stay open and get no data, as on a dead connection. @default false */
   mute: boolean;
   count(): number;
 }

@@ -4,7 +4,7 @@ import type { Host } from "./host.ts";
 import { createLabCertificate } from "./kube-cert.ts";
 
 /**
- * The kubelet's port of a simulated machine: it speaks TLS while the kubelet runs, and accepts without a word while the machine hangs.
+ * The kubelet's port of a simulated machine: it speaks TLS while the kubelet runs, and accepts silently while the machine hangs.
  * @param runs whether the operating system has started its kubelet
  */
 export async function createKubelet(host: Host, runs: () => boolean): Promise<{ port: number; close(): Promise<void> }> {

@@ -2,7 +2,7 @@ import { composeMachineConfig, nvidiaModules, parseDocuments, patchDocuments, pr
 import { generated } from "./generated-config.ts";
 import { disksOf, type RackMachine, schematicOf } from "./rack-machine.ts";
 
-/** What a person makes of it for the rack: kubelets ask for their serving certificates, and no CNI comes with it. */
+/** The rack's changes to the configuration: kubelets request serving certificates, and no CNI is installed. */
 const ofTheRack = {
   machine: { kubelet: { extraArgs: { "rotate-server-certificates": "true" } } },
   cluster: { controlPlane: { endpoint: "https://10.0.0.10:6443" }, network: { cni: { name: "none" } } },
@@ -12,7 +12,7 @@ const ofTheRack = {
 export const baseConfig = (role: "control-plane" | "worker"): string =>
   printDocuments(patchDocuments(parseDocuments(generated(role, { documents: [] })), [ofTheRack]));
 
-/** The configuration of a machine of the rack that was installed before anybody looked. */
+/** The configuration of a machine that is installed from the start. */
 export function configOf(machine: RackMachine): string {
   const { name, role = "worker", version = "v1.13.9" } = machine;
   return composeMachineConfig({

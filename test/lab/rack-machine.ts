@@ -57,7 +57,7 @@ export const declaredOf = (machine: RackMachine): Readonly<Record<string, unknow
   disk: { serial: disksOf(machine)[0]?.serial ?? "" },
 });
 
-/** Where all machines of a rack belong to. */
+/** What all machines of a rack share. */
 export interface RackAround {
   readonly clock: Clock;
   readonly authority: TalosAuthority;
@@ -116,7 +116,7 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
     extensionsOf: (schematic) => (schematic !== undefined && around.drivers.has(schematic) ? nvidiaOf(talos.os.running().version) : []),
   });
   const kubelet = await createKubelet(host, () => talos.os.servicesRun());
-  // Whoever talks to a BMC lives in real time, and so does its session.
+  // BMC clients run in real time, so sessions do too.
   const bmc =
     machine.bmc === "none"
       ? undefined

@@ -16,7 +16,7 @@ import { kubeletOf } from "./talos-kubelet.ts";
 
 export type { RackMachine } from "./rack-machine.ts";
 
-/** Seven mixed machines: what stands in many a closet. */
+/** Seven mixed machines, as in a typical small rack. */
 export const closet: readonly RackMachine[] = [
   { name: "cp-01", bmc: "dell", model: "PowerEdge R740", role: "control-plane", bootMs: 150_000 },
   { name: "cp-02", bmc: "dell", model: "PowerEdge R740", role: "control-plane", bootMs: 150_000 },
@@ -34,7 +34,7 @@ export interface Rack {
   /** What Lightsout logs in to the cluster with: the account of `deploy/kubernetes`; where there is no cluster yet, what Talos hands out. */
   readonly kubeconfig: string;
   readonly bmcs: ReadonlyMap<string, RedfishBmc | IpmiBmc>;
-  /** The one of all control planes. */
+  /** The etcd of all control planes. */
   readonly etcd: LabEtcd;
   readonly authority: TalosAuthority;
   /** With the role os:admin. */
@@ -66,7 +66,7 @@ export interface Rack {
 
 /**
  * Starts a simulated rack on loopback: BMCs, Talos, kubelets, etcd, a Kubernetes API and an Image Factory, each on its real wire protocol.
- * @param scale how much faster than the wall its time runs; what goes over HTTP takes the wall's time
+ * @param scale how much faster than real time its time runs; what goes over HTTP takes real time
  * @param clock of that scale; default one that waits for this process: it must be the only one that lives on it
  * @param lostAfterMs from a node's last lease renewal to Ready=Unknown; default 40 s
  */

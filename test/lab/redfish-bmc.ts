@@ -50,7 +50,7 @@ let shared: LabCertificate | undefined;
  * Starts a BMC of one maker on 127.0.0.1 that drives `host`. Faults of the host that concern its BMC hold: dead, without mains, lossy,
  * lying, reporting another identity.
  * @param restartMs how long a restart of the BMC itself takes; default one minute of `clock`
- * @param seed of the dice that drop requests
+ * @param seed for the random loss of requests
  * @param role of the account; default Operator
  * @param tls weaker or stronger than Node's defaults, or `plain` for none at all
  */
@@ -94,7 +94,7 @@ export async function createRedfishBmc(options: {
     for await (const part of incoming) parts.push(part as Buffer);
     const { method = "GET", url = "/", headers } = incoming;
     const request: BmcRequest = { method, path: url, headers, body: parsed(Buffer.concat(parts).toString("utf8")) };
-    // Lost is the request or, as often, its answer.
+    // Requests and answers are lost equally often.
     const lost = roll() < host.faults.loss ? (roll() < 0.5 ? "drop" : "then-drop") : undefined;
     if (gone() || lost === "drop") return void incoming.socket.destroy();
     requests.push(request);

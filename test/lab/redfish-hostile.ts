@@ -1,9 +1,9 @@
 import type { Interception } from "./redfish-bmc.ts";
 import type { BmcRequest } from "./redfish-service.ts";
 
-/** What a BMC in hostile hands makes of its log. */
+/** The kinds of logs that a hostile BMC serves. */
 export const hostileLogs = {
-  /** Ends in something else than a number: whoever looks for one from the beginning takes the square of the length. */
+  /** It does not end with a digit, so a naive search for a trailing number takes quadratic time. */
   "ids of 100,000 digits": () => [entry({ Id: `${"7".repeat(100_000)}x` }), entry({ Id: `${"7".repeat(100_000)}x` })],
   "messages of 100,000 blanks": () => [entry({ Message: `AC${" ".repeat(100_000)}power`, Created: " ".repeat(100_000) })],
   "a list of 400,000 members": () => Array(400_000).fill({}),

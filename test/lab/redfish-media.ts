@@ -13,7 +13,7 @@ export function driveDocument(host: Host, { media }: Personality, paths: Paths, 
     "@odata.type": "#VirtualMedia.v1_6_0.VirtualMedia",
     MediaTypes: ["CD", "DVD"],
     Inserted: image !== undefined,
-    // Supermicro goes on naming what was taken out.
+    // Supermicro still names an image after it was ejected.
     Image: image ?? (media === "bare-action" ? (ejected ?? null) : null),
     ConnectedVia: image === undefined ? "NotConnected" : "URI",
     ...(media === "patch"

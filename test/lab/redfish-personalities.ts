@@ -13,7 +13,7 @@ export interface Personality {
   readonly slash: boolean;
   readonly ids: { readonly system: string; readonly manager: string; readonly chassis: string };
   readonly resetTypes: readonly string[];
-  /** Reset types stand in the system; otherwise only ActionInfo tells. */
+  /** The system resource lists the reset types. Otherwise only ActionInfo does. */
   readonly inline: boolean;
   /** Status of an accepted reset. 202 comes with a task. */
   readonly accepts: 200 | 202 | 204;

@@ -113,7 +113,7 @@ export function documents(host: Host, personality: Personality, state: BmcState)
   for (const [index, mac] of host.macs.entries()) put(card(index), `NIC.${index + 1}`, { MACAddress: mac.toUpperCase() });
   put(paths.manager, personality.ids.manager, {
     "@odata.type": "#Manager.v1_13_0.Manager",
-    // A BMC keeps the time of the world, however fast the machine lives.
+    // A BMC's clock runs in real time, however fast the simulation runs.
     DateTime: new Date(Date.now() + host.faults.bmcClockAheadMs).toISOString(),
     FirmwareVersion: personality.firmware,
     ...(personality.log.owner === "manager" ? { LogServices: ref(paths.logs) } : {}),
@@ -223,7 +223,7 @@ function spelled(target: string, personality: Personality): string {
   return target === "cd" && !personality.targets.includes("Cd") ? "UsbCd" : (targets[target] ?? target);
 }
 
-/** The host's word for a target of Redfish. */
+/** Converts a Redfish boot target to the host's name for it. */
 export function meant(target: string): string {
   return target === "UsbCd" ? "cd" : (Object.entries(targets).find(([, name]) => name === target)?.[0] ?? target);
 }

@@ -21,7 +21,7 @@ export async function smallDisk(test: Pick<TestContext, "onTestFinished">, megab
   return folder;
 }
 
-/** Fills it to the last block, and answers how to empty it again. */
+/** Fills it to the last block, and returns how to empty it again. */
 export function fillDisk(folder: string): () => Promise<void> {
   const filler = join(folder, "filler");
   for (const piece of [2 ** 20, 4096]) {

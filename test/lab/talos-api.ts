@@ -37,7 +37,7 @@ export interface LabScene {
   readonly clock: Clock;
   readonly etcd: LabEtcd | undefined;
   readonly membership: TalosMembership | undefined;
-  /** Everything that changed the machine, in order: what at-most-once is judged by. */
+  /** Every request that changed the machine, in order. Tests use this to check that nothing happens twice. */
   readonly effects: string[];
   /** Images in its store. */
   readonly pulled: Set<string>;
@@ -76,7 +76,7 @@ export async function createTalosApi(options: {
   firmware?: TalosOsOptions["firmware"];
   nodeReady?: TalosOsOptions["nodeReady"];
   readyMs?: number;
-  /** What a control plane gives out. @default one that opens nothing */
+  /** The kubeconfig that a control plane returns. @default a dummy */
   kubeconfig?: () => string;
   /** Of its network card, as it says itself. @default "127.0.0.1" */
   address?: string;

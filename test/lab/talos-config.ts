@@ -1,6 +1,6 @@
 import { parseAllDocuments } from "yaml";
 
-/** What the lab reads of a machine configuration. It refuses nothing but what is no YAML: judging is for the checks before. */
+/** The parts of a machine configuration that the lab reads. Only invalid YAML is refused; Lightsout's own checks must find the rest. */
 export interface LabConfig {
   /** It has the v1alpha1 document. */
   readonly complete: boolean;
@@ -25,7 +25,7 @@ export interface LabConfig {
   readonly taints: readonly { readonly key: string; readonly value: string; readonly effect: string }[];
   /** Pods may run on a control plane. */
   readonly schedulable: boolean;
-  /** Talos installs Flannel itself. Here only where the configuration names it; Talos's own default is to. */
+  /** Whether Talos installs Flannel. Real Talos does so by default, the lab only if the configuration names it. */
   readonly flannel: boolean;
 }
 

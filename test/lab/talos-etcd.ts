@@ -11,7 +11,7 @@ export interface LabMember {
   errors: string[];
 }
 
-/** What etcd keeps, as a text: for a snapshot, and for what comes back from one. `undefined` is a new cluster's nothing. */
+/** The data of etcd as a text, for snapshots and restores. `undefined` means the empty data of a new cluster. */
 export interface EtcdContent {
   dump(): string;
   load(content: string | undefined): void;
@@ -32,11 +32,11 @@ export interface LabEtcd {
   demandQuorum(): void;
   join(name: string, up: () => boolean, options?: { learner?: boolean; started?: boolean }): LabMember;
   /**
-   * Makes a cluster of one member, a new one or what a snapshot holds. While another one lives this makes a second cluster, which the log
-   * tells and nobody else is in: the member that it answers is then in no list.
+   * Creates a cluster of one member, empty or from a snapshot. If a cluster already runs, this creates a second one: the log records that,
+   * and the returned member is in no list.
    */
   begin(name: string, up: () => boolean, snapshot?: Buffer): LabMember;
-  /** A database of now with its checksum. */
+  /** A snapshot of the current data, with its checksum. */
   snapshot(): Buffer;
   remove(id: bigint, why: string): void;
   forfeit(name: string): string;
@@ -112,7 +112,7 @@ export function createLabEtcd(): LabEtcd {
   return etcd;
 }
 
-/** Throws as etcd's restore does for what is no whole snapshot, unless its checksum is not to be looked at. */
+/** Throws for an incomplete snapshot, as etcd's restore does, unless the checksum is skipped. */
 export function demandSnapshot(bytes: Buffer | undefined, { unchecked = false } = {}): Buffer {
   if (bytes && (unchecked || isWholeSnapshot(bytes))) return bytes;
   const why = bytes ? "snapshot integrity check failed" : "no snapshot was uploaded";

@@ -6,11 +6,11 @@ import { installerSlot } from "./talos-installer.ts";
 import type { Found, TalosOs } from "./talos-os.ts";
 import { selectDisk, type TalosSlot } from "./talos-storage.ts";
 
-/** One life of a system, from its start until the machine goes down. */
+/** One boot of a system, from its start until the machine goes down. */
 export interface Life {
   readonly os: TalosOs;
   readonly clock: Clock;
-  /** Passes time; rejects when this life has ended. */
+  /** Waits. Rejects if this boot has ended. */
   pause(ms: number): Promise<void>;
   /** As `pause`, and the machine counts as busy. */
   work(ms: number): Promise<void>;
@@ -28,11 +28,11 @@ export interface Life {
 /** What wiping a disk, and installing on one, takes. */
 const wipeMs = 5000;
 const installMs = 20_000;
-/** After a fatal error user space waits, so that people can read it, and starts the machine anew. */
+/** After a fatal error user space waits, so that people can read it, and restarts the machine. */
 const crashMs = 1000;
-/** Talos gives up loading its configuration, and starts the machine anew. */
+/** Talos gives up loading its configuration, and restarts the machine. */
 const loadMs = 3 * 3_600_000;
-/** Of the wall, as all that goes over the network. */
+/** In real time, like everything that uses the network. */
 const attemptMs = 30_000;
 
 /** What a Talos does by itself. */
@@ -126,7 +126,7 @@ async function runServices(life: Life): Promise<void> {
 
 /**
  * Asks for the configuration until it is had; every refusal and failure is a reason to ask again, a 404 too (Talos:
- * internal/app/machined/pkg/controllers/config/acquire.go). Answers `undefined` for one that is not complete.
+ * internal/app/machined/pkg/controllers/config/acquire.go). Returns `undefined` for one that is not complete.
  */
 async function load(life: Life, url: string): Promise<string | undefined | "gave-up"> {
   const { clock, os } = life;

@@ -101,7 +101,7 @@ export function machineService(scene: LabScene): ServiceImpl<typeof MachineServi
       const labels = systemPartitionsToWipe.filter(({ wipe }) => wipe).map(({ label }) => label);
       scene.effects.push(`reset mode=${mode} ${labels.join("+") || "all"} ${userDisksToWipe.join("+")}`.trim());
       const work = () => {
-        // What fails of leaving is logged, and stops nothing.
+        // A failure to leave is logged, and the sequence continues.
         if (graceful && etcd?.quorate()) membership?.leave();
         if (mode !== ResetRequest_WipeMode.USER_DISKS) os.storage.wipe(labels);
         os.storage.wipeUserDisks(userDisksToWipe);

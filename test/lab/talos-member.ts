@@ -1,7 +1,7 @@
 import type { LabEtcd, LabMember } from "./talos-etcd.ts";
 import type { TalosOs } from "./talos-os.ts";
 
-/** A control plane's own part of etcd. Its data lies on the machine's disk: who has lost it is no longer the member that it was. */
+/** A control plane's etcd member. Its data is on the machine's disk: a machine that loses the data is no longer that member. */
 export interface TalosMembership {
   /** The member whose data is here, if the cluster still has it. */
   own(): LabMember | undefined;
@@ -9,7 +9,7 @@ export interface TalosMembership {
   hasData(): boolean;
   join(options?: { learner?: boolean }): LabMember;
   begin(snapshot?: Buffer): void;
-  /** Comes to an end when etcd runs here: as the member it was, or once there is a cluster to join. */
+  /** Resolves when etcd runs here: as the same member as before, or as soon as there is a cluster to join. */
   start(pause: (ms: number) => Promise<void>): Promise<void>;
   leave(): void;
 }
@@ -24,7 +24,7 @@ export function createMembership(os: () => TalosOs, etcd: LabEtcd): TalosMembers
     storage().member = member.id;
     return member;
   };
-  /** Only with its data, and where etcd is not stopped, does a member count. */
+  /** A member counts only if it has its data and its etcd runs. */
   const up = () => os().servicesRun() && membership.own() !== undefined;
   const membership: TalosMembership = {
     own: () => etcd.members.find(({ id }) => id === storage().member),
@@ -35,7 +35,7 @@ export function createMembership(os: () => TalosOs, etcd: LabEtcd): TalosMembers
       for (;;) {
         const own = membership.own();
         if (own && !own.learner && etcd.quorate()) return;
-        // A member by this name whose data is gone stands in the way until somebody removes it; who was removed needs a wipe.
+        // A member with this name and no data blocks the join until it is removed. A removed member must be wiped first.
         const free = !membership.hasData() && etcd.quorate() && !etcd.members.some((member) => member.name === name());
         const learner = own?.learner ? own : free ? membership.join({ learner: true }) : undefined;
         await pause(learner ? catchUpMs : 1000);

@@ -28,7 +28,7 @@ export interface Found {
   readonly args: readonly string[];
 }
 
-/** Something that is not as it must be before the machine counts as ready. */
+/** A condition that keeps the machine from being ready. */
 export interface Unmet {
   readonly name: string;
   readonly reason: string;
@@ -74,7 +74,7 @@ export interface TalosOs {
   install(slot: TalosSlot): void;
   /** Takes a complete configuration: installs where nothing is installed, and otherwise runs with it. */
   configure(text: string): void;
-  /** Changes stage and tells it. */
+  /** Changes the stage and publishes an event. */
   enter(stage: string, ready: boolean): void;
   /** Called whenever the operating system went down. */
   onDown(listener: () => void): void;
@@ -88,7 +88,7 @@ export interface TalosOsOptions {
   readonly slot: TalosSlot;
   /** Finds what to start. @default the system on the disk, whatever was set */
   readonly firmware?: (override: BootOverride, signal: AbortSignal) => Promise<Found | undefined>;
-  /** Of a control plane: comes to an end when its etcd is healthy. @default at once */
+  /** For a control plane: resolves when its etcd is healthy. @default at once */
   readonly startEtcd?: (pause: (ms: number) => Promise<void>) => Promise<void>;
   /** Its Node is Ready. @default always */
   readonly nodeReady?: (node: string) => boolean;
@@ -242,7 +242,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     },
   };
 
-  /** What one life of the system may do, until it ends. */
+  /** The operations of one boot, which work until it ends. */
   const alive = (): Life => ({
     os,
     clock,
@@ -262,7 +262,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     runServices(run) {
       services = run;
     },
-    /** In memory begun: the disk is another matter. */
+    /** The system was started in memory, whatever is on the disk. */
     take(text) {
       config = text;
     },

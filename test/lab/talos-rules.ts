@@ -4,7 +4,7 @@ interface Rule {
   readonly roles?: readonly string[];
   /** Minor versions of Talos 1 that have it. */
   readonly from?: number;
-  /** Open to everybody in maintenance up to 1.12; from 1.13 everything is that a reader may. */
+  /** Up to 1.12, anybody may call this in maintenance mode. From 1.13 that holds for every call that a reader may make. */
   readonly maintenance?: boolean;
   readonly controlPlane?: boolean;
 }
@@ -38,7 +38,7 @@ const rules: Readonly<Record<string, Rule>> = {
 
 export type Ruling = "allowed" | "unimplemented" | "not-authorized" | "control-plane-only";
 
-/** What a Talos of this version says to a caller before it does anything. */
+/** Checks a call as this version of Talos does before it executes it. */
 export function rule(call: {
   method: string;
   minor: number;

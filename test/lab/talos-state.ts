@@ -2,7 +2,7 @@ import { Code, ConnectError, type ContextKey, type HandlerContext, type ServiceI
 import type { State } from "#adapters/os/talos/gen/cosi_pb.ts";
 import { hasKind, type LabResource, specYaml } from "./talos-resources.ts";
 
-/** Talos's resources to a reader: what there is, what there is not, and what is none of their business. */
+/** Serves Talos's resources, with errors for missing and forbidden ones. */
 export function stateService(options: {
   resources: () => readonly LabResource[];
   minor: () => number;

@@ -18,7 +18,7 @@ export interface LabDisk {
   readonly signatures?: readonly { readonly id: string; readonly name: string; readonly partition?: string }[];
 }
 
-/** The disks of one machine and what Talos has written there. It survives the power. */
+/** The disks of one machine and what Talos has written there. The data survives a power cut. */
 export interface TalosStorage {
   disks: LabDisk[];
   /** The disk on which Talos is installed. */

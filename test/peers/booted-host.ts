@@ -37,7 +37,7 @@ ExecStopPost=/bin/systemctl --no-block poweroff
 
 /**
  * Boots a throwaway copy of this host with systemd, with no network but its loopback and with this project in /opt/lightsout, and runs a bash
- * script in it as root. Answers the files that the script left in /out, by name. Needs root, outside of most containers.
+ * script in it as root. Returns the files that the script left in /out, by name. Needs root, outside of most containers.
  */
 export async function inBootedHost(nspawn: string, script: string): Promise<ReadonlyMap<string, string>> {
   const folder = await mkdtemp(join(tmpdir(), "lightsout-host-"));

@@ -45,7 +45,7 @@ describe.skipIf(!curl || !openssl)("the API's own certificate", () => {
     expect(await fetched("--cacert", file, "--tls-max", "1.2", url)).toContain("ready");
     await expect(fetched("--cacert", file, "--tls-max", "1.1", "--ciphers", "DEFAULT@SECLEVEL=0", url)).rejects.toThrow(/curl: \(35\)/);
     await expect(fetched(url.replace("https", "http"))).rejects.toThrow(/curl: \((52|56)\)/);
-    // Whoever comes with something else is let go of, and the next is served.
+    // A client with another protocol is disconnected, and the next client is served.
     expect(await fetched("--cacert", file, url)).toContain("ready");
   });
 

@@ -4,7 +4,7 @@ import { goIpmiRig, goipmiServer, identity, login, startGoIpmiServer } from "./g
 import { ipmiRig } from "./ipmi-rig.ts";
 
 describe.skipIf(!goipmiServer)("our client drives go-ipmi's reference BMC", () => {
-  // Its machine is a record of on and off: no firmware uses up a boot override, and no operating system hears that it shall stop.
+  // It only records on and off. No firmware uses up a boot override, and no operating system reacts to a shutdown request.
   powerContract("go-ipmi, cipher suite 17", (state) => goIpmiRig(17, state), { bootOnce: "kept", deaf: true });
 
   const start = async (suites = "3,17") => {

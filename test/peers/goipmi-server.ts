@@ -7,12 +7,12 @@ import type { HostAction } from "#test/lab/host.ts";
 import { answering, freePort, freeze, type IpmiPeer, ipmiRig } from "./ipmi-rig.ts";
 import { peer } from "./peer.ts";
 
-/** Its path: where Go put it, where the variable names that. */
+/** The program's path. The environment variable may name it. */
 export const goipmiServer =
   process.env.GOIPMI_SERVER ??
   peer("goipmi-server", "Go: go install github.com/bougou/go-ipmi/cmd/goipmi-server@v0.9.1, and name it in GOIPMI_SERVER");
 
-/** Who its machine is: the same for every server. */
+/** The identity of its machine, which is the same for every server. */
 export const identity = { uuid: uuidOf("go-ipmi-e2e"), serial: "e2e" };
 export const login = { user: "admin", password: "secret" };
 
@@ -27,7 +27,7 @@ export async function startGoIpmiServer(suites: string): Promise<GoIpmiServer> {
   const folder = mkdtempSync(join(tmpdir(), "goipmi-server-"));
   const log = join(folder, "log");
   const port = await freePort();
-  // A file, so that what it did before it answered is there when the answer is.
+  // It logs to a file, so that the entry is there when the answer arrives.
   const output = openSync(log, "w");
   const child = spawn(goipmiServer ?? "", [], {
     env: {
@@ -57,9 +57,7 @@ export async function startGoIpmiServer(suites: string): Promise<GoIpmiServer> {
   };
 }
 
-/**
- * A rig on it. That it carried out a Chassis Control is its own word; which one, is the caller's: it does not write that down.
- */
+/** A rig on this BMC. Its log shows that it executed a Chassis Control, but not which one, so that is taken from the caller. */
 export async function goIpmiRig(suite: 3 | 17, state: "on" | "off") {
   const server = await startGoIpmiServer(String(suite));
   const pressed: HostAction[] = [];

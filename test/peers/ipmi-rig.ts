@@ -9,7 +9,7 @@ import { permitFor } from "#test/adapters/power/ipmi/rig.ts";
 import type { PowerRig } from "#test/contracts/power/rig.ts";
 import type { HostAction } from "#test/lab/host.ts";
 
-/** A silent BMC is soon given up, a busy machine is given time: a peer may start a shell for every question. */
+/** Short enough for a silent BMC, and long enough for a peer that starts a shell for every request on a busy host. */
 export const timeouts = { packetMs: 500, tries: 3, setupTries: 2, onceMs: 2000 };
 
 /** A BMC that this project did not write, running, with machine `m1` behind it. */
@@ -17,7 +17,7 @@ export interface IpmiPeer {
   readonly port: number;
   /** What it has asked of the machine so far, oldest first. */
   pressed(): HostAction[];
-  /** Stops the process where it stands: its socket stays open and nobody reads it. */
+  /** Suspends the process. Its socket stays open and is not read. */
   silence(): void;
   stop(): Promise<void>;
 }
@@ -57,7 +57,7 @@ export function ipmiRig(
   };
 }
 
-/** Stops a process where it stands, and returns when none of its threads runs any more. */
+/** Suspends a process, and returns when all its threads have stopped. */
 export function freeze(child: ChildProcess): void {
   child.kill("SIGSTOP");
   const tasks = `/proc/${child.pid}/task`;
@@ -65,7 +65,7 @@ export function freeze(child: ChildProcess): void {
   while (readdirSync(tasks).some(runs));
 }
 
-/** A UDP port on 127.0.0.1 that nobody has now. */
+/** A free UDP port on 127.0.0.1. */
 export async function freePort(): Promise<number> {
   const socket = createSocket("udp4").bind(0, "127.0.0.1");
   await once(socket, "listening");

@@ -75,7 +75,7 @@ describe.skipIf(!ipmiSim)("our client drives OpenIPMI's ipmi_sim", () => {
     expect(receipt.answer).toContain("valid bit not kept");
     expect(receipt.answer).toContain("EFI bit not kept");
     expect(sim.log()).toEqual(["boot pxe"]);
-    // Without the valid bit nothing is in force, as far as a reader can know.
+    // Without the valid bit, a reader cannot see that an override is set.
     expect(await power.bootOverride()).toMatchObject({ target: "none", once: false, raw: "0004000000" });
   });
 

@@ -65,7 +65,7 @@ exit 0
 
 /** OpenIPMI's BMC simulator, its machine a script that keeps a file. */
 export interface IpmiSim extends IpmiPeer {
-  /** Puts the machine into this state, behind the BMC's back, and forgets what was asked before. */
+  /** Sets the machine's state without the BMC, and clears the recorded requests. */
   set(power: "on" | "off"): void;
   /** What the BMC asked of the machine, as `name value`, oldest first. */
   log(): string[];

@@ -99,7 +99,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     await rm(folder, { recursive: true, force: true });
   });
 
-  /** A dnsmasq that has begun to serve; gives what ends it. */
+  /** Starts dnsmasq and waits until it serves. Returns a function that stops it. */
   async function serve(name: string, config: string): Promise<() => Promise<void>> {
     const file = join(folder, `${name}.conf`);
     await writeFile(file, config);
@@ -121,7 +121,7 @@ describe.skipIf(!runs)("a real iPXE with DHCP and TFTP from the generated config
     };
   }
 
-  /** Starts the machine and gives what it printed until it stopped itself. */
+  /** Starts the machine and returns what it printed until it stopped itself. */
   async function start(name: string): Promise<string> {
     const serial = join(folder, `${name}.serial`);
     const script = `ifconf -c dhcp net0 && imgfetch tftp://192.0.2.3/undionly.kpxe && imgstat && imgfree && echo address \${net0/ip} && chain \${filename}`;

@@ -40,7 +40,7 @@ describe.skipIf(!qemu || !(existsSync(ipxe) || process.env.PEERS_REQUIRED === "1
     folder = await mkdtemp(join(tmpdir(), "ipxe-"));
     await fill(join(folder, "cache"), { [profile.kernel]: tinyKernel(), [profile.initramfs]: Buffer.alloc(200_000, 7) });
     await writeFile(join(folder, "disk.img"), bootDisk());
-    // The port is known only once it listens, and the address stands in every script.
+    // Every script contains the address, but the port is known only when the server listens.
     let app: ReturnType<typeof createNetboot> | undefined;
     const server = await serveHttp(
       {
@@ -68,7 +68,7 @@ describe.skipIf(!qemu || !(existsSync(ipxe) || process.env.PEERS_REQUIRED === "1
     await rm(folder, { recursive: true, force: true });
   });
 
-  /** Starts the machine, network first, and gives what it printed until it stopped itself. */
+  /** Starts the machine, network first, and returns what it printed until it stopped itself. */
   async function start(name: string): Promise<string> {
     const serial = join(folder, `${name}.serial`);
     const network = "ifopen net0 && set net0/ip 10.0.2.15 && set net0/netmask 255.255.255.0 && set net0/gateway 10.0.2.2";

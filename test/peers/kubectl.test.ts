@@ -13,7 +13,7 @@ import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
 import { peer } from "./peer.ts";
 
 const found = peer("kubectl", "kubernetes-client");
-// Before 1.22 kubectl spoke APIs that no cluster of today serves (eviction in policy/v1beta1, gone in 1.25): no judge of this one.
+// Before 1.22 kubectl evicts with policy/v1beta1, which Kubernetes 1.25 removed. So it cannot test this API.
 const kubectl = found !== undefined && minorOf(found) >= 22 ? found : undefined;
 const run = promisify(execFile);
 
@@ -24,7 +24,7 @@ function minorOf(program: string): number {
   return Number.parseInt(told.clientVersion?.minor ?? "0", 10);
 }
 
-/** kubectl as the person, and as the judge of the simulated API that the adapter's own tests rely on. */
+/** kubectl acts as the person. It also verifies the simulated API that the adapter's tests rely on. */
 async function rack() {
   const clock = scaledClock(20);
   const hosts = ["w1", "w2"].map((name) => ({ host: createHost({ name, clock, gpus: 1 }), node: name }));

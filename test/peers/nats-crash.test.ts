@@ -14,7 +14,7 @@ describe.skipIf(!program)("a worker that fails during an act, on a real nats-ser
   });
   afterAll(() => server.close());
 
-  // Around the first act's intent, gate and outcome: what the other acts repeat.
+  // Only the points around the first act's intent, gate and outcome. The other acts have the same ones.
   const critical = ({ index, label }: Point) => index < 24 && /intent|outcome|press/.test(label);
   let sites = 0;
 

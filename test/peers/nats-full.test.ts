@@ -8,7 +8,7 @@ import { peer } from "./peer.ts";
 
 const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
 
-/** Somebody else's stream takes what JetStream has left; answers how to take it away again. */
+/** Somebody else's stream takes what JetStream has left; returns how to take it away again. */
 async function fill(test: Pick<TestContext, "onTestFinished">, url: string): Promise<() => Promise<unknown>> {
   const connection = await connect({ servers: url });
   test.onTestFinished(() => connection.close());

@@ -69,7 +69,7 @@ for (const [name, program] of Object.entries(natsServers())) {
           scene.host("gpu").faults.hang = true;
           expect(await recovered(scene, "gpu")).toEqual(backInService);
 
-          // It may claim what it likes to be: it stays what came through the open door.
+          // The event counts as external, whatever it claims.
           const claims = { source: "the-admin", lsactor: "the-admin", lsdoor: "http@rack-a", lscause: "a word", actor: "the-admin" };
           const event = { specversion: "1.0", subject: "gpu", id: "1", ...claims };
           const cloudEvent = headers();
@@ -78,7 +78,7 @@ for (const [name, program] of Object.entries(natsServers())) {
             const said = JSON.stringify({ ...event, type, data });
             return (await door.request(`lightsout.${scene.config.site}.in`, said, { timeout: 10_000, headers: cloudEvent })).json();
           };
-          // Power is ordered by people: whoever sends this is told how they do it.
+          // Only people may order power changes. The answer tells the sender how.
           for (const type of ["power-off-requested", "power-cycle", "power-on-requested", "etcd-snapshot-requested"]) {
             const why = expect.stringMatching(`^only an operator may send ${type}. Send it as an operator: with a token over HTTP`);
             expect(await send(type, { hard: true })).toEqual({ accepted: false, why });
@@ -115,7 +115,7 @@ for (const [name, program] of Object.entries(natsServers())) {
           accepted: true,
           runs: [],
         });
-        // Workers may do what a door may not: an answer must not do it for the door.
+        // Workers have more rights than the user `door`. It must not be able to use their replies to get those rights.
         for (const reply of ["$JS.API.STREAM.DELETE.LIGHTSOUT_apart_JOURNAL", "$KV.lightsout_apart_arms.gpu-01", "_INBOX.worker.any"]) {
           door.publish("lightsout.apart.in.node-lost.gpu-01", "{}", { reply });
         }

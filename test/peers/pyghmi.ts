@@ -44,7 +44,7 @@ export async function startPyghmi(state: "on" | "off"): Promise<IpmiPeer & { rea
   const folder = mkdtempSync(join(tmpdir(), "pyghmi-"));
   const port = await freePort();
   const uuid = randomUUID();
-  // A file, so that what it did before it answered is there when the answer is.
+  // It logs to a file, so that the entry is there when the answer arrives.
   const output = openSync(join(folder, "log"), "w");
   const child = spawn(python, ["-c", script, String(port), uuid, state], { stdio: ["ignore", output, "ignore"] });
   closeSync(output);

@@ -86,7 +86,7 @@ export async function startQemuMachine(ipmiSim: string, qemu: string): Promise<Q
   };
 }
 
-/** A process that has ended and that nobody has asked about yet does not run. */
+/** A zombie process does not count as running. */
 function runs(pid: number): boolean {
   try {
     return !/^State:\tZ/m.test(readFileSync(`/proc/${pid}/status`, "utf8"));

@@ -56,7 +56,7 @@ describe.skipIf(!ipmiSim || !qemu)("a machine in QEMU behind OpenIPMI's ipmi_sim
 
   it("is power-cycled once by a worker, with all guards", async () => {
     const first = machine.pid();
-    // The cluster knows of this machine what its serial line says.
+    // The cluster's view of this machine comes from its serial output.
     const world = createFakeWorld(systemClock, { machines: [{ name: "m1", uuid: machine.uuid }, "m2", "m3"] });
     const ports: Ports = {
       ...world.ports,

@@ -32,7 +32,7 @@ async function start(personality: PersonalityName) {
   writeFileSync(join(folder, "ca.pem"), bmc.ca());
 }
 
-/** Runs a peer that trusts the lab's CA and gives what it printed; rejects with its exit code. */
+/** Runs a peer that trusts the lab's CA and returns what it printed; rejects with its exit code. */
 const ask = (program: string | undefined, ...args: string[]) =>
   run(program ?? "", args, { env: { ...process.env, REQUESTS_CA_BUNDLE: join(folder, "ca.pem") } }).then(({ stdout }) => stdout);
 

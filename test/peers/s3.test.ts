@@ -12,7 +12,7 @@ import { inChunks, snapshotBytes, snapshotContract } from "#test/contracts/snaps
 import { peer } from "#test/peers/peer.ts";
 import { freePort } from "./free-port.ts";
 
-/** Its path: where Go put it, where the variable names that. */
+/** The program's path. The environment variable may name it. */
 const program =
   process.env.S3_SERVER ??
   peer("versitygw", "Go: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0, and name it in S3_SERVER") ??

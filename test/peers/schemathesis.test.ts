@@ -12,7 +12,7 @@ const schemathesis =
   process.env.SCHEMATHESIS ?? peer("schemathesis", "PyPI: pip install schemathesis==4.32.5, and name it in SCHEMATHESIS");
 const settings = new URL("schemathesis.toml", import.meta.url).pathname;
 
-/** Runs it to its end; answers its exit code and what it said. */
+/** Runs it to its end; returns its exit code and what it said. */
 function run(args: readonly string[], cwd: string): Promise<{ code: number | string; said: string }> {
   return new Promise((resolve) => {
     const options = { cwd, maxBuffer: 64 * 1024 * 1024, env: { ...process.env, PYTHONIOENCODING: "utf-8", NO_COLOR: "1" } };

@@ -42,7 +42,7 @@ const pressed = (emulator: SushyEmulator): HostAction[] =>
 
 describe.skipIf(!sushyEmulator)("our client drives sushy-tools' Redfish emulator", () => {
   const uuid = randomUUID();
-  // A Python program takes its time to start: an emulator that nobody has asked for anything serves the next test too.
+  // The emulator starts slowly, so the next test reuses one that has executed nothing.
   const untouched = new Map<"on" | "off", SushyEmulator>();
   afterAll(() => Promise.all([...untouched.values()].map((one) => one.stop())));
 

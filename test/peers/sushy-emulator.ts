@@ -21,7 +21,7 @@ export interface SushyEmulator {
   readonly port: number;
   /** What it has executed so far, in its own words, oldest first. */
   log(): string[];
-  /** Stops the process where it stands: its socket stays open and nobody reads it. */
+  /** Suspends the process. Its socket stays open and is not read. */
   silence(): void;
   stop(): Promise<void>;
 }
@@ -55,7 +55,7 @@ export async function startSushyEmulator(
   writeFileSync(file("users"), "admin:$2b$04$fsGANq2Chzcemmv/Ai/7AeL/t/M4ijYl2JRonLVhcOlwz/Osckz86\n");
   writeFileSync(file("cert.pem"), certificate?.cert ?? "");
   writeFileSync(file("key.pem"), certificate?.key ?? "");
-  // A file, so that what it did before it answered is there when the answer is.
+  // It logs to a file, so that the entry is there when the answer arrives.
   const output = openSync(file("log"), "w");
   const child = spawn(sushyEmulator ?? "", ["--config", file("config.py")], { stdio: ["ignore", output, output] });
   closeSync(output);

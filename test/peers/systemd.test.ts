@@ -54,7 +54,7 @@ const transcript = typed.map(
     `{ ${command}; } >> /out/typed 2>&1; echo "exit $?: "${JSON.stringify(command.slice(0, 40)).replaceAll("$", "\\$")} >> /out/exits`,
 );
 
-/** Waits for it, and goes on after a minute all the same: then what it left behind tells the story. */
+/** Waits for at most a minute. The script then continues, and its output shows what went wrong. */
 const until = (condition: string) => `end=$((SECONDS + 60)); until ${condition} || [ $SECONDS -gt $end ]; do sleep 0.2; done`;
 
 test.skipIf(!boots)(

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { openPlace } from "#test/chaos/site.ts";
 import { soak } from "./soak.ts";
 
-/** A moment of what `npm run soak` does for hours: too short to judge what grows, but not what is left over. */
+/** A short run of `npm run soak`. It can find leftovers, but is too short to find growth. */
 test("after a busy time, mended and answered, nothing is left in the world", { timeout: 600_000 }, async () => {
   const place = await openPlace("embedded", { nats: "", newNats: "" });
   onTestFinished(() => place.close());

@@ -15,17 +15,17 @@ type Figure = "rss" | "heap" | "native" | "descriptors" | "store" | "latency";
 export interface Soaked {
   readonly events: number;
   readonly trends: Readonly<Record<Figure, Trend>>;
-  /** What is not as on a quiet day, after everything was mended. */
+  /** What is left over after all faults were removed. */
   readonly left: readonly string[];
 }
 
-/** What was broken has so long to be put right: an hour of the lab. */
+/** How long recovery may take after the faults are removed: an hour of lab time. */
 const settleMs = 3_600_000;
 const samplesOfRun = 60;
 
 /**
- * Keeps workers busy for so long and measures them all the while: people order, machines hang, BMCs fail, lists are read. No worker is killed, for
- * what is to be seen is what one gathers that lives for months. Then everything is mended and gets its time.
+ * Keeps workers busy and measures them: people give orders, machines hang, BMCs fail, lists are read. No worker is killed, because this
+ * looks for what a long-running worker accumulates. Then it removes all faults and waits.
  */
 export async function soak(
   place: Place,
@@ -55,7 +55,7 @@ export async function soak(
     const used = await Promise.all(workers.map((worker) => worker.usage()));
     for (const figure of ["rss", "heap", "native", "descriptors"] as const)
       samples[figure].push({ at, value: Math.max(...used.map((usage) => usage[figure])) });
-    // What is kept for months grows with what happens. It must not grow faster than that.
+    // The store keeps months of history, so it grows with the events. It must not grow faster than they do.
     samples.store.push({ at, value: (sizeOf(place) - emptyStore) / events });
     samples.latency.push({ at, value: median(latencies) });
     latencies = [];
@@ -67,7 +67,7 @@ export async function soak(
   return { events, trends, left: await settle(place, workers) };
 }
 
-/** One piece of work, and lists that people look at. Answers how long each request took, in milliseconds. */
+/** One piece of work, and lists that people look at. Returns how long each request took, in milliseconds. */
 async function work(place: Place, workers: readonly WorkerProcess[], dice: Dice, request: object): Promise<number[]> {
   const worker = workers[dice(workers.length)] as WorkerProcess;
   const name = names[dice(names.length)];

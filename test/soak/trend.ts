@@ -7,12 +7,12 @@ export interface Sample {
 export interface Trend {
   /** The median of the middle third. */
   readonly level: number;
-  /** From there to the median of the last third, for an hour. */
+  /** The change per hour from there to the median of the last third. */
   readonly perHour: number;
   readonly flat: boolean;
 }
 
-/** So much may the last third be above the one before it. */
+/** By how much the last third may exceed the middle third. */
 const allowance = 0.1;
 
 /**

@@ -6,10 +6,10 @@ import { createFakeTime } from "#events/testing/mod.ts";
 import { createFakeOperator, finishedFact, parkedFact } from "#test/adapters/http/operator.ts";
 import { evil, foreign } from "./evil.ts";
 
-/** What programs read, and people only through them. */
+/** Fields that programs read, and that are not shown to people directly. */
 const read = new Set(["digest", "ended", "function", "id", "is", "level", "nonce", "result", "run", "runs", "says", "state", "status"]);
 
-/** The same value with hostile text behind every text that is for people. */
+/** Appends hostile text to every text in the value that is shown to people. */
 function poisoned<Value>(value: Value, key = ""): Value {
   if (Array.isArray(value)) return value.map((one) => poisoned(one, key)) as Value;
   if (typeof value === "object" && value !== null)
@@ -39,7 +39,7 @@ const hooks: Omit<CliHooks, "out" | "err" | "env"> = {
   clock: createFakeTime().clock(),
 };
 
-/** A terminal with colours, before a Lightsout that was told hostile things only. */
+/** A terminal with colours, connected to a Lightsout whose texts are all hostile. */
 async function createTerminal() {
   vi.stubEnv("FORCE_COLOR", "1");
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -62,7 +62,7 @@ async function createTerminal() {
   return { cli, operator, run };
 }
 
-/** What stands for the parts of a command's usage; what may be left out is left out. */
+/** Values for the arguments in a command's usage. Optional arguments are left out. */
 const given: Readonly<Record<string, string>> = {
   "<action>": "cycle",
   "<file>": "/tmp",

@@ -16,7 +16,7 @@ const issue = (key = createKey(), from = Date.now(), days = 3650): KeyPair => ({
 });
 const print = (pair: KeyPair) => fingerprintOf(readPair(pair));
 
-/** A Lightsout with a certificate that nobody vouches for, and a person with a folder of their own. */
+/** A Lightsout with an untrusted certificate, and a person with a separate folder. */
 async function start(options: { pair?: KeyPair; answers?: readonly string[]; env?: Record<string, string>; listen?: string } = {}) {
   const { pair = issue() } = options;
   const folder = mkdtempSync(join(tmpdir(), "lightsout-login-"));

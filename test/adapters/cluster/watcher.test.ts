@@ -505,7 +505,7 @@ test("a loss during a recovery that another program requested opens an incident,
   expect(await Array.fromAsync(worker.runs.newest())).toHaveLength(1);
 });
 
-/** It is lost, comes back while the store takes no event, and goes again before that can be written down. */
+/** The machine is lost, comes back while the store takes no event, and is lost again before its return is recorded. */
 async function backUnheard(functions: readonly FunctionSpec[], gone: number) {
   const events = { away: false };
   const scene = await watching({ ...refusing(events), functions });

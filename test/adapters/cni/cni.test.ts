@@ -12,7 +12,7 @@ async function folder(): Promise<string> {
 
 const apply = async () => ["DaemonSet kube-system/cni"];
 const cni = (options: Partial<CniOptions>) => createCni({ by: undefined, apply, kubeconfig: () => "/site/kubeconfig", ...options });
-/** A program of our own: what Node runs. */
+/** A test program, which Node runs. */
 const node = (script: string, ...args: string[]) => ({ command: [process.execPath, "-e", script, ...args] });
 const until = (check: () => void | Promise<void>) => vi.waitFor(check, { timeout: 10_000, interval: 20 });
 

@@ -33,7 +33,7 @@ test("everything that was acknowledged before a kill -9 is there afterwards, and
     const writer = await startWriter(path);
     await eventually(() => expect(writer.said.length).toBeGreaterThan(round * 40));
     await writer.kill();
-    // The last line may have been cut by the kill, but a longer number than was written cannot come of it.
+    // The kill may have cut the last line, but that cannot make its number larger.
     const acknowledged = writer.said.map(Number).filter((seq) => seq > 0);
     const claims = writer.said.flatMap((line) => /^claim (\d+)$/.exec(line)?.[1] ?? []).map(Number);
     const store = await createEmbeddedStore({ path, site: "test", diskSpace: { reserve: 65_536 } });

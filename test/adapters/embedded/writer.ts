@@ -6,7 +6,7 @@ const store = await createEmbeddedStore({ path, site: "test", diskSpace: { reser
 let number = (await store.log.position("journal")) + 1;
 process.stdout.write("ready\n");
 for (;;) {
-  // Answers of one commit are told one by one, so that the kill can fall between a commit and its answers.
+  // The answers of one commit are printed one by one, so that the kill can fall between a commit and its answers.
   const turn = Array.from({ length: 8 }, () => number++);
   await Promise.all(
     turn.map(async (value) => {

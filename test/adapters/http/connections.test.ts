@@ -9,12 +9,12 @@ import { fill, temporaryFolder } from "#test/adapters/netboot/rig.ts";
 import { createFakeOperator } from "./operator.ts";
 
 const MiB = 1024 * 1024;
-/** More than the kernel keeps for a connection that nobody reads: whoever read as much in between was written to. */
+/** More than the kernel buffers for an unread connection. If a client has read this much, the server has written in between. */
 const morsel = 16 * MiB;
 
 type Fetch = (request: Request, env?: unknown) => Response | Promise<Response>;
 
-/** A server on loopback, its side of every connection, and time that passes when it is told to. */
+/** A server on loopback, its side of every connection, and a clock that the test advances. */
 async function serve(fetch: Fetch, limits: Parameters<typeof serveHttp>[1]["limits"] = {}) {
   const sleeping = new Set<() => void>();
   let time = 0;
@@ -33,7 +33,7 @@ async function serve(fetch: Fetch, limits: Parameters<typeof serveHttp>[1]["limi
     { fetch: seen, guarded: true, endStreams: () => undefined },
     { listen: "127.0.0.1:0", clock: { now: systemClock.now, mono: () => time, sleep }, limits },
   );
-  /** As long as a client may take nothing, or a server waits for those that it answers when it closes. */
+  /** How long a client may read nothing, and how long a closing server waits for responses in progress. */
   const passes = async () => {
     time += 60_000;
     for (const wake of sleeping) wake();
@@ -163,7 +163,7 @@ test("a client that has opened all connections cannot lock out others, and gets 
   expect(await whole(await ask(["/"]))).toMatch(/^HTTP\/1.1 503 [\s\S]*retry-after: 5[\s\S]*"code":"LO_HTTP_FULL"/);
   const [answer] = (await once(await ask(["/"], "127.0.0.2"), "data")) as [Buffer];
   expect(String(answer)).toMatch(/^HTTP\/1.1 200 /);
-  // Its newest made room: what the others are asked goes on.
+  // Its newest connection was closed. The requests on the others continue.
   expect(sockets.slice(0, 4).filter(({ destroyed }) => !destroyed)).toHaveLength(3);
 });
 

@@ -33,13 +33,13 @@ test.skipIf(own !== 0)(
     const request = `DELETE /v1/freeze HTTP/1.1\r\nHost: ${host}\r\nContent-Length: 0\r\n\r\n`;
     const script = `for n in 1 2 3 4 5; do exec 3<>/dev/tcp/127.0.0.1/${port}; printf %s "$0" >&3; exec 3>&-; done`;
     await promisify(execFile)("bash", ["-c", script, request], { uid: 65_534 });
-    // Whatever came before this answer has been decided.
+    // Every earlier request has been decided when this answer arrives.
     expect((await fetch(`${server.url}/v1/machines`)).status).toBe(200);
     expect(operator.accepted).toEqual([]);
   },
 );
 
-// Only root can become somebody else.
+// Only root can switch to another user.
 test.skipIf(own !== 0)("without tokens another user of the host may only read", async () => {
   expect((await asked(65_534, "GET", "/v1/machines")).status).toBe(200);
   const { status, text } = await asked(65_534, "POST", "/v1/freeze");

@@ -11,7 +11,7 @@ import { bearer, createRig, tokens } from "./rig.ts";
 const about = { version: "1.2.3", events: builtinEvents };
 const documentOf = (events = builtinEvents) => JSON.parse(JSON.stringify(createDocument(routes, { ...about, events }))) as Document;
 
-/** What the document lets through at the door for events. */
+/** The events that the OpenAPI document allows. */
 function door(document: Document, media = "application/json") {
   const referee = createReferee(document);
   const body = referee.routes.find(({ operationId }) => operationId === "sendEvent")?.requestBody?.content[media]?.schema ?? {};

@@ -1,6 +1,6 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 
-/** What of an OpenAPI document is looked at here. */
+/** The parts of an OpenAPI document that are checked here. */
 export interface Document {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
   readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
@@ -33,16 +33,16 @@ export interface Answered {
   readonly text: string;
 }
 
-/** Holds answers and bodies against the document, with a JSON Schema validator that this project did not write. */
+/** Checks answers and bodies against the document, with a third-party JSON Schema validator. */
 export interface Referee {
   readonly routes: readonly RouteSpec[];
-  /** Whether the document lets a value through. */
+  /** Whether the document allows a value. */
   fits(schema: Schema, value: unknown): boolean;
   /** What is wrong with an answer; `undefined` where it is as documented. */
   objection(method: string, target: string, answered: Answered): string | undefined;
 }
 
-/** Answers that no operation has: the request found none, or was none. */
+/** Answers that belong to no operation: the request matched none, or was malformed. */
 const outside: Readonly<Record<number, readonly string[]>> = {
   400: ["LO_HTTP_REQUEST"],
   403: ["LO_HTTP_ORIGIN"],
@@ -91,12 +91,12 @@ export function createReferee(document: object): Referee {
     fits: (schema, value) => check(schema)(value) === true,
     objection(method, target, answered) {
       const { headers, status, text } = answered;
-      // As clients and servers read it: without . and .. in any spelling.
+      // Clients and servers remove . and .. from a path, in any spelling.
       const path = URL.parse(target, "http://localhost")?.pathname ?? target;
       const asked = method === "HEAD" ? "GET" : method;
       const where = `${method} ${path.slice(0, 100)}: ${status}`;
       const route = patterns.find(({ pattern, route }) => route.method === asked && pattern.test(path))?.route;
-      // What is no request has no method either.
+      // A malformed request has no method.
       if (method === "HEAD" && text !== "")
         return text.includes('"LO_HTTP_REQUEST"') ? noOperation(where, answered) : `${where} has a body`;
       const documented = route?.responses[status];

@@ -19,7 +19,7 @@ export interface Reply {
 const referee = createReferee(createDocument(routes, { version: "0.0.0", events: builtinEvents }));
 
 /**
- * An app over a fake operator, and a way to talk to it without a socket. Every answer is held against the OpenAPI document.
+ * An app over a fake operator, and a way to talk to it without a socket. Every answer is checked against the OpenAPI document.
  * @param options.lawless for an operator that fails as no route's own does
  */
 export function createRig(

@@ -22,7 +22,7 @@ function rig() {
   return {
     ...{ arms, clock, store },
     arm: (run = "r1", more: Partial<BootProfile> = {}) => arms.arm("gpu-02", { run, profile: { ...profile, ...more }, within: "1h" }),
-    /** The token that a client's script carries; why not, where it gets none. */
+    /** Returns the token in a client's script, or the reason why it got none. */
     async script(address = "10.0.0.7", objection: () => Promise<string | undefined> = fine) {
       const offer = await arms.script("gpu-02", address, objection);
       return offer && ("why" in offer ? offer.why : offer.token);
@@ -197,7 +197,7 @@ describe("another client", () => {
       first: true,
     });
     expect(await arms.started(token, "10.0.0.8")).toMatchObject({ talos: "10.0.0.8" });
-    // Started anew, it has the next script, and may have the next address; the script before opens nothing any more.
+    // After a restart the machine gets a new script and may have a new address. The old script's token is no longer valid.
     const next = (await script()) ?? "";
     expect([await arms.open(token), await arms.started(token, "10.0.0.66")]).toEqual([undefined, undefined]);
     expect(await arms.started(next, "10.0.0.9")).toMatchObject({ talos: "10.0.0.9" });
@@ -276,7 +276,7 @@ describe("in any order of events", () => {
             const got = await script(one.from);
             if (got === undefined || !/^\S+$/.test(got)) continue;
             tokens.push(got);
-            // An arm that ran out may be made anew, for whoever asks first then.
+            // An expired arm can be created again, for the first client that asks.
             const key = `${now?.run} ${now?.expires}`;
             clients.set(key, (clients.get(key) ?? new Set()).add(one.from));
             expect(over.has(now?.run ?? "")).toBe(false);

@@ -187,7 +187,7 @@ it("a boot server serves machines that another one has armed, and downloads a mi
   const all = await Promise.all(tokens.map((token) => get(`/boot/${token}/kernel-amd64`)));
   expect(all).toEqual(machines.map(() => [200, content.length]));
   expect(await get(`/assets/${image}`)).toEqual([200, content.length]);
-  // Nobody has anything fetched that no machine is to boot.
+  // A client cannot cause the download of a file that no machine is to boot.
   expect((await get(`/assets/${schematic}/v1.0.0/metal-amd64.iso`))[0]).toBe(404);
   expect((await get(`/boot/${tokens[0]}x/kernel-amd64`))[0]).toBe(404);
   expect(asked).toEqual([`/image/${path} whole`, `/image/${image} whole`]);

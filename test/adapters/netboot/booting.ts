@@ -1,4 +1,4 @@
-/** What one start of a simulated machine came to. `waits`: its Talos runs in memory, without a configuration. */
+/** The result of one start of a simulated machine. `waits`: its Talos runs in memory, without a configuration. */
 type Start = "disk" | "waits" | "wiped" | "old-config" | "stuck";
 
 /** What goes wrong at one start. */

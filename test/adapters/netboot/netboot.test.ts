@@ -127,21 +127,21 @@ describe("the boot server", () => {
     for (const [query, machine] of [
       [who, gpu],
       [`uuid=${gpu02.uuid?.toUpperCase()}`, gpu],
-      // As firmware prints it that swaps the first three groups, or does not.
+      // Some firmware swaps the bytes of the first three groups, and some does not.
       ["uuid=44454c4c-4300-1030-8052-b4c04f564231", gpu],
       ["mac=3CECEF123457&serial=SN-GPU-02", gpu],
       ["serial=%20sn-gpu-02%20", gpu],
-      // A MAC is heard by everybody on its network: it is not enough where more is known.
+      // Every device on the network can see a MAC, so it is not enough if the inventory knows more.
       ["mac=3CECEF123457", undefined],
       ["mac=3c:ec:ef:12:34:56&uuid=00000000-0000-0000-0000-000000000000&serial=To+be+filled+by+O.E.M.", undefined],
       ["mac=00:25:90:aa:bb:cc&uuid=00000000-0000-0000-0000-000000000000", worker],
-      // Of a placeholder in the inventory nobody is the contradiction.
+      // Nothing contradicts a placeholder in the inventory.
       ["mac=00:25:90:aa:bb:cc&uuid=4c4c4544-0043-3010-8052-b4c04f564299", worker],
-      // Placeholders name nobody, though the inventory has one too.
+      // A placeholder identifies no machine, even if the inventory has the same one.
       ["uuid=00000000-0000-0000-0000-000000000000", undefined],
       ["mac=00:00:00:00:00:00", undefined],
       ["", undefined],
-      // What contradicts the inventory, or names two.
+      // Values that contradict the inventory, or that name two machines.
       ["mac=3c:ec:ef:12:34:56&uuid=4c4c4544-0043-3010-8052-b4c04f564299", undefined],
       ["mac=3c:ec:ef:12:34:56&serial=SN-OTHER", undefined],
       [`uuid=${gpu02.uuid}&mac=52:54:00:00:00:01`, undefined],

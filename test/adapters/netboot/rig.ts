@@ -87,7 +87,7 @@ export async function createRig(more: Partial<NetbootOptions> & { clock?: Clock;
     url,
     script: async (query: string) => (await get(`/ipxe?${query}`)).text(),
     arm,
-    /** Arms a machine and fetches its script as the machine does; answers the token in it. */
+    /** Arms a machine and fetches its script as the machine does; returns the token in it. */
     async token(...given: Parameters<typeof arm>) {
       await arm(...given);
       const offer = await arms.script(given[0] ?? "gpu-02", "127.0.0.1", async () => undefined);

@@ -12,7 +12,7 @@ const word: Attestation = {
   until: "2026-01-01T04:00:00.000Z",
 };
 
-/** A machine in a fake world, and a person's word about it. */
+/** A machine in a fake world, and a person's attestation about it. */
 function scene(options: { bmc?: boolean; silent?: boolean } = {}) {
   const clock = createFakeTime().clock();
   const world = createFakeWorld(clock, { machines: ["gpu-01"] });

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { createS3Snapshots } from "#adapters/snapshots/mod.ts";
 import { systemClock } from "#events";
 
-/** What no real server can be asked for: servers that break. The contract runs on one that this project did not write. */
+/** These tests need servers that fail, which a real server cannot be made to do. The contract runs on a third-party server. */
 async function against(answer: RequestListener, idleMs = 200) {
   const server = createServer(answer).listen(0, "127.0.0.1");
   await once(server, "listening");

@@ -67,14 +67,14 @@ test("reports whether another process or a running Lightsout has the store open"
     result: "ok",
     seen: expect.stringContaining(`the Lightsout at ${lightsout.url} says: embedded: SQLite`),
   });
-  // The first look over HTTP pinned it; whether it is the same is told by the Lightsout that has the store.
+  // The first HTTP request pinned the certificate. The running Lightsout has the store, so it reports the pin.
   expect(one(checks, "cp-01", "certificate").seen).toContain("it is the pinned one");
   const bmc = rack.bmcs.get("cp-01") as RedfishBmc;
   const logins = () => bmc.requests.filter(({ method, path }) => method === "POST" && path.includes("/Sessions")).length;
   const before = logins();
   bmc.changeCertificate();
   expect(one(await ask({ listen }), "cp-01", "certificate").result).toBe("failure");
-  // Where it does not listen nobody tells whose the file is, or what is pinned: no password goes to a certificate that may be another's.
+  // If Lightsout does not listen, the pin cannot be read. No password is sent then, because the certificate may be an attacker's.
   const alone = await ask();
   expect(one(alone, "store", "file")).toMatchObject({
     result: "failure",
@@ -139,7 +139,7 @@ test("recognises the running Lightsout by its certificate, and reports tokens th
   const checks = await ask({ listen: new URL(lightsout.url).host });
   expect(one(checks, "server", "TLS").seen).toContain(lightsout.fingerprint);
   expect(one(checks, "server", "listener").seen).toContain(`runs at ${lightsout.url}`);
-  // Whoever has the port and not the key is not it.
+  // A program that has the port but not the key is not this Lightsout.
   rmSync(join(folder, "lightsout-api.pem"));
   writeFileSync(join(folder, "lightsout-api.pem"), signOwn(createKey(), { names: [], now: Date.now(), days: 1 }), { mode: 0o600 });
   expect(one(await ask({ listen: new URL(lightsout.url).host }), "server", "listener").result).toBe("failure");

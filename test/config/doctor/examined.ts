@@ -12,7 +12,7 @@ export interface Examined {
   readonly rack: Rack;
   readonly folder: string;
   readonly file: string;
-  /** Writes the configuration anew. */
+  /** Writes the configuration again. */
   write(options: Written): void;
   /** What the doctor says. */
   ask(more?: Partial<DoctorOptions>): Promise<readonly Check[]>;
@@ -32,7 +32,7 @@ const three: readonly RackMachine[] = [
   { name: "worker-01", bmc: "none", model: "EliteDesk 800 G9" },
 ];
 
-/** A rack that lives at the wall's pace, since certificates and clocks are judged by it. */
+/** A rack that runs in real time, because certificates and clocks are checked against it. */
 export async function examine(machines: readonly RackMachine[] = three): Promise<Examined> {
   const rack = await createRack({ machines, scale: 1, clock: systemClock });
   const folder = mkdtempSync(join(tmpdir(), "lightsout-doctor-"));
@@ -65,7 +65,7 @@ export async function examine(machines: readonly RackMachine[] = three): Promise
   return examined;
 }
 
-/** Everything that is not well, as `subject/name: seen`. */
+/** Every check that did not pass, as `subject/name: seen`. */
 export const complaints = (checks: readonly Check[]): string[] =>
   checks.filter(({ result }) => result !== "ok").map(({ name, result, seen, subject }) => `${result} ${subject}/${name}: ${seen}`);
 

@@ -156,7 +156,7 @@ test("reports accounts with too many or too few rights, an old cipher suite, and
   ]);
 });
 
-/** Sees to it that no BMC of another test answers over UDP at this port; false where one has it already. */
+/** Reserves this UDP port, so that no BMC of another test answers there. Returns false if the port is in use. */
 async function silent(port: number): Promise<boolean> {
   const socket = createSocket("udp4").bind(port, "127.0.0.1");
   const bound = await once(socket, "listening").then(

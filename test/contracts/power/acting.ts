@@ -4,7 +4,7 @@ import { DeviceError, effectOf, LightsoutError, type Permit, systemClock } from 
 import { mintPermit } from "#events/runtime/permit.ts";
 import { codeOf, type Differences, failure, type MakeRig, reads, use } from "./rig.ts";
 
-/** What a power protocol promises of reading, switching and resetting a machine, and of what its failures say. */
+/** Tests reading, switching and resetting a machine, and the effect that failures report. */
 export function acting(make: MakeRig, differs: Differences): void {
   describe("state", () => {
     it.each(["on", "off"] as const)("reads %s, with the BMC's own value", async (state) => {

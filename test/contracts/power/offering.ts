@@ -3,7 +3,7 @@ import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, effectOf, type Permit, UnsupportedError } from "#events";
 import { codeOf, type Differences, eventually, failure, type MakeRig, reads, use } from "./rig.ts";
 
-/** What a power protocol promises of boot overrides and of everything that a BMC may have or lack. */
+/** Tests boot overrides and optional capabilities. */
 export function offering(make: MakeRig, differs: Differences): void {
   describe("boot override", () => {
     if (differs.bootOnce === undefined || differs.bootOnce === "kept") {
@@ -34,7 +34,7 @@ export function offering(make: MakeRig, differs: Differences): void {
           const { did, answer } = await power.bootOnce(permit("boot-once"), target);
           expect(did).toBe("sent");
           expect(answer).toContain("valid bit not kept");
-          // Nothing is in force, as far as a reader can know.
+          // A reader cannot see that an override is set.
           expect(await power.bootOverride()).toMatchObject({ target: "none", once: false });
         }
       });

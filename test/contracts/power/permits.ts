@@ -19,7 +19,7 @@ async function refusals(power: Power, verb: ActVerb): Promise<string[]> {
   return needed === undefined || (await power.capabilities()).has(needed) ? ["LO_PERMIT"] : ["LO_PERMIT", "LO_UNSUPPORTED"];
 }
 
-/** What a power protocol promises of whom it obeys and on which machine. */
+/** Tests that acts need a valid permit and the right machine. */
 export function permitted(make: MakeRig): void {
   describe("permits", () => {
     const acts: [string, ActVerb, (power: Power, permit: Permit) => Promise<unknown>][] = [
@@ -93,7 +93,7 @@ export function permitted(make: MakeRig): void {
     it.each(["uuid", "serial"] as const)("stops an act if the machine has another %s than expected, and nothing is sent", async (which) => {
       const { expecting, permit, identity, pressed } = await use(make);
       const other = expecting({ ...identity, [which]: nowhere[which] });
-      // A BMC that tells no serial contradicts none.
+      // A BMC that reports no serial cannot contradict the inventory.
       if (identity[which] === undefined) return;
       const error = await failure(other.off(permit("force-off"), "hard"));
       expect(codeOf(error)).toBe("LO_BMC_IDENTITY");

@@ -3,11 +3,11 @@ import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, LightsoutError, type Permit } from "#events";
 import type { Host, HostAction } from "#test/lab/host.ts";
 
-/** One machine behind a BMC of any kind, as far as any BMC shows it, and the client under test. */
+/** One machine behind a BMC of any kind, and the client under test. */
 export interface PowerRig {
   /** Expects the machine that is there. */
   readonly power: Power;
-  /** Who the BMC says the machine is; a `serial` only where it tells one. */
+  /** The identity that the BMC reports. `serial` is absent if it reports none. */
   readonly identity: { readonly uuid: string; readonly serial?: string };
   /** Another client of the same BMC, which expects this machine behind it. */
   expecting(identity: { uuid?: string; serial?: string }): Power;
@@ -20,18 +20,18 @@ export interface PowerRig {
   close(): Promise<void>;
 }
 
-/** Where a BMC departs from its standard, and how. The client then owes a typed refusal, or a word about it in its receipt. */
+/** How a BMC deviates from its standard. The client must then refuse with a typed error, or note the deviation in its receipt. */
 export interface Differences {
   /**
    * `unmarked`: keeps the target but not the bit that makes it valid. `every-start`: knows no override for one start only. `kept`: no
    * firmware is behind it that would take the override out of force.
    */
   readonly bootOnce?: "unmarked" | "every-start" | "kept";
-  /** No operating system is behind it that would hear a graceful off. */
+  /** The machine has no operating system that reacts to a graceful off. */
   readonly deaf?: true;
   /** The protocol cannot report a firmware update. */
   readonly hidesFirmwareUpdates?: true;
-  /** The protocol has them, this BMC has not, and only trying shows it. */
+  /** Capabilities that the protocol declares and this BMC lacks. The client finds that out only when it uses them. */
   readonly lacks?: readonly Capability[];
 }
 
@@ -50,7 +50,7 @@ export interface SimulatedRig extends PowerRig {
   readonly host: Host;
 }
 
-/** What is left of a rig when the simulated `host` has told the rest. */
+/** Creates a rig from a simulated `host` and its client. */
 export function simulated(host: Host, client: Pick<PowerRig, "power" | "expecting" | "permit" | "close">): SimulatedRig {
   const pressed: HostAction[] = [];
   const real = host.press;

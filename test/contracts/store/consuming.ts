@@ -3,7 +3,7 @@ import type { LogRecord } from "#events";
 import type { OpenStore } from "./opened.ts";
 import { eventually, gate, range, use } from "./opened.ts";
 
-/** What a store promises of shared, durable positions. */
+/** Tests a store's consumers: their positions are shared and durable. */
 export function consuming(open: OpenStore): void {
   test("a new consumer starts at the first record and gets each one once, in order, one at a time", async () => {
     const { log } = (await use(open)).store;

@@ -3,7 +3,7 @@ import type { Json, KvEntry } from "#events";
 import type { OpenStore } from "./opened.ts";
 import { eventually, range, use } from "./opened.ts";
 
-/** What a store promises of its buckets. */
+/** Tests a store's buckets. */
 export function keyValue(open: OpenStore): void {
   test("a key is written only at its revision, and a refused write changes nothing", async () => {
     const { kv } = (await use(open)).store;

@@ -7,7 +7,7 @@ import { eventually, everyCall, range, use } from "./opened.ts";
 
 const seqOf = (appended: Appended): number => (appended.ok ? appended.seq : -1);
 
-/** What a store promises of its log, but for consumers. */
+/** Tests a store's log, except its consumers. */
 export function logging(open: OpenStore): void {
   test("returns a record as it was written, with the store's time", async () => {
     const { log } = (await use(open)).store;

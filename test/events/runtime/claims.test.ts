@@ -166,7 +166,7 @@ const low = toyFunction(
   },
   { id: "low", timeout: "10h" },
 );
-/** Takes the machine over and makes it good. */
+/** Takes the machine over and repairs it. */
 const high = toyFunction(
   async ({ step, ports }) => {
     await step.act("on", turn(ports.box, "on"));

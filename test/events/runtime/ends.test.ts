@@ -128,7 +128,7 @@ test("promise 20: every unfinished run always shows a reason and, unless it is p
 });
 
 const day = 86_400_000;
-/** Days pass faster when workers beat rarely. */
+/** Simulated days pass faster when workers renew their leases rarely. */
 const leases = { ttlMs: day / 2, heartbeatMs: day / 8 };
 
 test("promise 8: finished runs are deleted completely after the retention time, and leave a record that still refuses a replay", async () => {

@@ -5,7 +5,7 @@ import { createDice } from "#test/fuzz/mutate.ts";
 import { createRig, type Life, storeThrough } from "./rig.ts";
 import { pressed, toyFunction, turn } from "./toy.ts";
 
-/** Workers come and go, stand still and lose answers of their store, by the dice; then it is calm for three minutes. */
+/** Workers start, die, freeze and lose answers of their store at random. Then there are no faults for three minutes. */
 async function storm(seed: number) {
   const dice = createDice(seed);
   let calm = false;
@@ -78,7 +78,7 @@ test.each(seeds)("whatever faults the store and the workers have, every run ends
       const run = rig.run(spec, id);
       const entries = await rig.entries(spec, id);
       const finished = entries.filter(({ is }) => is === "finished").length;
-      // An end that is told again, after the store forgot its id, is the same event and starts nothing.
+      // If the end is published again after the store forgot its id, it is the same event and starts nothing.
       const told = new Set(ends.filter(({ data }) => data.run === run).map((end) => end.id)).size;
       const seen = { finished, told, status: index.get(run), open: openObligations(entries).length };
       const still = isParked(entries)

@@ -58,7 +58,7 @@ test("promise 7: a frozen worker that comes back stops the runs that were taken 
   await rig.clock.sleep(60_000);
   expect(first.worker.runtime.worker()).not.toBe(name);
   second.kill();
-  // Only the one that was frozen is left: it takes new events, and the runs of the dead.
+  // Only the worker that was frozen is left. It takes new events, and the runs of the dead workers.
   const another = await rig.send(pressed, { machine: "another-box" });
   await rig.untilLine(sleepy, another, "finished ok");
   await rig.untilLine(sleepy, id, "finished ok");
@@ -409,7 +409,7 @@ test("no worker counts as dead because of an outage of the store", async () => {
   const lost: string[] = [];
   const lease = await holdLease(through, clock, leaseTimes, () => lost.push("lost"));
   const { expired } = createLeaseWatch(through, clock, leaseTimes);
-  // Looks fall between beats: no beat between the last look before the outage and the first one after it.
+  // The lease is not renewed between the last check before the outage and the first one after it.
   await clock.sleep(2000);
   for (let second = 2; second < 120; second += 4) {
     if (second === 62) away = false;

@@ -120,7 +120,7 @@ test("parked: a decision given at the moment of parking is applied", async () =>
   for (let turns = 0; turns < 60; turns += 3) {
     const rig = createRig({ faults: { ignores: 2 } });
     const id = await rig.send(pressed, { machine: "box" });
-    // Only microtasks separate the word from the parking, one more in every round.
+    // The person's decision and the parking are only microtasks apart, one more in every round.
     await rig.store.log.follow("journal", ">", 0, async ({ data }) => {
       if ((data as { is?: string }).is !== "parked") return;
       for (let turn = 0; turn < turns; turn += 1) await Promise.resolve();

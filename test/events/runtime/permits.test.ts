@@ -37,7 +37,7 @@ test("promise 11: a permit whose deadline has passed before it is used reaches n
   expect(() => admit(permit, "box", "force-off")).toThrow(expect.objectContaining({ code: "LO_GATE_CLOSED", effect: "none" }));
 });
 
-/** Runs a handler that tries something it must not, and answers how the run ended. */
+/** Runs a handler that tries something it must not, and returns how the run ended. */
 async function refused(handler: (step: Step, box: Box["port"]) => Promise<unknown>): Promise<{ end: string | undefined; writes: number }> {
   const rig = createRig();
   const spec = toyFunction(async ({ step, ports }) => void (await handler(step, ports.box)));

@@ -25,7 +25,7 @@ export interface Rig {
   readonly box: Box;
   /** Starts a worker. Its functions are given the box as their only port. */
   spawn(options: Spawned): Promise<Life>;
-  /** Stores an event and answers the id it was given. */
+  /** Stores an event and returns the id it was given. */
   send<Data>(event: EventDefinition<string, Data>, data: Data, about?: { id?: string; actor?: string; time?: string }): Promise<string>;
   run(spec: FunctionSpec, eventId: string): string;
   entries(spec: FunctionSpec, eventId: string): Promise<Entry[]>;

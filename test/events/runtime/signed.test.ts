@@ -14,7 +14,7 @@ import {
 import { createRig, type Rig } from "./rig.ts";
 import { pressed, toyFunction } from "./toy.ts";
 
-// The workers of these tests sign. What `rig.send` and `rig.store` write is another program's, for they do not.
+// The workers of these tests sign events. `rig.send` and `rig.store` do not, so they act as another program.
 const signing = (...secrets: string[]) => ({
   wrap: (store: EventStore): EventStore => ({ ...store, signer: createSigner("test", secrets) }),
 });

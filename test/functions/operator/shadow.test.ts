@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { scorecard } from "#functions/operator/shadow.ts";
 import { type Rig, rack, startRig } from "#test/functions/rig.ts";
 
-/** So far that no two losses are a storm. */
+/** Far enough apart that two losses are not a storm. */
 const apart = 25 * 60_000;
 
-/** It goes dark, and its run has seen that nothing may be done. */
+/** The machine is lost, and its run only observes. */
 async function goes(rig: Rig, machine: string, how: "isolate" | "hang" = "isolate"): Promise<void> {
   rig.world.machine(machine)[how]();
   await rig.until(`${machine} was decided on`, async () =>

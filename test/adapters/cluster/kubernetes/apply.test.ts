@@ -15,7 +15,7 @@ metadata: { name: ciliumpools.cilium.io }
 spec: { group: cilium.io, names: { kind: CiliumPool, plural: ciliumpools } }
 `;
 
-/** An API that serves a new kind only after its definition has been there for some looks. */
+/** An API that serves a new kind only some requests after it got the definition. */
 async function definingRack(looks: number) {
   const rack = await createRack({ administrator: true });
   const patched: string[] = [];

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createRack, owner, until } from "./rack.ts";
 
 const web = { app: "web" };
-/** Half a minute of the wall, for drains that come to their end by themselves. */
+/** Half a minute of real time, for drains that end by themselves. */
 const enough = 3_600_000;
 
 test("evicts replaceable pods, and skips DaemonSet, mirror and finished pods", async () => {

@@ -128,7 +128,7 @@ test("huge pods are read in smaller pages and do not block other reads", async (
     const limit = new URL(request.url ?? "", "http://api").searchParams.get("limit") ?? "";
     asked.push(limit);
     const items = [{ metadata: { name: "train-0", namespace: "ml" }, spec: { nodeName: "w1" }, status: {} }];
-    // Five hundred of them are more than is taken.
+    // Five hundred of them exceed the limit.
     const padding = " ".repeat(limit === "500" ? 34 * 1_048_576 : 0);
     response.setHeader("content-type", "application/json").end(`{"metadata":{},"items":${JSON.stringify(items)}${padding}}`);
   }, 30_000);

@@ -3,7 +3,7 @@ import { GateClosedError, RefusedError } from "#events";
 import { createRack, permitFor } from "./rack.ts";
 
 type Rack = Awaited<ReturnType<typeof createRack>>;
-// Without GPUs, which the taint evicts, no kubelet has anything to write into its Node: whoever writes is the one under test.
+// The machine has no GPUs that the taint could evict. So no kubelet writes the Node, and every write comes from the adapter.
 const quietRack = (options: Parameters<typeof createRack>[0] = {}) => createRack({ gpus: 0, ...options });
 const KEY = "node.kubernetes.io/out-of-service";
 const patches = ({ api }: Rack) => api.requests.filter(({ method }) => method === "PATCH");
@@ -142,7 +142,7 @@ describe("the effect of a failure", () => {
     rack.api.intercept(({ method }) => {
       if (method !== "PATCH") return undefined;
       rack.api.intercept(undefined);
-      // Alike in all that its kubelet would write, or that writes in between.
+      // The fields that the kubelet reports stay the same. Otherwise it would write in between.
       const { metadata, ...same } = rack.api.node("w1");
       const { uid: _uid, resourceVersion: _version, ...kept } = metadata;
       rack.api.remove("nodes", "w1");

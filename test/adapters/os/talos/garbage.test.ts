@@ -18,7 +18,7 @@ interface Reply {
   trailers: Record<string, string> | undefined;
 }
 
-/** Something that has a certificate of our cluster and says what it is told to. */
+/** A server with a certificate of our cluster, whose answers the test chooses. */
 async function speaker() {
   let reply: (path: string) => Reply = () => ok(new Uint8Array());
   const server = createSecureServer({ ...authority.server("m1"), ca: authority.ca, requestCert: true });
@@ -140,7 +140,7 @@ test("whatever the machine answers, a read ends with a value or with a known err
 describe("an act", () => {
   const version = toBinary(VersionResponseSchema, create(VersionResponseSchema, { messages: [{ version: { tag: "v1.13.9" } }] }));
   const resource = toBinary(GetResponseSchema, create(GetResponseSchema, { resource: { spec: { yamlSpec: "uuid: ''" } } }));
-  /** Answers well what belongs to an act, and as told what the act itself asks. */
+  /** Answers the reads around an act correctly, and the act's own request as the test says. */
   const onlyTheAct = (reply: Reply) => (path: string) =>
     path.endsWith("/Version") ? ok(version) : path.endsWith("/Get") ? ok(resource) : reply;
 

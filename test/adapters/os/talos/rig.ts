@@ -9,7 +9,7 @@ import type { LabEtcd } from "#test/lab/talos-etcd.ts";
 
 const speed = 20;
 
-/** The lab's CA is made once a file: it costs nothing to share, for every rig has its own machine. */
+/** The lab's CA is created once per file. Rigs can share it, because each has its own machine. */
 export const authority = createTalosAuthority();
 
 export interface RigOptions extends Omit<Parameters<typeof createTalosApi>[0], "host" | "clock" | "authority" | "slot"> {
@@ -33,7 +33,7 @@ export async function createRig(options: RigOptions = {}) {
     addressOf: (machine) => (machine === name ? { host: "127.0.0.1", port: box.port } : undefined),
     identityOf: () => ({ uuid: host.identity.uuid, serial: host.identity.serial }),
     clock,
-    // 2 s of a machine that tests on two cores.
+    // This is 2 s of real time, which a test host with two cores needs.
     timeouts: { connect: 2000 * speed, call: 2000 * speed, long: 5000 * speed },
     ...over,
   });
@@ -67,7 +67,7 @@ export async function rejection(work: Promise<unknown>): Promise<unknown> {
   throw new Error("expected a rejection");
 }
 
-/** The error as what decides: code and effect. */
+/** Reduces an error to its code and effect. */
 export async function verdict(work: Promise<unknown>): Promise<unknown> {
   const error = await rejection(work);
   if (error instanceof UnsupportedError) return "unsupported";

@@ -9,7 +9,7 @@ test("a complete answer is read even if the machine has already closed the strea
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");
-  // As Talos does: everything at once, and a reset without an error, since it needs no more of the question.
+  // Like Talos, sends everything at once and resets the stream without an error, because it needs no more of the request.
   server.on("stream", (stream) => {
     stream.respond({ ":status": 200 }, { waitForTrailers: true });
     stream.on("wantTrailers", () => {
@@ -41,7 +41,7 @@ test("a call leaves nothing in memory after its answer was read", async () => {
   onTestFinished(() => session.destroy());
   for (const lateMs of [0, 50]) {
     const answer = wholeOrReset(session.request({ ":path": "/" }));
-    // Node lets go of a stream when it is destroyed, and of no other.
+    // Node frees a stream only when it is destroyed.
     const destroyed = once(answer, "close");
     await once(answer, "response");
     await new Promise((resolve) => setTimeout(resolve, lateMs));

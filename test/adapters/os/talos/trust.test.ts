@@ -92,7 +92,7 @@ describe("our certificate", () => {
       let flights = 0;
       near.on("data", (data) => {
         flights += 1;
-        // The client's second flight ends its part of the handshake. A record that decrypts to nothing is what an alert is to the session.
+        // The client's second flight ends its part of the handshake. A record that cannot be decrypted ends the session as an alert does.
         if (flights === 2) near.write(Buffer.from([0x17, 3, 3, 0, 20, ...Buffer.alloc(20)]));
         else far.write(data);
       });
@@ -207,7 +207,7 @@ describe("presence", () => {
 });
 
 describe("a machine whose connection is silently cut", () => {
-  /** A cable between us and the machine that can be pulled: what is sent then is lost, and nothing is closed. */
+  /** A proxy that can stall: it then drops what is sent, and closes nothing. */
   async function cable(to: number) {
     const pairs: [Socket, Socket][] = [];
     let pulled = false;

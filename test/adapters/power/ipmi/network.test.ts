@@ -40,7 +40,7 @@ describe("a bad network", () => {
     let late: Buffer[] = [];
     const pass: Pass = (datagram, direction) => {
       if (direction === "to-bmc") return [datagram];
-      // Only a session's packets carry a code that tells a forged one.
+      // Only the packets of a session are authenticated.
       const forged = Buffer.from(datagram);
       if (isInSession(datagram)) forged[20] = (forged[20] ?? 0) ^ 0x10;
       const before = late;

@@ -20,7 +20,7 @@ describe("what a BMC reports", () => {
     const rig = await rigWith();
     await rig.power.off(rig.permit("force-off"), "hard");
     const commands = rig.commands();
-    // And closed right behind it: Close Session.
+    // Close Session follows at once.
     expect(commands.slice(commands.indexOf("0/2") - 1)).toEqual(["6/37", "0/2", "6/3c"]);
   });
 

@@ -63,7 +63,7 @@ describe("virtual media", () => {
       expect((await boot("cd", image)).did).toBe("already");
       expect((await boot("none", image)).answer).toContain(`ejected ${image}`);
       expect(rig.host.boot.target).toBe("none");
-      // Taken out once it is out: a BMC that goes on naming it is understood, and a new one goes in.
+      // Some BMCs still name an image after it was ejected. The client treats the drive as empty, and inserts a new image.
       expect((await boot("none", image)).did).toBe("already");
       expect((await boot("cd", `${image}?2`)).answer).toContain("inserted");
     },

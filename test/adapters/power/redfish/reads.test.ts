@@ -8,7 +8,7 @@ beforeEach(async () => {
 });
 afterEach(() => rig.close());
 
-/** Answers the system's first reads this way, then truly. */
+/** Answers the first reads of the system this way, and later ones correctly. */
 const first = (times: number, instead: Parameters<typeof answerWith>[0]) => {
   let left = times;
   rig.bmc.intercept = ({ method, path }) => (method === "GET" && path === system && left-- > 0 ? answerWith(instead) : undefined);

@@ -63,7 +63,7 @@ export async function createRig(
       return news;
     },
     async close() {
-      // Whatever it was made to do, it lets its clients say goodbye.
+      // Removes the test's faults, so that the clients can log out.
       bmc.intercept = undefined;
       for (const one of opened) await one.close();
       await bmc.close();
@@ -81,7 +81,7 @@ export async function rejection(work: Promise<unknown>): Promise<unknown> {
   throw new Error("expected a rejection");
 }
 
-/** The error as what decides: code and effect. */
+/** Reduces an error to its code and effect. */
 export async function verdict(work: Promise<unknown>): Promise<unknown> {
   const error = await rejection(work);
   return error instanceof DeviceError ? `${error.code}, ${error.effect}` : error;

@@ -41,7 +41,7 @@ test("parses a certificate only once, however often the BMC closes the connectio
   expect(reading).toHaveBeenCalledTimes(1);
   reading.mockRestore();
 
-  // What is pinned is compared at every connection all the same.
+  // The pin is still compared at every connection.
   pins.kept.set("w1", "00".repeat(32));
   expect(await verdict(power.state())).toBe("LO_BMC_CERTIFICATE, none");
 });
@@ -88,7 +88,7 @@ test("verifies a certificate by its CA, and refuses one of another CA", async ()
   rig.bmc.changeCertificate();
   rig.asked();
   expect(await verdict(rig.power({ tls: { ca } }).state())).toBe("LO_BMC_CERTIFICATE, none");
-  // Without an authority of its own, those that Node knows: none of them signed this one.
+  // Without a configured CA, Node's own CAs count. None of them signed this certificate.
   expect(await verdict(rig.power({ tls: { ca: undefined } }).state())).toBe("LO_BMC_CERTIFICATE, none");
   expect(rig.asked()).toEqual([]);
 });
