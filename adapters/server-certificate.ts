@@ -14,7 +14,7 @@ export interface Shown {
  * Reads the certificate of a server with a TLS handshake, and disconnects. Sends no data, and accepts any certificate. Rejects with the
  * error of the connection.
  */
-export function lookAtServer(at: ConnectionOptions & { readonly host: string }, signal: AbortSignal): Promise<Shown> {
+export function fetchServerCertificate(at: ConnectionOptions & { readonly host: string }, signal: AbortSignal): Promise<Shown> {
   return new Promise((resolve, reject) => {
     const socket = connect({ rejectUnauthorized: false, ...(isIP(at.host) ? {} : { servername: at.host }), ...at });
     const fail = (cause: unknown) => {

@@ -21,7 +21,7 @@ import {
  * Whether a person's attestation that the machine is off still counts. Reads the power state first, which ends the attestation if the
  * machine shows signs of life.
  */
-export async function lookAtAttested(machine: string, { power, settings, clock }: { power: Powers; settings: Settings; clock: Clock }) {
+export async function checkAttestation(machine: string, { power, settings, clock }: { power: Powers; settings: Settings; clock: Clock }) {
   const read = await power
     .of(machine)
     .state(AbortSignal.timeout(10_000))
@@ -37,7 +37,15 @@ export async function lookAtAttested(machine: string, { power, settings, clock }
  * Nobody else reads the power of a machine without a BMC while it serves. Otherwise the attestation would still count when the machine is
  * lost later.
  */
-export function watchAttested({ power, runtime, everyMs = 60_000 }: { power: Powers; runtime: RuntimeContext; everyMs?: number }): Stop {
+export function watchAttested({
+  power,
+  runtime,
+  everyMs = 60_000,
+}: {
+  power: Powers;
+  runtime: Pick<RuntimeContext, "clock" | "picture">;
+  everyMs?: number;
+}): Stop {
   const { clock, picture } = runtime;
   const round = async (signal: AbortSignal) => {
     const { attested } = activeSettings(await picture.records("settings"), clock.now());

@@ -5,7 +5,7 @@ import { checkOpen, createApp, createListeners, type Listeners } from "#adapters
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
-import { type RefusedBoot, tellRefused } from "#adapters/netboot/mod.ts";
+import { publishBootRefused, type RefusedBoot } from "#adapters/netboot/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
@@ -13,7 +13,7 @@ import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
-import { lookAtAttested } from "./attested.ts";
+import { checkAttestation } from "./attested.ts";
 import { openCluster, openStorage } from "./cluster.ts";
 import { createDeclared } from "./declared.ts";
 import { writableByOthers } from "./file-access.ts";
@@ -24,7 +24,7 @@ import { openNetboot } from "./netboot.ts";
 import { addressesOf, createOs, openTalos } from "./os.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
-import { createPowers, greeter } from "./powers.ts";
+import { createPowers, earlyLogin } from "./powers.ts";
 import type { Config } from "./schema.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
@@ -96,11 +96,11 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const os = createOs(addressOf, clock);
     const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store) }));
     const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
-    const onRefused = (refused: RefusedBoot) => void tellRefused(worker.runtime, refused);
+    const onRefused = (refused: RefusedBoot) => void publishBootRefused(worker.runtime, refused);
     const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log, onRefused });
     const drills = options.drills ?? false;
     const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
-      ...{ store, clock, log, inventory, functions, drills, prepare: greeter(powers) },
+      ...{ store, clock, log, inventory, functions, drills, prepare: earlyLogin(powers) },
       world: {
         configs,
         power: powers,
@@ -125,7 +125,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       limits: stormLimits(config),
       pinOf: async (machine) => createPins(store).get(machine),
       tokens: () => tokenRows(config.http.tokens, tokenUses),
-      attested: (machine) => lookAtAttested(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
+      attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
     });
     const app = createApp(operator, { tokens: config.http.tokens, log, onUse: tokenUses.note, now: () => clock.now() });
     const listen = options.listen ?? config.http.listen;

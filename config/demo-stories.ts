@@ -76,7 +76,7 @@ export const blank: readonly RackMachine[] = [
 ];
 
 /** Requests the run as a person would, approves what it asks for, and follows it to its end. */
-export async function tell(story: Story, lab: Lab, options: { say(line: string): void; rollback?: boolean }): Promise<StoryResult> {
+export async function playStory(story: Story, lab: Lab, options: { say(line: string): void; rollback?: boolean }): Promise<StoryResult> {
   const { rack, lightsout } = lab;
   const { as, asks, machines, says } = plans[story];
   const names = machines(lab);

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
 import { followed } from "./demo-follow.ts";
-import { blank, type StoryResult, tell } from "./demo-stories.ts";
+import { blank, playStory, type StoryResult } from "./demo-stories.ts";
 import { type Lab, startLab } from "./lab.ts";
 import { printAddress, stopSignal } from "./serve.ts";
 
@@ -77,7 +77,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   });
   const play = async (): Promise<number> => {
     if (story !== "bootstrap") await healthy(lab);
-    const result = story ? await tell(story, lab, { say, rollback }) : await recoverOne(lab, say);
+    const result = story ? await playStory(story, lab, { say, rollback }) : await recoverOne(lab, say);
     out(json ? JSON.stringify(result) : "story" in result ? storyLine(result) : recoveryLine(result));
     return result.ok ? 0 : 1;
   };

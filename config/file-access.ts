@@ -198,8 +198,8 @@ function writersOf({ gid, mode }: Stats, { accounts, uid }: Host): Writers | und
 function isPrivateGroup(gid: number, uid: number, { groups, users }: Accounts): boolean {
   const names = new Set(groups.filter((group) => group.gid === gid).flatMap(({ members }) => members));
   const inside = users.filter((user) => user.gid === gid || names.has(user.name));
-  const strangers = [...names].some((name) => !users.some((user) => user.name === name));
-  if (strangers || inside.some((user) => user.uid !== 0 && user.uid !== uid)) return false;
+  const hasUnknownUsers = [...names].some((name) => !users.some((user) => user.name === name));
+  if (hasUnknownUsers || inside.some((user) => user.uid !== 0 && user.uid !== uid)) return false;
   return inside.length > 0 || (gid === uid && !users.some((user) => user.uid === uid));
 }
 

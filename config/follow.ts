@@ -65,7 +65,7 @@ export function followConfig(
     return working;
   };
   const look = async () => {
-    const now = (await Promise.all([...read.keys()].map(lookAt))).join("\n");
+    const now = (await Promise.all([...read.keys()].map(fileVersion))).join("\n");
     looks = now === seen ? looks + 1 : 0;
     seen = now;
     // A file that looks different each time is still being written.
@@ -106,7 +106,7 @@ function versionOf(path: string): string | undefined {
 }
 
 /** What changes whenever somebody writes a file or replaces it. */
-async function lookAt(path: string): Promise<string> {
+async function fileVersion(path: string): Promise<string> {
   const found = await stat(path).catch(() => undefined);
   return found ? [found.mtimeMs, found.ctimeMs, found.size, found.ino].join(" ") : "";
 }

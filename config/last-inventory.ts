@@ -8,7 +8,7 @@ import type { InventoryFile, WrittenInventory } from "./inventory-file.ts";
 /** Error code for a file that lacks many of the machines in use, until a person accepts it. */
 export const machinesMissing = "LO_MACHINES_MISSING";
 
-/** More than this share of the machines in use, and more than a few, do not go unnoticed. */
+/** A file is refused if it lacks more than `share` of the machines in use, and more than `few`. */
 const share = 0.05;
 const few = 4;
 

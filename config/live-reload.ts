@@ -131,7 +131,7 @@ export async function startServing(
 /** Error code for a configuration that cannot be used yet. It is retried automatically. */
 export const tooEarly = "LO_RELOAD_LATER";
 
-/** Refuses a configuration that removes machines while its file is still being written: they may stand in the rest of it. */
+/** Refuses a configuration that removes machines while its file is still being written: they may be in the rest of it. */
 function refuseShorter(before: Config, next: Config, { file }: InventoryFile): void {
   const missing = leftOut(before, next);
   if (missing.length === 0) return;

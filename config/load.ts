@@ -5,7 +5,7 @@ import { isRawMap, type Raw, readDocument } from "./schema/document.ts";
 import { findDuplicates } from "./schema/duplicates.ts";
 import { findings } from "./schema/findings.ts";
 import type { MachineConfig } from "./schema/merge.ts";
-import { fileTroubles, withPaths } from "./schema/paths.ts";
+import { fileProblems, withPaths } from "./schema/paths.ts";
 import { ConfigError, type Finding, type Problem } from "./schema/problem.ts";
 import { createTexts } from "./schema/texts.ts";
 import { type Config, configSchema } from "./schema.ts";
@@ -96,7 +96,7 @@ function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: st
         kept: (path) => absolute(path, { ...from, folder: stateFolder(from) }),
       })
     : undefined;
-  if (config) found.push(...fileTroubles(config));
+  if (config) found.push(...fileProblems(config));
 
   const problems = [...document.problems, ...inMachines];
   const taken = new Set(problems.map(place));

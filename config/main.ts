@@ -12,8 +12,8 @@ const err = createPrinter(process.stderr);
 // Libraries write to the console, and Node prints errors that end the process. Both may quote text from a device, so they must go through
 // `err`, which removes control characters.
 for (const level of ["debug", "error", "info", "log", "warn"] as const) {
-  console[level] = (...said) => {
-    for (const line of format(...said).split("\n")) err(line);
+  console[level] = (...parts) => {
+    for (const line of format(...parts).split("\n")) err(line);
   };
 }
 process.on("uncaughtException", (error: unknown) => {

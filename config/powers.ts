@@ -10,7 +10,7 @@ import type { MachineConfig } from "./schema.ts";
  * Reads a machine's power state as soon as an event about it arrives, while the event is still being stored. The login to the BMC takes
  * longer than the writes before an act, and an expired session is noticed here instead of during the act.
  */
-export const greeter =
+export const earlyLogin =
   (powers: Powers) =>
   (spec: Pick<FunctionSpec, "uses">, machine: string): void => {
     if (!spec.uses.includes("power")) return;

@@ -8,7 +8,7 @@ import { http } from "./schema/http.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
-import { type Policies, policies, strangers, unmeetable } from "./schema/policy.ts";
+import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
 import { timezone } from "./schema/schedule.ts";
 import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
 import { present, type StoreConfig, store } from "./schema/store.ts";
@@ -144,7 +144,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);
     }
-    for (const { pool, index } of elsewhere ? [] : strangers(rest.coldStart, used)) {
+    for (const { pool, index } of elsewhere ? [] : unknownPools(rest.coldStart, used)) {
       const near = nearest(pool, used, 1)[0];
       report(["coldStart", "pools", index], "No machine is in this pool", near ? `Did you mean ${near}?` : "Remove it");
     }

@@ -13,7 +13,7 @@ services:
     cap_drop: [ALL]
     security_opt: [no-new-privileges]
     restart: unless-stopped
-    # Acts under way end first: the longest takes a settle of ninety seconds.
+    # Acts in progress end first. The longest waits ninety seconds for its effect.
     stop_grace_period: 3m
 
 volumes:

@@ -87,7 +87,7 @@ export const workersOf = async ({ kv }: Pick<EventStore, "kv">): Promise<string[
 
 /**
  * Which of the workers watches a machine: the one with the highest hash of both names. So the workers share the machines evenly without
- * talking to each other, and when one of them comes or goes, only its own machines change hands.
+ * talking to each other, and when one of them comes or goes, only its own machines move.
  */
 export function watcherOf(machine: string, workers: readonly string[]): string | undefined {
   let [best, highest]: [string | undefined, number] = [undefined, -1];

@@ -48,7 +48,7 @@ export interface Runs {
    * @param key only the runs about this, such as a machine
    */
   newest(key?: string): AsyncIterable<RunSummary>;
-  /** The run whose id begins so. Throws LO_RUN_AMBIGUOUS if there are several. */
+  /** The run whose id has this prefix. Throws LO_RUN_AMBIGUOUS if there are several. */
   find(prefix: string): Promise<RunSummary | undefined>;
   /** Adds a run to the index and returns the entry's revision. If the run is already there, changes nothing and returns `undefined`. */
   begin(summary: RunSummary): Promise<number | undefined>;

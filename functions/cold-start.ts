@@ -1,6 +1,6 @@
 import { coldStartRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { allBack, comeUp, etcdServes, planColdStart, switchOn } from "./fragments/blackout.ts";
+import { allBack, etcdServes, planColdStart, switchOn, waitForStage } from "./fragments/blackout.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
 export default defineFunction(
@@ -20,7 +20,7 @@ export default defineFunction(
     for (const stage of plan.stages) {
       const machines = await switchOn(stage.machines, step, ports);
       started.push(...machines);
-      await comeUp(stage, machines, step, ports);
+      await waitForStage(stage, machines, step, ports);
       if (stage.etcd) await etcdServes(step, ports);
     }
     await allBack(started, step, ports);

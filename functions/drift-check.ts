@@ -19,7 +19,7 @@ export default defineFunction(
     const names = ports.inventory.machines().map(({ name }) => name);
     const machines = only === undefined ? names.filter((name) => ports.configs.has(name)) : [only];
     const mayRepair = ({ of }: Drift) => ports.policy.drift.repair.some((may) => may === of);
-    // Another wrong value needs the same repair, so it is no news.
+    // Another wrong value needs the same repair, so it is not reported again.
     const newsIn = (drift: readonly Drift[]) => canonical(drift.map((one) => (mayRepair(one) ? { ...one, running: "" } : one)));
     const unread: Record<string, string> = {};
     for (const machine of machines) {

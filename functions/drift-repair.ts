@@ -32,10 +32,10 @@ export default defineFunction(
 type Repairing = Pick<Ports, "cluster" | "history">;
 type Aspects = readonly ("labels" | "taints")[];
 
-/** So often in a day the Node is put right without a question. */
+/** How often in a day a Node is repaired without a question. */
 const repairsADay = 3;
 
-/** If something else keeps changing the same, it is not fought: a person decides who is right. */
+/** If another program keeps changing the same values, a person decides which ones are right. */
 async function agreeToRepeat(machine: string, what: Aspects, step: Step, ports: Repairing): Promise<void> {
   const times = await step.read("see how often it was put right in a day", async () => (await ports.history.repairs(machine)).done);
   if (times < repairsADay) return;

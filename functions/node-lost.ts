@@ -2,9 +2,9 @@ import { nodeLost, nodeReady, nodeRetired } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { fence } from "./fragments/fence.ts";
-import { askIfFoundOff, collectEvidence, makeSure } from "./fragments/lost.ts";
+import { askIfFoundOff, collectEvidence, verifyLoss } from "./fragments/lost.ts";
 import { stayOff, switchOn } from "./fragments/power.ts";
-import { noteBefore, proveReturned, uncordon, welcomeBack } from "./fragments/service.ts";
+import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
 
 /**
  * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC, bring it back and check it. If that is not
@@ -28,8 +28,8 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { incident, machine, openedAt } = event.data;
     if (await step.waitFor("give it a chance to return", nodeReady, { within: ports.inventory.patience(machine) }))
-      return welcomeBack(machine, step, ports);
-    if ((await makeSure(machine, incident, step, ports)) === "returned") return welcomeBack(machine, step, ports);
+      return returnToService(machine, step, ports);
+    if ((await verifyLoss(machine, incident, step, ports)) === "returned") return returnToService(machine, step, ports);
 
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);

@@ -52,7 +52,7 @@ export const actsAtOnce = (type: string | undefined): boolean => type !== undefi
  * @param options.type the event's type, which says whether it takes effect at once
  * @param options.asks what a person will be asked
  */
-export async function tell(
+export async function showAccepted(
   shell: Shell,
   what: string,
   accepted: Accepted,

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
 import { listed, lookAtEach } from "#events";
-import { type Accepted, actsAtOnce, showPlan, tell } from "./accepted.ts";
+import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { chooseMachines, type GroupOptions } from "./scope.ts";
 import type { Shell } from "./shell.ts";
@@ -15,10 +15,10 @@ export interface Sending {
 }
 
 /** Adds the options of `Sending` to a command. */
-export const sendingOptions = (command: Command): Command => goingOptions(command.option("--reason <text>", "why"));
+export const sendingOptions = (command: Command): Command => planAndWaitOptions(command.option("--reason <text>", "why"));
 
 /** Adds the options of `Sending` to a command, except the reason, which some events do not have. */
-export const goingOptions = (command: Command): Command =>
+export const planAndWaitOptions = (command: Command): Command =>
   command
     .option("--plan", "show what would be done, and do nothing")
     .option("--wait", "follow it until it has finished or waits for a person");
@@ -39,7 +39,7 @@ export async function send(
   const body = { type, data: { ...present(event.data), ...present({ reason }) } };
   if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", body), type);
   const accepted = await shell.client.post<Accepted>("/v1/events", body);
-  return tell(shell, what, accepted, { wait, type, ...(asks !== undefined && { asks }) });
+  return showAccepted(shell, what, accepted, { wait, type, ...(asks !== undefined && { asks }) });
 }
 
 const present = (data: Readonly<Record<string, unknown>>) =>

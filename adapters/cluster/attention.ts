@@ -19,7 +19,7 @@ const missingMs = 60_000;
  * uncordon`.
  */
 function createMarkCleanup(
-  runtime: RuntimeContext,
+  runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "site">,
   placeOf: (machine: string) => Place | undefined,
 ): (nodes: readonly NodeView[]) => Promise<void> {
   const { clock, ledger, site } = runtime;

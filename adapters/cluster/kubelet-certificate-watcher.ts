@@ -10,7 +10,7 @@ const prefix = "system:node:";
  */
 export function watchServing(options: {
   cluster: Pick<Cluster, "servingRequests">;
-  runtime: RuntimeContext;
+  runtime: Pick<RuntimeContext, "bus" | "clock" | "log" | "site">;
   inventory: { byNode(node: string): { readonly name: string } | undefined };
   /** Default 10 seconds. */
   everyMs?: number;

@@ -25,7 +25,7 @@ export interface StorePlace {
 }
 
 /** Checks the folder of a store's file. Creates nothing. */
-export function lookAtPlace(path: string): StorePlace {
+export function inspectStoreFolder(path: string): StorePlace {
   let folder = dirname(path);
   while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
   const { bavail, bsize, type } = statfsSync(folder);

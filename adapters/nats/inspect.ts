@@ -3,9 +3,9 @@ import type { NatsAddress } from "./dial.ts";
 import { BUCKETS, checkBucket } from "./kv.ts";
 import { type Link, openLink } from "./link.ts";
 import { bucketName, streamName } from "./names.ts";
-import { lookAtRights, type NatsRights } from "./rights.ts";
+import { type NatsRights, probeRights } from "./rights.ts";
 import { type NatsStoreOptions, signerOf } from "./store.ts";
-import { checkServer, checkStream, configOf, lookAt, STREAMS } from "./streams.ts";
+import { checkServer, checkStream, configOf, STREAMS, streamInfo } from "./streams.ts";
 import { readSync, type SyncSetting } from "./sync.ts";
 
 /** The state of the NATS servers of a store. */
@@ -42,7 +42,7 @@ export interface NatsFound {
  *
  * @param options.keys the keys to read from the bucket `settings`
  */
-export async function lookAtNats(
+export async function inspectNats(
   options: Omit<NatsStoreOptions, "ackWaitMs"> & { replicas: number; keys: readonly string[]; signal: AbortSignal },
 ): Promise<NatsFound> {
   const { keys, replicas, signal, site } = options;
@@ -53,7 +53,7 @@ export async function lookAtNats(
     const { connect_urls: known = [], server_id: id = "", tls_required: encrypted = false, version = "" } = link.nc.info ?? {};
     const account = await link.ask("look at the account", () => link.jsm.getAccountInfo(), { repeatable: true });
     const limit = account.limits.max_storage;
-    const streams = await lookAtStreams(link, site, replicas);
+    const streams = await inspectStreams(link, site, replicas);
     const settings = await readSettings(link, site, [...keys, eventKeySetting]);
     const signer = signerOf(options);
     const foreignKey = attempt(() => checkEventKey(signer, settings.get(eventKeySetting)));
@@ -67,7 +67,7 @@ export async function lookAtNats(
       ...streams,
       usedBytes: account.storage,
       ...(limit > 0 && { limitBytes: limit }),
-      rights: await lookAtRights(link, options),
+      rights: await probeRights(link, options),
       sync: await readSync(options.servers, id, signal),
       signed: signer !== undefined,
       ...(foreignKey !== undefined && { foreignKey }),
@@ -79,7 +79,7 @@ export async function lookAtNats(
   }
 }
 
-async function lookAtStreams(link: Link, site: string, replicas: number) {
+async function inspectStreams(link: Link, site: string, replicas: number) {
   const unsafe: unknown[] = [];
   let present = 0;
   let clock: number | undefined;
@@ -88,7 +88,7 @@ async function lookAtStreams(link: Link, site: string, replicas: number) {
     ...BUCKETS.map((bucket) => ({ name: `KV_${bucketName(site, bucket)}`, bucket: bucketName(site, bucket) })),
   ];
   for (const one of wanted) {
-    const info = await lookAt(link, one.name);
+    const info = await streamInfo(link, one.name);
     if (!info) continue;
     present += 1;
     // Servers before 2.10 do not include the time in their response.
@@ -114,7 +114,7 @@ function attempt(check: () => void): unknown {
 async function readSettings(link: Link, site: string, keys: readonly string[]): Promise<ReadonlyMap<string, Json>> {
   const bucket = bucketName(site, "settings");
   const found = new Map<string, Json>();
-  if (!(await lookAt(link, `KV_${bucket}`))) return found;
+  if (!(await streamInfo(link, `KV_${bucket}`))) return found;
   for (const key of keys) {
     const query = { last_by_subj: `$KV.${bucket}.${key}` };
     const message = await link.ask(`read ${key}`, () => link.jsm.streams.getMessage(`KV_${bucket}`, query), { repeatable: true });
@@ -123,8 +123,8 @@ async function readSettings(link: Link, site: string, keys: readonly string[]): 
   return found;
 }
 
-/** Connects only to find out the rights of this login, and of clients without a login. Rejects as `lookAtNats` does. */
+/** Connects only to find out the rights of this login, and of clients without a login. Rejects as `inspectNats` does. */
 export async function askRights(address: NatsAddress, site: string): Promise<NatsRights> {
   const link = await openLink(address, `lightsout-${site}-rights`);
-  return lookAtRights(link, address).finally(() => link.close());
+  return probeRights(link, address).finally(() => link.close());
 }

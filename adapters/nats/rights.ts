@@ -11,9 +11,9 @@ export interface NatsRights {
 }
 
 /** Finds out the rights by sending test messages that nobody else receives. Servers before 2.10 do not report a client's permissions. */
-export async function lookAtRights({ nc }: Pick<Link, "nc">, { tls }: NatsAddress): Promise<NatsRights> {
+export async function probeRights({ nc }: Pick<Link, "nc">, { tls }: NatsAddress): Promise<NatsRights> {
   const everything = await arrives(nc, nc, createInbox("lightsout-doctor"));
-  const stranger = await connect({
+  const anonymous = await connect({
     // Use the same server, because a cluster takes a moment to pass a message from one server to another.
     servers: nc.getServer(),
     name: "lightsout-doctor, without a login",
@@ -21,11 +21,11 @@ export async function lookAtRights({ nc }: Pick<Link, "nc">, { tls }: NatsAddres
     reconnect: false,
     ...(tls && { tls: tls.ca ? { caFile: tls.ca } : {} }),
   }).catch(() => undefined);
-  if (!stranger) return { everything, anybody: false };
+  if (!anonymous) return { everything, anybody: false };
   try {
-    return { everything, anybody: await arrives(stranger, nc, createInbox(WORKERS_INBOX)) };
+    return { everything, anybody: await arrives(anonymous, nc, createInbox(WORKERS_INBOX)) };
   } finally {
-    await stranger.close();
+    await anonymous.close();
   }
 }
 

@@ -45,7 +45,7 @@ async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: 
   const { name } = wanted;
   for (const until = clock.mono() + KNOWN_WITHIN; ; await clock.sleep(200, closing)) {
     // Check the configuration that the server reports: old servers drop fields that they do not know.
-    const info = await lookAt(link, name);
+    const info = await streamInfo(link, name);
     if (info) {
       checkServer(where, link.nc.info?.version ?? "", info.config.num_replicas ?? 1);
       return checkStream(where, info.config, wanted);
@@ -60,7 +60,7 @@ async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: 
 }
 
 /** Returns `undefined` if the stream does not exist. During an election, this can also happen for a stream that was just created. */
-export function lookAt(link: Link, name: string) {
+export function streamInfo(link: Link, name: string) {
   const options = { repeatable: true, expected: [JetStreamApiCodes.StreamNotFound] };
   return link
     .ask(`look at stream ${name}`, () => link.jsm.streams.info(name), options)

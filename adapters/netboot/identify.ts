@@ -55,8 +55,8 @@ function find(index: Index, seen: Seen): Found {
   if (serial !== undefined && serials.some((one) => one !== serial)) return { why: `${name} has another serial` };
   const own = machine.macs.map(normaliseMac);
   if (own.length > 0 && macs.some((one) => !own.includes(one))) return { why: `${name} has no such MAC in the inventory` };
-  const said = (uuid !== undefined && uuids.length > 0) || (serial !== undefined && serials.length > 0);
-  return { machine, macAlone: !said && (uuid ?? serial) !== undefined };
+  const sentIdentity = (uuid !== undefined && uuids.length > 0) || (serial !== undefined && serials.length > 0);
+  return { machine, macAlone: !sentIdentity && (uuid ?? serial) !== undefined };
 }
 
 function indexOf(machines: readonly Bootable[]): Index {

@@ -10,7 +10,10 @@ export interface RefusedBoot {
 }
 
 /** Publishes that a client was refused to boot as an armed machine. */
-export async function tellRefused({ bus, log, site }: Pick<RuntimeContext, "bus" | "log" | "site">, refused: RefusedBoot): Promise<void> {
+export async function publishBootRefused(
+  { bus, log, site }: Pick<RuntimeContext, "bus" | "log" | "site">,
+  refused: RefusedBoot,
+): Promise<void> {
   const { address, machine, run, why } = refused;
   const id = stableId("boot refused", run, machine, address, why);
   await bus.publish(bootRefused, { machine, run, address, why }, { id, source: `lightsout/${site}/netboot` }).catch((error) => {

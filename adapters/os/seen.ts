@@ -29,7 +29,12 @@ export interface Seen {
 }
 
 /** Compares two states of a machine and publishes an event for each change. The first known state publishes nothing. */
-export async function tellChanges(machine: string, before: Seen | undefined, now: Seen, runtime: RuntimeContext): Promise<void> {
+export async function publishChanges(
+  machine: string,
+  before: Seen | undefined,
+  now: Seen,
+  runtime: Pick<RuntimeContext, "bus" | "claims" | "site">,
+): Promise<void> {
   if (!before) return;
   const { bus, site } = runtime;
   const source = `lightsout/${site}/talos`;

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { explain, keepLooking, lookAtEach, type RuntimeContext, type Stop, spread } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
-import { createSeen, type Seen, tellChanges } from "./seen.ts";
+import { createSeen, publishChanges, type Seen } from "./seen.ts";
 
 /** Number of machines that are checked in parallel. */
 const atOnce = 16;
@@ -14,7 +14,7 @@ const atOnce = 16;
 export function watchTalos(options: {
   talos: TalosMachines;
   machines: () => readonly string[];
-  runtime: RuntimeContext;
+  runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "site" | "store">;
   /** Machines with a declared configuration. Their running configuration is checked for changes too, which needs os:admin. */
   configs?: { has(machine: string): boolean };
   /** Default 30 seconds. */
@@ -36,7 +36,7 @@ export function watchTalos(options: {
     if (presence.is === "silent") return;
     const now =
       presence.is === "maintenance" ? { ...before, presence: "maintenance" as const } : await running(machine, os, before, signal);
-    await tellChanges(machine, before, now, runtime);
+    await publishChanges(machine, before, now, runtime);
     await seen.keep(machine, now);
     if (failing.delete(machine)) log.note("info", `Talos on ${machine} answers again`);
   };

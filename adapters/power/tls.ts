@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { buildConnector } from "undici";
 import { z } from "zod";
 import { DeviceError } from "#events";
-import { checkedConnector, lookAtServer } from "../server-certificate.ts";
+import { checkedConnector, fetchServerCertificate } from "../server-certificate.ts";
 import { flag, like, path, Refused, section, value } from "../values.ts";
 
 const pin = value(
@@ -101,7 +101,7 @@ export interface ShownCertificate {
  * Reads the certificate in a TLS handshake and disconnects. Sends, verifies and pins nothing. Rejects with a `DeviceError` (effect none),
  * which names `target`.
  */
-export async function lookAtCertificate(options: {
+export async function fetchBmcCertificate(options: {
   target: string;
   host: string;
   port: number;
@@ -110,7 +110,7 @@ export async function lookAtCertificate(options: {
 }): Promise<ShownCertificate> {
   const { host, legacy, port, signal, target } = options;
   try {
-    const { certificate: shown } = await lookAtServer({ host, port, ...(legacy ? oldTls : {}) }, signal);
+    const { certificate: shown } = await fetchServerCertificate({ host, port, ...(legacy ? oldTls : {}) }, signal);
     return {
       fingerprint: fingerprintOf(shown.fingerprint256),
       // Node returns `undefined` for an empty subject, although its types do not allow it.

@@ -4,7 +4,7 @@ import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
 import { judgeIdentity } from "#functions/guards/mod.ts";
 import type { MachineConfig } from "../schema.ts";
 import { type BmcScene, checkCertificate, unanswered } from "./certificate.ts";
-import { attended, broken, type Finding, failure, judgeClock, ok, warning } from "./check.ts";
+import { broken, type Finding, failure, judgeClock, ok, tryWithin, warning } from "./check.ts";
 
 /** The result if there is no certificate to check. */
 const noCertificate = { findings: [], trusted: true };
@@ -18,12 +18,15 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene): Promise
   const certificate = "tls" in bmc && !plain ? await checkCertificate(name, bmc, scene) : noCertificate;
   if (!certificate.trusted) return certificate.findings;
 
-  const state = await attended(withinMs, (signal) => powers.of(name).state(signal));
+  const state = await tryWithin(withinMs, (signal) => powers.of(name).state(signal));
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
   const { raw, state: power } = state.found;
-  const said = `${drivers[bmc.kind].name} at ${bmc.address} ${"user" in bmc ? `accepts the login of ${bmc.user}` : "answers"}; power ${raw}`;
+  const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "answers";
+  const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [
-    power === "unknown" ? warning("BMC", said, "Neither on nor off: run doctor again, or look at the machine") : ok("BMC", said),
+    power === "unknown"
+      ? warning("BMC", description, "Neither on nor off: run doctor again, or look at the machine")
+      : ok("BMC", description),
   ];
   if (plain)
     found.push(
@@ -31,7 +34,7 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene): Promise
     );
 
   const read = async <T>(what: string, work: (signal: AbortSignal) => Promise<T>, judge: (value: T) => readonly Finding[]) => {
-    const done = await attended(withinMs, work);
+    const done = await tryWithin(withinMs, work);
     found.push(...("found" in done ? judge(done.found) : [broken(what, done.error)]));
   };
   await read(

@@ -1,10 +1,10 @@
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers, portOf } from "#adapters/power/drivers.ts";
-import { lookAtCertificate } from "#adapters/power/tls.ts";
+import { fetchBmcCertificate } from "#adapters/power/tls.ts";
 import { DeviceError } from "#events";
 import { probe } from "../init/probe.ts";
 import type { OpenPowers } from "../powers.ts";
-import { attended, broken, type Finding, failure, judgeExpiry, ok, warning } from "./check.ts";
+import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
 type WithTls = Extract<AnyBmc, { readonly tls: unknown }>;
 
@@ -27,7 +27,7 @@ export async function checkCertificate(
 ): Promise<{ readonly findings: readonly Finding[]; readonly trusted: boolean }> {
   const { address: host, tls } = bmc;
   const { legacy } = tls;
-  const look = await attended(scene.withinMs, (signal) => lookAtCertificate({ target: name, host, port: portOf(bmc), legacy, signal }));
+  const look = await tryWithin(scene.withinMs, (signal) => fetchBmcCertificate({ target: name, host, port: portOf(bmc), legacy, signal }));
   if ("error" in look) return { findings: [await unanswered(bmc, look.error, scene.withinMs)], trusted: false };
   const { fingerprint, validTo } = look.found;
   scene.saw(name, fingerprint);
@@ -65,7 +65,7 @@ export async function unanswered({ address, kind, port }: AnyBmc, error: unknown
   const finding = broken("BMC", error);
   const answered = error instanceof DeviceError && !["LO_BMC_UNREACHABLE", "LO_BMC_PROTOCOL", "LO_BMC_TIMEOUT"].includes(error.code);
   if (answered) return finding;
-  const answering = await attended(withinMs, (signal) => probe(address, { port, signal }));
+  const answering = await tryWithin(withinMs, (signal) => probe(address, { port, signal }));
   if ("error" in answering) return finding;
   const { answers, notDriven } = answering.found;
   const other = answers.find((answer) => answer.kind !== kind);

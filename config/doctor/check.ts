@@ -16,7 +16,7 @@ export function broken(name: string, error: unknown): Finding {
 }
 
 /** Runs `work` and returns its result or its error. Never throws, and stops waiting at most a second after `withinMs`. */
-export async function attended<Found>(
+export async function tryWithin<Found>(
   withinMs: number,
   work: (signal: AbortSignal) => Promise<Found>,
 ): Promise<{ readonly found: Found } | { readonly error: unknown }> {
@@ -35,7 +35,7 @@ export async function attended<Found>(
 
 /** Returns the findings of `work`. If it fails or hangs, that is the finding. */
 export async function findings(name: string, withinMs: number, work: (signal: AbortSignal) => Promise<readonly Finding[]>) {
-  const done = await attended(withinMs, work);
+  const done = await tryWithin(withinMs, work);
   return "found" in done ? done.found : [broken(name, done.error)];
 }
 

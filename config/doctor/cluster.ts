@@ -10,7 +10,7 @@ import {
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { systemClock } from "#events";
 import type { Config } from "../schema.ts";
-import { attended, broken, type Finding, failure, judgeClock, judgeExpiry, ok, warning } from "./check.ts";
+import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
 /** The state of the cluster. `nodes` is absent if the cluster did not answer. */
 export interface ClusterSeen {
@@ -68,7 +68,7 @@ async function look(
   login: Finding[],
   scene: { withinMs: number; now: () => number },
 ): Promise<ClusterSeen> {
-  const version = await attended(scene.withinMs, (signal) => Promise.all([cluster.version(signal), cluster.now(signal)]));
+  const version = await tryWithin(scene.withinMs, (signal) => Promise.all([cluster.version(signal), cluster.now(signal)]));
   if ("error" in version) return { findings: [...login, broken("API", version.error)], now: scene.now() };
   const [tag, serverTime] = version.found;
   const now = serverTime ?? scene.now();
@@ -76,8 +76,8 @@ async function look(
     ok("API", `Kubernetes ${tag} answers`),
     ...(serverTime === undefined ? [] : [judgeClock("the API server", serverTime, scene.now())]),
   ];
-  const may = await attended(scene.withinMs, (signal) => checkPermissions(config, cluster, signal));
-  const nodes = await attended(scene.withinMs, (signal) => cluster.nodes(signal));
+  const may = await tryWithin(scene.withinMs, (signal) => checkPermissions(config, cluster, signal));
+  const nodes = await tryWithin(scene.withinMs, (signal) => cluster.nodes(signal));
   const rights = "found" in may ? may.found : broken("permissions", may.error);
   if ("error" in nodes) return { findings: [...login, ...api, rights, broken("Nodes", nodes.error)], now };
   return { findings: [...login, ...api, rights, describeNodes(nodes.found)], nodes: nodes.found, now };

@@ -7,7 +7,7 @@ import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { checkBmc } from "./bmc.ts";
-import { attended, broken, type Finding, findings, ok } from "./check.ts";
+import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
 import type { StoreSeen } from "./nats.ts";
@@ -86,7 +86,7 @@ async function storeOf(
   config: Config,
   { now, running, withinMs }: { running: Awaited<ReturnType<typeof findRunning>>; withinMs: number; now: () => number },
 ): Promise<StoreSeen> {
-  const done = await attended(withinMs, (signal) =>
+  const done = await tryWithin(withinMs, (signal) =>
     checkStore(config, { site: config.site, machines: config.machines.map(({ name }) => name), running, now, signal }),
   );
   return "found" in done ? done.found : { findings: [broken("store", done.error)], pinned: undefined };

@@ -1,4 +1,4 @@
-import { askRights, lookAtNats, type NatsFound, type NatsRights } from "#adapters/nats/mod.ts";
+import { askRights, inspectNats, type NatsFound, type NatsRights } from "#adapters/nats/mod.ts";
 import type { RuntimeLog } from "#events";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { StoreConfig } from "../schema.ts";
@@ -29,7 +29,7 @@ type NatsStore = Extract<StoreConfig, { kind: "nats" }>;
 export async function checkNats(store: NatsStore, { machines, now, signal, site }: Asked): Promise<StoreSeen> {
   try {
     const keys = machines.map(pinKey);
-    const found = await lookAtNats({ ...natsAddress(store), site, replicas: store.replicas, keys, signal, patienceMs: 5000 });
+    const found = await inspectNats({ ...natsAddress(store), site, replicas: store.replicas, keys, signal, patienceMs: 5000 });
     const clock = found.clock === undefined ? [] : [judgeClock("the NATS server", found.clock, now())];
     return {
       findings: [

@@ -36,7 +36,7 @@ export function listenOf({ http }: Config, given: string | undefined): Listen {
   return read?.success ? read.data : http.listen;
 }
 
-type Said = Partial<NonNullable<Running["about"]>> & { readonly ok?: unknown; readonly code?: unknown };
+type HealthBody = Partial<NonNullable<Running["about"]>> & { readonly ok?: unknown; readonly code?: unknown };
 
 /** Looks for a running Lightsout at an address of this host. Returns `undefined` if there is none. Never rejects. */
 export async function findRunning(
@@ -50,9 +50,9 @@ export async function findRunning(
   try {
     const certificate = secure ? await readCertificate(tls) : undefined;
     const pinned = certificate ? createPinnedFetch(fingerprintOf(certificate)) : fetch;
-    const ask = async (path: string, headers = {}): Promise<Said> => {
+    const ask = async (path: string, headers = {}): Promise<HealthBody> => {
       const answer = await pinned(url + path, { headers, signal: AbortSignal.timeout(5000), redirect: "error" });
-      return ((await answer.json()) as Said | null) ?? {};
+      return ((await answer.json()) as HealthBody | null) ?? {};
     };
     const brief = await ask("/healthz");
     if (typeof brief.ok !== "boolean") return undefined;

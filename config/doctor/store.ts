@@ -1,4 +1,4 @@
-import { inspectStore, lookAtPlace, type StorePlace } from "#adapters/embedded/mod.ts";
+import { inspectStore, inspectStoreFolder, type StorePlace } from "#adapters/embedded/mod.ts";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { Config } from "../schema.ts";
 import { broken, type Finding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
@@ -11,7 +11,7 @@ export function checkStore({ store }: Pick<Config, "store">, asked: Asked): Prom
 }
 
 async function checkEmbedded(path: string, asked: Asked): Promise<StoreSeen> {
-  const place = lookAtPlace(path);
+  const place = inspectStoreFolder(path);
   const { findings, pinned } = readEmbedded(path, asked);
   return { findings: [checkPlace(path, place), checkDiskSpace(place), ...findings], pinned };
 }
@@ -67,8 +67,8 @@ function readEmbedded(path: string, { machines, running, site }: Asked): StoreSe
       return seen(failure("file", `${whose} has it open, and no Lightsout answers at the address of this configuration`, todo));
     }
     const { detail, ok: well } = running.about.store;
-    const said = `${whose} has it open, so it was not read; the Lightsout at ${running.url} says: ${detail}`;
-    return seen(well ? ok("file", said) : failure("file", said, "See the log of that Lightsout"));
+    const description = `${whose} has it open, so it was not read; the Lightsout at ${running.url} says: ${detail}`;
+    return seen(well ? ok("file", description) : failure("file", description, "See the log of that Lightsout"));
   } catch (error) {
     return seen(broken("file", error));
   }

@@ -5,7 +5,7 @@ import { compareIdentity } from "#events";
 import { machinesOf } from "../machines.ts";
 import { addressesOf, openTalos } from "../os.ts";
 import type { Config, MachineConfig } from "../schema.ts";
-import { attended, broken, type Finding, failure, judgeExpiry, ok, warning } from "./check.ts";
+import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 
 /** The result of reading the talosconfig. */
@@ -49,7 +49,7 @@ export function openTalosFor(
 
 /** Checks that a machine's Talos answers, accepts the login, and runs on the expected machine. */
 export async function checkTalos(machine: MachineConfig, all: TalosMachines, withinMs: number): Promise<readonly Finding[]> {
-  const done = await attended(withinMs, async (signal) => {
+  const done = await tryWithin(withinMs, async (signal) => {
     const talos = all.of(machine.name);
     const { is, seen } = await talos.presence(signal);
     if (is === "silent")

@@ -37,7 +37,7 @@ const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
   kinds.flatMap(({ driver }) => Object.entries(driver.keys).map(atOneLevel)),
 );
 
-/** `bmc` as written, of a machine, of a pool and in `defaults`. What is missing at one level may stand at another. */
+/** `bmc` as written, of a machine, of a pool and in `defaults`. What is missing at one level may be given at another. */
 export const writtenBmc = section({ kind, ...keys });
 
 /**

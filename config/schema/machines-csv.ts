@@ -13,7 +13,7 @@ const mostColumns = 1000;
 /** Enough for fifty thousand machines. */
 const limit = { most: 16 * 1_048_576, example: "Name a file with one line for each machine" };
 const firstLine = "The first line names the columns: name, and other keys of a machine such as serial or bmc.address";
-const stranger = "Name it like a key of a machine, such as serial or bmc.address, or leave the column out";
+const unknownColumnFix = "Name it like a key of a machine, such as serial or bmc.address, or leave the column out";
 
 type Refuse = (offset: number, path: string, message: string, fix: string) => undefined;
 
@@ -131,7 +131,7 @@ function readHeader({ cells, starts }: Row, refuse: Refuse): Columns | undefined
     const twice = first.get(name) !== index;
     if (column && column.kind !== "map" && !twice) return column;
     const near = nearest(name, all.map(nameOf), 1)[0];
-    const fix = twice ? "Remove one of them" : near === undefined ? stranger : `Did you mean ${near}?`;
+    const fix = twice ? "Remove one of them" : near === undefined ? unknownColumnFix : `Did you mean ${near}?`;
     refuse(starts[index] ?? 0, cells[index] ?? "", twice ? "The column is given twice" : `${shown(cells[index])} is not a known key`, fix);
     return null;
   });

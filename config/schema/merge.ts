@@ -36,7 +36,7 @@ export interface MachineConfig {
 }
 
 /** The settings that a machine inherits. */
-export interface Above {
+export interface Inherited {
   readonly defaults: MachineDefaults;
   /** Absent if nothing is written about the machine's pool. */
   readonly pool: Pool | undefined;
@@ -51,7 +51,7 @@ const usualBootTime = (gpus: number): Duration => (gpus > 0 ? "10m" : "5m");
 /** Merges a machine with the values of its pool, then of `defaults`, then the built-in defaults. The most specific value wins. */
 export function mergeMachine(
   written: WrittenMachine,
-  above: Above,
+  above: Inherited,
   report: (finding: Omit<Finding, "path"> & { path: string[] }) => void,
 ): MachineConfig {
   const { defaults, pool: shared } = above;

@@ -135,7 +135,7 @@ export function namedFiles(config: Config): readonly NamedFile[] {
 }
 
 /** Reports files that the configuration names if they are required at the start but missing, or if other users can change them. */
-export function fileTroubles(config: Config): readonly Finding[] {
+export function fileProblems(config: Config): readonly Finding[] {
   return namedFiles(config).flatMap(({ at, kind, needed, path, what, writers }): Finding[] => {
     if (needed === "start" && !isThere(path, kind)) {
       const fix = "Correct the path; it is relative to the folder of this file";

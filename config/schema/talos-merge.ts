@@ -72,10 +72,10 @@ export function mergeTalos(
  * describe its content.
  */
 function chooseSchematic(all: readonly SharedTalos[], own: WrittenTalos | undefined, report: Report): KnownSchematic | undefined {
-  const said = all.findLast((one) => one.schematic !== undefined || one.extensions !== undefined);
-  if (!said) return undefined;
-  const { extensions, schematic } = said;
-  const where = ["talos", ...(said === own ? ["extensions"] : [])];
+  const declaring = all.findLast((one) => one.schematic !== undefined || one.extensions !== undefined);
+  if (!declaring) return undefined;
+  const { extensions, schematic } = declaring;
+  const where = ["talos", ...(declaring === own ? ["extensions"] : [])];
   if (schematic) {
     if (extensions && schematic.extensions) {
       report({ path: where, message: "The schematic is given in full, and extensions are listed too", fix: "List them in the schematic" });

@@ -1,7 +1,7 @@
 # What Lightsout may do in the cluster, and nothing more. Make a kubeconfig for this account with:
 #   kubectl apply -f rbac.yaml
 #   kubectl -n kube-system create token lightsout --duration=8760h
-# Only with `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too.
+# With `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too.
 #
 # The manifests of a new cluster's network are applied as its administrator, with the kubeconfig that Talos hands out: no role of this cluster can
 # be there before.
@@ -18,11 +18,11 @@ metadata:
 rules:
   # Cordons, taints, and the labels and taints that lightsout.yaml declares.
   - { apiGroups: [""], resources: [nodes], verbs: [get, list, watch, patch] }
-  # What runs on a machine, what of it is on its disks, and whether others have room.
+  # To find the pods of a machine and their local volumes, and to check that they fit on other machines.
   - { apiGroups: [""], resources: [pods, persistentvolumes], verbs: [list] }
   - { apiGroups: [""], resources: [pods/eviction], verbs: [create] }
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list] }
-  # How the storage is, before a machine is taken away. Without `storage: none` it is asked for, also where there is none.
+  # To check the storage before a machine is taken down. Needed even without Ceph or Longhorn, unless `storage: none` is set.
   - { apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list] }
   - { apiGroups: [longhorn.io], resources: [volumes, engines], verbs: [list] }
   # Which kubelets wait for a serving certificate.
@@ -36,7 +36,7 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: lightso
 subjects:
   - { kind: ServiceAccount, name: lightsout, namespace: kube-system }
 ---
-# Signs of life: kubelets renew their leases here. Those of other namespaces are elections.
+# Signs of life: kubelets renew their leases here. Leases in other namespaces are for leader elections.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -61,9 +61,9 @@ export function keepAttention(options: {
   let known = new Set<string>();
   let troubles = new Set<string>();
   const trouble = (what: string, error: unknown) => {
-    const said = `${what}: ${explain(error)}`;
-    if (!known.has(said)) log.note("warn", said);
-    troubles.add(said);
+    const message = `${what}: ${explain(error)}`;
+    if (!known.has(message)) log.note("warn", message);
+    troubles.add(message);
     return undefined;
   };
 
@@ -79,13 +79,13 @@ export function keepAttention(options: {
     if (workers[0] !== runtime.worker()) return;
     const entries = await listed();
     const ids = new Set(entries.map(({ id }) => id));
-    const said = new Set(entries.flatMap(({ source }) => source ?? []));
+    const listedSources = new Set(entries.flatMap(({ source }) => source ?? []));
     for (const { find, lasting, name } of sources) {
       const found = await find().catch((error: unknown) => trouble(`cannot find out what needs a person (${name})`, error));
       const current = found && lasting(found, ids);
-      if (current && (current.length > 0 || said.has(name))) await attention.settle(name, current);
+      if (current && (current.length > 0 || listedSources.has(name))) await attention.settle(name, current);
     }
-    const gone = [...said].filter((name) => name.startsWith(ofWorker) && !workers.includes(name.slice(ofWorker.length)));
+    const gone = [...listedSources].filter((name) => name.startsWith(ofWorker) && !workers.includes(name.slice(ofWorker.length)));
     for (const name of gone) await attention.settle(name, []);
   };
 

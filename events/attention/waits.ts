@@ -117,13 +117,13 @@ const holdMs = 72 * 3_600_000;
 /** Freezes and holds that keep something waiting, or may have been forgotten. */
 function ofPeople(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] {
   const { freeze, holds, now } = site;
-  const entriesFor = (id: string, said: Pick<Hold, "since" | "until">, longMs: number): Omit<Found, "what" | "commands">[] => {
+  const entriesFor = (id: string, setting: Pick<Hold, "since" | "until">, longMs: number): Omit<Found, "what" | "commands">[] => {
     const runs = waits.get(id)?.runs ?? [];
-    const forgotten = said.until === undefined && now - Date.parse(said.since) >= longMs;
+    const forgotten = setting.until === undefined && now - Date.parse(setting.since) >= longMs;
     if (runs.length === 0 && !forgotten) return [];
     const machines = machinesOf(runs, site);
     const why = runs.length === 0 ? {} : { why: `It keeps ${listed(runs.map(nameOf))} waiting` };
-    return [{ id, machines, severity: severityOf(machines, site), ...why, since: said.since, afterMs: forgotten ? 0 : patienceMs }];
+    return [{ id, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs }];
   };
   return [
     ...(freeze ? entriesFor("freeze", freeze, freezeMs) : []).map((found) => {
@@ -131,9 +131,9 @@ function ofPeople(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] 
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;
-      const said = { what: `${hold.by} holds ${whom}: ${hold.reason}`, commands: [`lightsout release ${whom}`] };
+      const texts = { what: `${hold.by} holds ${whom}: ${hold.reason}`, commands: [`lightsout release ${whom}`] };
       // Never urgent: whoever set the hold is working on the machines and knows their state.
-      return entriesFor(idOf(hold), hold, holdMs).map((found) => ({ ...found, ...said, severity: "normal" as const }));
+      return entriesFor(idOf(hold), hold, holdMs).map((found) => ({ ...found, ...texts, severity: "normal" as const }));
     }),
   ];
 }

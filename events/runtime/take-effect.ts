@@ -33,8 +33,8 @@ export async function takeEffect(
     const why = reason ?? definition.type;
     const want = definition.intends;
     const acting = runtime.specs.some((spec) => spec.on.type === definition.type && spec.acts.length > 0);
-    const { id: event, ...said } = about;
-    await ledger.change(key, (now) => setDesired(now, { want, why, since, event, ...said }, acting));
+    const { id: event, ...orderedBy } = about;
+    await ledger.change(key, (now) => setDesired(now, { want, why, since, event, ...orderedBy }, acting));
     if (want === "on") await incidents.resume(key);
   } else if (is(freezeRequested, data)) await settings.setFreeze({ reason: data.reason, by: about.by, since });
   else if (is(freezeReleased, data)) {

@@ -5,7 +5,7 @@ import { type Stage, stagesOf } from "../rules/stages.ts";
 import { endsOf } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 
-type Coming = Pick<Ports, "inventory" | "power" | "os" | "talos" | "restrictions" | "childRuns" | "policy">;
+type ColdStartPorts = Pick<Ports, "inventory" | "power" | "os" | "talos" | "restrictions" | "childRuns" | "policy">;
 
 /** What to do after a blackout, as shown to a person. */
 export type ColdPlan = {
@@ -17,7 +17,7 @@ export type ColdPlan = {
 };
 
 /** Finds the machines that are off and may be switched on, in the order in which they come back. */
-export async function planColdStart(ports: Coming, signal: AbortSignal): Promise<ColdPlan> {
+export async function planColdStart(ports: ColdStartPorts, signal: AbortSignal): Promise<ColdPlan> {
   const machines = ports.inventory.machines();
   const found = new Map(await Promise.all(machines.map(async ({ name }) => [name, await stateOf(name, ports, signal)] as const)));
   const off = (name: string) => found.get(name)?.is === "off";
@@ -31,7 +31,7 @@ export async function planColdStart(ports: Coming, signal: AbortSignal): Promise
 
 type Found = { readonly is: "off" | "on" | "left"; readonly why: string };
 
-async function stateOf(machine: string, ports: Coming, signal: AbortSignal): Promise<Found> {
+async function stateOf(machine: string, ports: ColdStartPorts, signal: AbortSignal): Promise<Found> {
   const against = await ports.restrictions.against(machine);
   if (against !== undefined) return { is: "left", why: against };
   try {
@@ -51,7 +51,7 @@ const childOf = (machine: string) => `switch ${machine} on`;
  * Starts a power-on run for each machine of a stage, one after another. Skips machines that were restricted in the meantime, and returns
  * the others.
  */
-export async function switchOn(machines: readonly string[], step: Step, ports: Coming): Promise<string[]> {
+export async function switchOn(machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<string[]> {
   const started: string[] = [];
   for (const machine of machines) {
     const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.against(machine)) ?? null);
@@ -67,7 +67,7 @@ export async function switchOn(machines: readonly string[], step: Step, ports: C
  * Waits until every machine of a stage answers or its run has failed, but no longer than the slowest boot may take. Then the next stage
  * starts anyway: a worker's Talos, for example, answers only once a control plane does.
  */
-export async function comeUp(stage: Stage, machines: readonly string[], step: Step, ports: Coming): Promise<void> {
+export async function waitForStage(stage: Stage, machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<void> {
   if (machines.length === 0) return;
   const within = longest(
     machines.map((machine) => (stage.etcd ? bootPatience(machine, ports) : ports.inventory.machine(machine).bootTime)),
@@ -86,7 +86,7 @@ export async function comeUp(stage: Stage, machines: readonly string[], step: St
 
 type Progress = { readonly settled: boolean; readonly seen: string };
 
-async function progressOf(machine: string, step: Step, ports: Coming, signal: AbortSignal): Promise<Progress> {
+async function progressOf(machine: string, step: Step, ports: ColdStartPorts, signal: AbortSignal): Promise<Progress> {
   const ended = await ports.childRuns.ended(step.self.run, childOf(machine), powerOnRequested);
   if (ended && ended.status !== "ok") return { settled: true, seen: `${ended.status}: ${ended.reason}` };
   const answering = (await ports.os.signsOfLife(machine, signal)).find(({ answered }) => answered);
@@ -99,7 +99,7 @@ async function progressOf(machine: string, step: Step, ports: Coming, signal: Ab
  * Waits until all etcd voters serve, or a majority once the timeout is over, before anything else is switched on. Without a majority a
  * person is asked.
  */
-export async function etcdServes(step: Step, ports: Coming): Promise<void> {
+export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<void> {
   const within = longest(
     ports.inventory.machines().flatMap(({ name, role }) => (role === "control-plane" ? bootPatience(name, ports) : [])),
   );
@@ -123,7 +123,7 @@ export async function etcdServes(step: Step, ports: Coming): Promise<void> {
 }
 
 /** Waits for all machines that were switched on. Throws and names those that have not come back. */
-export async function allBack(machines: readonly string[], step: Step, ports: Coming): Promise<void> {
+export async function allBack(machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<void> {
   const children = machines.map((machine) => ({ name: childOf(machine), event: powerOnRequested }));
   const ends = await endsOf("everybody is back", children, "2h", step, ports);
   const missing = machines.flatMap((machine) => {

@@ -47,7 +47,7 @@ export async function planKubernetes(to: string, ports: Upgrading, signal: Abort
   if (unlisted) refuse(`the control plane ${unlisted.name} is not in the inventory`);
   const found = await inTens(
     nodes.filter(({ machine }) => machine !== undefined),
-    (node) => lookAt(node, ports, signal),
+    (node) => inspectMachine(node, ports, signal),
   );
   const controlPlanes = found.filter(({ controlPlane }) => controlPlane);
   if (controlPlanes.length === 0) refuse("no control plane of the cluster is in the inventory");
@@ -85,7 +85,7 @@ async function stepsOf(found: readonly Found[], to: string, ports: Upgrading, si
   return [...servers, ...proxies.flat(), ...steps.slice(servers.length)];
 }
 
-async function lookAt(node: NodeView, ports: Upgrading, signal: AbortSignal): Promise<Found> {
+async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSignal): Promise<Found> {
   const { name, role } = ports.inventory.machine(node.machine ?? "");
   const parts = new Map((await ports.cluster.components(name, signal)).map(({ component, version }) => [component, version]));
   const about = {

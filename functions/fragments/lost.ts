@@ -9,7 +9,12 @@ import { confirmLost, ofBmc } from "../lost.ts";
  *
  * @param incident the incident, if Lightsout itself saw the machine disappear
  */
-export async function makeSure(machine: string, incident: string | undefined, step: Step, ports: ProbePorts): Promise<"lost" | "returned"> {
+export async function verifyLoss(
+  machine: string,
+  incident: string | undefined,
+  step: Step,
+  ports: ProbePorts,
+): Promise<"lost" | "returned"> {
   const look = (signal: AbortSignal) => confirmLost(machine, ports, signal, incident !== undefined);
   const sure = await step.until(
     "nothing on it answers",

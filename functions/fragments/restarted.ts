@@ -1,7 +1,7 @@
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
 
-type Looking = Pick<Ports, "cluster" | "history">;
+type RestartPorts = Pick<Ports, "cluster" | "history">;
 
 const byItself = "by itself or by somebody at the machine";
 
@@ -20,7 +20,7 @@ export const isFulfilled = (seen: string): boolean => seen.startsWith(since);
  *
  * @param order its position among all events, and the boot id that the machine had then, if it was known
  */
-export function startedSince(machine: string, order: { position: number; bootId: string | null }, ports: Looking): StartedSince {
+export function startedSince(machine: string, order: { position: number; bootId: string | null }, ports: RestartPorts): StartedSince {
   return async (signal) => {
     const last = await ports.history.started(machine);
     if (last && last.position >= order.position) return `${since} by ${last.function} (run ${last.run})`;

@@ -8,7 +8,10 @@ import { isServing } from "./service.ts";
 import { runningNow } from "./talos.ts";
 import { demandFit, isThere, notStartedCold, targetOf } from "./upgraded.ts";
 
-type Rolling = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy">;
+type RolloutPorts = Pick<
+  Ports,
+  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy"
+>;
 
 /** What a rollout will do, as shown to a person. */
 export type RolloutPlan = {
@@ -35,7 +38,7 @@ const perMachine: Duration = "26h";
  */
 export async function planRollout(
   { pool, version }: { readonly pool?: string | undefined; readonly version?: string | undefined },
-  ports: Rolling,
+  ports: RolloutPorts,
   signal: AbortSignal,
 ): Promise<RolloutPlan> {
   const machines = ports.inventory.machines().filter((machine) => pool === undefined || machine.pool === pool);
@@ -67,7 +70,7 @@ interface State {
   readonly to: string;
 }
 
-async function stateOf(machine: string, version: string | undefined, ports: Rolling, signal: AbortSignal): Promise<State> {
+async function stateOf(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<State> {
   const state = (is: State["is"], why = "", from = "", to = ""): State => ({ is, why, from, to });
   if (!ports.configs.has(machine)) return state("left", "its Talos is not declared");
   const against = (await ports.restrictions.against(machine)) ?? namedOnly(machine, ports);
@@ -84,7 +87,7 @@ async function stateOf(machine: string, version: string | undefined, ports: Roll
 }
 
 /** Why the machine is upgraded only if a person repeats its name to confirm. */
-function namedOnly(machine: string, { inventory }: Rolling): string | undefined {
+function namedOnly(machine: string, { inventory }: RolloutPorts): string | undefined {
   const { carriesLightsout, role } = inventory.machine(machine);
   const command = `lightsout upgrade ${machine} --confirm ${machine}`;
   if (carriesLightsout) return `it runs Lightsout: ${command}`;
@@ -95,7 +98,7 @@ function namedOnly(machine: string, { inventory }: Rolling): string | undefined 
 /**
  * Upgrades the machines one after another. Stops at the first failure, and reports which machines were upgraded and which were not started.
  */
-export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rolling): Promise<void> {
+export async function rollOut({ order }: RolloutPlan, step: Step, ports: RolloutPorts): Promise<void> {
   const done: Planned[] = [];
   const canaries: Planned[] = [];
   for (const [index, next] of order.entries()) {
@@ -134,7 +137,7 @@ const list = (names: readonly string[]): string => (names.length === 0 ? "none" 
  * Waits until storage, etcd and the machines upgraded before are healthy, before the next machine is taken down. Returns what is still
  * unhealthy after the timeout.
  */
-async function waitUntilFit(next: Planned, done: readonly Planned[], step: Step, ports: Rolling): Promise<string | undefined> {
+async function waitUntilFit(next: Planned, done: readonly Planned[], step: Step, ports: RolloutPorts): Promise<string | undefined> {
   const fit = async (signal: AbortSignal) => ((await unfitness(next, done, ports, signal)) === undefined ? true : undefined);
   const well = await step.until(`all is well before ${next.machine}`, fit, { every: "15s", within: "1h", planned: true });
   if (well) return undefined;
@@ -142,7 +145,7 @@ async function waitUntilFit(next: Planned, done: readonly Planned[], step: Step,
   return (await step.read(`what stands before ${next.machine}`, async (signal) => (await why(signal)) ?? null)) ?? undefined;
 }
 
-async function unfitness(next: Planned, done: readonly Planned[], ports: Rolling, signal: AbortSignal): Promise<string | undefined> {
+async function unfitness(next: Planned, done: readonly Planned[], ports: RolloutPorts, signal: AbortSignal): Promise<string | undefined> {
   const { healthy, why } = await ports.storage.health(signal);
   if (!healthy) return `storage is not healthy: ${why}`;
   if (next.role === "control-plane") {
@@ -155,7 +158,7 @@ async function unfitness(next: Planned, done: readonly Planned[], ports: Rolling
 }
 
 /** Whether a canary is still healthy, in the same boot, at the end of the soak time. */
-async function soaked({ machine, to }: Planned, step: Step, ports: Rolling): Promise<boolean> {
+async function soaked({ machine, to }: Planned, step: Step, ports: RolloutPorts): Promise<boolean> {
   const healthy = async (signal: AbortSignal, boot?: string) => {
     const [now, node] = await Promise.all([runningNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
     const runs = now.version === to && now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;

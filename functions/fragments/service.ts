@@ -226,7 +226,7 @@ export async function untaint(machine: string, step: Step, ports: Serving): Prom
 }
 
 /** Clears what earlier runs left on a machine that came back by itself, once it serves. What remains is reported to people. */
-export async function welcomeBack(machine: string, step: Step, ports: Switching & Pick<Ports, "netboot">): Promise<void> {
+export async function returnToService(machine: string, step: Step, ports: Switching & Pick<Ports, "netboot">): Promise<void> {
   if (step.self.marks.length === 0 || !(await untilItServes(machine, step, ports, "5s"))) return;
   await clearNextStart(machine, step, ports);
   await untaint(machine, step, ports);

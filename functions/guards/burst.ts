@@ -20,7 +20,7 @@ const begun = "recoveries";
 const beforeMs = 3_600_000;
 
 /** How the recovery of another machine of the same burst went. */
-type Became =
+type RecoveryOutcome =
   | { readonly is: "proven" }
   | { readonly is: "under-way" | "failed"; readonly why: string; readonly behind?: string }
   | undefined;
@@ -43,7 +43,7 @@ export function burstGuard(options: {
 
   const isNear = (one: number, other: number) => Math.abs(one - other) <= windowMs;
 
-  const became = async ({ machine: key, run }: Use, machine: string, lostAt: number, startedAt: number): Promise<Became> => {
+  const became = async ({ machine: key, run }: Use, machine: string, lostAt: number, startedAt: number): Promise<RecoveryOutcome> => {
     // Earlier versions did not store the machine.
     const name = key ?? (await runs.get(run))?.key;
     const other = name === undefined || name === machine ? undefined : await incident(name);

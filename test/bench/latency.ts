@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { createIpmiPower, createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/mod.ts";
 import type { Powers } from "#adapters/power/port.ts";
-import { greeter } from "#config/powers.ts";
+import { earlyLogin } from "#config/powers.ts";
 import { createWorker, defineEvent, type EventStore, systemClock } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { powerOn } from "#functions/fragments/power.ts";
@@ -68,7 +68,7 @@ async function runLatency(store: EventStore): Promise<{ packet: number[]; end: n
     functions: [spec],
     ports: { power: rack.powers },
     guards: () => [],
-    prepare: greeter(rack.powers),
+    prepare: earlyLogin(rack.powers),
     log: { fact: ({ key }, fact) => (fact.is === "finished" ? ends.arrived(key) : undefined), note: () => undefined },
   });
   await worker.start();

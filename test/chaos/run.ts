@@ -8,7 +8,7 @@ import { type StormOptions, storm } from "./storm.ts";
 
 /**
  * `npm run chaos -- --seed N --rounds R` (default 1,000): workers killed again and again, on the embedded store, on a NATS server and, where
- * a new enough one is installed, on three of which any one dies; and a fleet of BMCs behind bad lines. `--store` names one of them. Ends with
+ * its version allows it, on three of which any one dies; and a fleet of BMCs behind bad lines. `--store` names one of them. Ends with
  * one JSON line; exit code 0 when nothing was lost, doubled or stuck.
  */
 const programs = { nats: peer("nats-server") ?? "", newNats: process.env.NATS_SERVER_NEW ?? "" };

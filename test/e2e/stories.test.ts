@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { blank, type Story, tell } from "#config/demo-stories.ts";
+import { blank, playStory, type Story } from "#config/demo-stories.ts";
 import { healthy } from "#config/demo-story.ts";
 import { startLab } from "#config/lab.ts";
 
@@ -9,7 +9,7 @@ async function told(story: Story, options: { rollback?: boolean } = {}) {
   const lab = await startLab({ log, ...(story === "bootstrap" && { machines: blank }) });
   onTestFinished(() => lab.close());
   if (story !== "bootstrap") await healthy(lab);
-  const result = await tell(story, lab, { say: () => undefined, ...options });
+  const result = await playStory(story, lab, { say: () => undefined, ...options });
   // The rights in deploy/kubernetes are enough for it.
   expect(lab.rack.kube.forbidden).toEqual([]);
   return { lab, result };

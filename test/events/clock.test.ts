@@ -4,15 +4,15 @@ import { createFakeTime } from "#events/testing/mod.ts";
 
 const rig = () => {
   const clock = createFakeTime().clock();
-  return { clock, beat: createSharedTimer(clock, 1000) };
+  return { clock, timer: createSharedTimer(clock, 1000) };
 };
 
 test("every listener gets every tick until it leaves", async () => {
-  const { clock, beat } = rig();
+  const { clock, timer } = rig();
   const heard = { a: 0, b: 0 };
-  const leaveA = beat.join(() => void heard.a++);
+  const leaveA = timer.join(() => void heard.a++);
   await clock.sleep(500);
-  const leaveB = beat.join(() => void heard.b++);
+  const leaveB = timer.join(() => void heard.b++);
   await clock.sleep(600);
   expect(heard).toEqual({ a: 1, b: 1 });
   leaveA();
@@ -24,11 +24,11 @@ test("every listener gets every tick until it leaves", async () => {
 });
 
 test("a timer that had no listeners restarts with the next listener", async () => {
-  const { clock, beat } = rig();
-  beat.join(() => undefined)();
+  const { clock, timer } = rig();
+  timer.join(() => undefined)();
   await clock.sleep(900);
   let heard = 0;
-  const leave = beat.join(() => void heard++);
+  const leave = timer.join(() => void heard++);
   await clock.sleep(900);
   expect(heard).toBe(0);
   await clock.sleep(200);
@@ -37,13 +37,13 @@ test("a timer that had no listeners restarts with the next listener", async () =
 });
 
 test("a listener that leaves during a tick does not disturb the others", async () => {
-  const { clock, beat } = rig();
+  const { clock, timer } = rig();
   const heard: string[] = [];
-  const leaveFirst = beat.join(() => {
+  const leaveFirst = timer.join(() => {
     heard.push("first");
     leaveFirst();
   });
-  const leave = beat.join(() => void heard.push("second"));
+  const leave = timer.join(() => void heard.push("second"));
   await clock.sleep(2100);
   expect(heard).toEqual(["first", "second", "second"]);
   leave();

@@ -52,7 +52,7 @@ test("a hold that is placed after a mark was set makes the run wait, and the mar
 });
 
 /** The machine's marks in the ledger, and what people are told about them. */
-const standing = async ({ clock, runtime, world }: Rig, machine = "gpu-02") => {
+const marksOn = async ({ clock, runtime, world }: Rig, machine = "gpu-02") => {
   const { left, quarantine } = await runtime.ledger.of(machine);
   const stop = keepAttention({ runtime, placeOf: world.ports.inventory.machine, sources: {}, own: () => [] });
   await clock.sleep(1000);
@@ -81,11 +81,11 @@ test("a power-off during a recovery leaves the machine off without a quarantine,
   const { box, recovery, rig } = await fenced();
   expect((await order(rig, "off", { hard: true })).status).toBe("ok");
   expect(await rig.ended(recovery)).toBe("superseded");
-  expect(await standing(rig)).toEqual({ left: ["cordon", "out-of-service-taint"], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: ["cordon", "out-of-service-taint"], quarantine: undefined, told: [] });
   box.host.volumesStuck = false;
   expect((await order(rig, "on")).status).toBe("ok");
   expect(box.node).toMatchObject({ unschedulable: false, taintedAt: undefined });
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
 });
 
 test("a power-on that is cancelled during a freeze leaves the machine off, and free for the next run", async () => {
@@ -96,7 +96,7 @@ test("a power-on that is cancelled during a freeze leaves the machine off, and f
   await rig.clock.sleep(60_000);
   await rig.say("run-cancel-requested", { run });
   expect(await rig.ended(run)).toBe("cancelled");
-  expect(await standing(rig)).toEqual({ left: ["cordon"], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: ["cordon"], quarantine: undefined, told: [] });
   await rig.say("freeze-released", {});
   expect((await order(rig, "on")).status).toBe("ok");
   expect(rig.world.machine("gpu-02").node.unschedulable).toBe(false);
@@ -110,16 +110,16 @@ test("after a rebuild that broke off, the run that brings the machine back remov
   await rig.until("it waits for the machine", async () => (await story(rig, run)).includes("power on: power-on"));
   await rig.say("run-cancel-requested", { run, confirm: "gpu-02" });
   await rig.ended(run);
-  expect((await standing(rig)).told).toEqual([
+  expect((await marksOn(rig)).told).toEqual([
     "gpu-02 is still cordoned, armed for an installation, set to boot from another device next time, half installed",
   ]);
   rig.world.netboot.serves = true;
   expect((await order(rig, "cycle", { hard: true })).status).toBe("ok");
   expect(rig.box.did).toMatchObject({ wipe: 0, install: 0 });
   await inService(rig);
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
   expect((await order(rig, "cycle")).status).toBe("ok");
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
 });
 
 test("a machine that is Ready but still cordoned after a cancelled upgrade is listed once, with the command that removes the cordon", async () => {
@@ -130,7 +130,7 @@ test("a machine that is Ready but still cordoned after a cancelled upgrade is li
   await rig.until("it drains", () => rig.box.did.drain === 1);
   await rig.say("run-cancel-requested", { run });
   expect(await rig.ended(run)).toBe("cancelled");
-  expect(await standing(rig)).toEqual({ left: ["cordon"], quarantine: undefined, told: ["gpu-02 is still cordoned"] });
+  expect(await marksOn(rig)).toEqual({ left: ["cordon"], quarantine: undefined, told: ["gpu-02 is still cordoned"] });
   const [entry] = await rig.runtime.attention.all();
   expect(entry).toMatchObject({
     machines: ["gpu-02"],
@@ -138,21 +138,21 @@ test("a machine that is Ready but still cordoned after a cancelled upgrade is li
   });
   expect((await order(rig, "on")).status).toBe("ok");
   await inService(rig);
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
 });
 
 test("the marks of a cancelled recovery are removed by the next run after the machine has come back by itself", async () => {
   const { box, recovery, rig } = await fenced();
   await rig.say("run-cancel-requested", { run: recovery });
   expect(await rig.ended(recovery)).toBe("cancelled");
-  expect((await standing(rig)).told).toEqual(["gpu-02 is still cordoned, tainted out of service"]);
+  expect((await marksOn(rig)).told).toEqual(["gpu-02 is still cordoned, tainted out of service"]);
   box.press("on");
   await rig.until("it is Ready", () => box.isReady());
   const next = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   expect(await rig.ended(next)).toBe("ok");
   expect(box.did).toMatchObject({ off: 1 });
   expect(box.node).toMatchObject({ unschedulable: false, taintedAt: undefined });
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
 });
 
 test("a run that is refused because of a quarantine does not change the quarantine or its reason", async () => {
@@ -169,9 +169,9 @@ test("a run that is refused because of a quarantine does not change the quaranti
   box.host.neverBoots = false;
   await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
   await rig.until("its recovery begins again", async () => (await rig.runtime.claims.holder("gpu-02")) !== undefined);
-  expect(await standing(rig)).toMatchObject({ told: [] });
+  expect(await marksOn(rig)).toMatchObject({ told: [] });
   expect((await order(rig, "cycle", { hard: true })).status).toBe("ok");
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
   expect(box.node).toMatchObject({ unschedulable: false, taintedAt: undefined });
 });
 
@@ -197,13 +197,13 @@ test("an order that would leave a control plane half installed is refused, unles
   expect(await rig.ended(run)).toBe("refused");
   expect(await rig.ended(meant)).toBe("ok");
   expect(box.power()).toBe("off");
-  expect((await standing(rig, "cp-01")).quarantine).toBeUndefined();
+  expect((await marksOn(rig, "cp-01")).quarantine).toBeUndefined();
   // A rebuild completes the installation.
   const again = await rig.say("rebuild-requested", { machine: "cp-01" });
   await rig.answer(again, true);
   expect(await rig.ended(again)).toBe("ok");
   await inService(rig, "cp-01");
-  expect(await standing(rig, "cp-01")).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig, "cp-01")).toEqual({ left: [], quarantine: undefined, told: [] });
 });
 
 test("a cordon that a person removes by hand disappears from the list", async () => {
@@ -223,14 +223,14 @@ test("a cordon that a person removes by hand disappears from the list", async ()
   };
   await look();
   await look();
-  expect(await standing(rig)).toMatchObject({ left: ["cordon"], told: ["gpu-02 is still cordoned"] });
+  expect(await marksOn(rig)).toMatchObject({ left: ["cordon"], told: ["gpu-02 is still cordoned"] });
   Object.assign(rig.box.node, { unschedulable: false, cordonedBy: undefined });
   await look();
   await look();
   // While its machine is not in the inventory nobody knows whether a Node bears the mark.
-  expect(await standing(rig)).toMatchObject({ left: ["cordon"] });
+  expect(await marksOn(rig)).toMatchObject({ left: ["cordon"] });
   known.set("gpu-02", { pool: "gpu", domains: [] });
   await look();
   await look();
-  expect(await standing(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
+  expect(await marksOn(rig)).toEqual({ left: [], quarantine: undefined, told: [] });
 });

@@ -18,7 +18,7 @@ import { decodePacket } from "#adapters/power/ipmi/packet.ts";
 import type { Client } from "#adapters/power/redfish/client.ts";
 import type { Service } from "#adapters/power/redfish/discovery.ts";
 import { resetTypes } from "#adapters/power/redfish/discovery.ts";
-import { ladder } from "#adapters/power/redfish/etag.ts";
+import { etagVariants } from "#adapters/power/redfish/etag.ts";
 import { readLog } from "#adapters/power/redfish/log.ts";
 import { dell } from "#adapters/power/redfish/vendors.ts";
 import { cephHealth, longhornHealth } from "#adapters/storage/storage.ts";
@@ -127,7 +127,7 @@ const uuid = "4c4c4544-0043-3010-8052-b4c04f564231";
 export const readers: readonly Reader[] = [
   json("a Redfish resource", bodies, (body) => readBody(body, bodies[0] ?? {})),
   json("a Redfish log", logs, readLogOf),
-  text("an ETag", (hostile) => ladder(hostile)),
+  text("an ETag", (hostile) => etagVariants(hostile)),
   text("reset types", (hostile) => resetTypes([hostile])),
   text("an identity", (hostile) => [
     isPlaceholderUuid(hostile),

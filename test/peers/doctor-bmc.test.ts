@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { createIpmiPower, createIpmiTransport, lookAtIpmi } from "#adapters/power/ipmi/mod.ts";
-import { createRedfishPower, lookAtRedfish } from "#adapters/power/redfish/mod.ts";
+import { createIpmiPower, createIpmiTransport, probeIpmi } from "#adapters/power/ipmi/mod.ts";
+import { createRedfishPower, probeRedfish } from "#adapters/power/redfish/mod.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { init } from "#config/init/init.ts";
 import { systemClock } from "#events";
@@ -27,7 +27,7 @@ async function startSim() {
 test.skipIf(!ipmiSim)("OpenIPMI's ipmi_sim reports its abilities before the login, and the account's privilege after it", async () => {
   const { sim, transport } = await startSim();
   const at = { host: "127.0.0.1", port: sim.port, transport };
-  expect(await lookAtIpmi({ ...at, signal: AbortSignal.timeout(30_000) })).toMatchObject({ rmcpPlus: true, hasKg: false });
+  expect(await probeIpmi({ ...at, signal: AbortSignal.timeout(30_000) })).toMatchObject({ rmcpPlus: true, hasKg: false });
   for (const [user, password, role, may] of [
     ["admin", "secret", "administrator", "too-much"],
     ["oper", "secret2", "operator", "enough"],
@@ -56,7 +56,7 @@ test.skipIf(!sushyEmulator)("sushy-tools' Redfish emulator is recognized, and re
   onTestFinished(() => emulator.stop());
   const address = `127.0.0.1:${emulator.port}`;
   const signal = AbortSignal.timeout(30_000);
-  expect(await lookAtRedfish({ target: "m1", address, tls: { plain: true }, signal })).toMatchObject({
+  expect(await probeRedfish({ target: "m1", address, tls: { plain: true }, signal })).toMatchObject({
     version: expect.stringMatching(/^\d/),
   });
   const power = createRedfishPower({

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { createNatsStore, lookAtNats } from "#adapters/nats/mod.ts";
+import { createNatsStore, inspectNats } from "#adapters/nats/mod.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { createPins } from "#config/pins.ts";
 import { agreeOnKey } from "#events";
@@ -48,7 +48,7 @@ describe.skipIf(!program)("the doctor's report on a nats-server", () => {
     await store.close();
     expect(one(await ask(`nats://${url}`), "store", "streams").seen).toContain("15 exist and are configured correctly; 1 replica");
     const key = "pin.gpu-01";
-    const found = await lookAtNats({
+    const found = await inspectNats({
       servers: url,
       site: "lab",
       replicas: 1,

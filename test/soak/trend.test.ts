@@ -5,12 +5,12 @@ const minute = 60_000;
 const samples = (value: (index: number) => number): Sample[] =>
   Array.from({ length: 60 }, (_, index) => ({ at: index * minute, value: value(index) }));
 
-test("what fills caches first and then goes up and down is flat", () => {
+test("a figure is flat if it rises while caches fill and then only varies", () => {
   const trend = trendOf(samples((index) => Math.min(100, 40 + 4 * index) + (index % 5)));
   expect(trend).toMatchObject({ level: 102, perHour: 0, flat: true });
 });
 
-test("a leak is seen, and how much it is for an hour", () => {
+test("a leak is found, with its growth per hour", () => {
   const { flat, perHour } = trendOf(samples((index) => 100 + index + (index % 7 === 0 ? 50 : 0)));
   expect(flat).toBe(false);
   expect(perHour).toBeGreaterThan(50);

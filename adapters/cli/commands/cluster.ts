@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { goingOptions, readVersion, type Sending, send, sendingOptions } from "../orders.ts";
+import { planAndWaitOptions, readVersion, type Sending, send, sendingOptions } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
@@ -50,7 +50,7 @@ export function clusterCommands(program: Command, shell: Shell): void {
     }),
   );
 
-  goingOptions(
+  planAndWaitOptions(
     program.command("drift").description("compare what is declared with what runs, on one machine or on all").argument("[machine]"),
   ).action(
     shell.action(async (machine: string | undefined, given: Sending) =>

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { DeadLetter, DeadLetters } from "#adapters/operator/port.ts";
-import { type Accepted, tell } from "../accepted.ts";
+import { type Accepted, showAccepted } from "../accepted.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 import { table } from "../text.ts";
@@ -32,7 +32,7 @@ export function deadCommand(program: Command, shell: Shell): void {
     .argument("<seq>", "its number in the list")
     .action(
       shell.action(async (seq: string) => {
-        return tell(shell, `dead letter ${seq} again`, await shell.client.post<Accepted>(`/v1/dead/${checked(seq)}/replay`));
+        return showAccepted(shell, `dead letter ${seq} again`, await shell.client.post<Accepted>(`/v1/dead/${checked(seq)}/replay`));
       }),
     );
 }

@@ -2,7 +2,7 @@ import { Argument, type Command, Option } from "commander";
 import { Failure } from "../failure.ts";
 import type { DemoAsked, Shell } from "../shell.ts";
 
-type Told = Pick<DemoAsked, "store"> & { readonly fault?: "rollback"; readonly once?: boolean };
+type Flags = Pick<DemoAsked, "store"> & { readonly fault?: "rollback"; readonly once?: boolean };
 
 /** `demo`: starts the lab, a simulated rack, and shows on it how a lost machine is recovered, or an upgrade, a rebuild or a bootstrap. */
 export function demoCommand(program: Command, shell: Shell): void {
@@ -14,7 +14,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
     .addOption(new Option("--fault <fault>", "for the upgrade: the new version does not start").choices(["rollback"]))
     .action(
-      shell.action((story: DemoAsked["story"], { fault, once, store }: Told) => {
+      shell.action((story: DemoAsked["story"], { fault, once, store }: Flags) => {
         if (fault !== undefined && story !== "upgrade")
           throw new Failure("usage", `--fault ${fault} works only with the upgrade`, { hint: `lightsout demo upgrade --fault ${fault}` });
         return shell.hooks.demo({

@@ -6,7 +6,7 @@ import { paint } from "../text.ts";
 export function doctorCommand(program: Command, shell: Shell): void {
   program
     .command("doctor")
-    .argument("[machines...]", "check only these machines, with everything that is not a machine")
+    .argument("[machines...]", "check only these machines; all other checks still run")
     .description("check configuration, store, every BMC, cluster and certificates, and say what to do; changes nothing")
     .option("--config <file>", "the configuration", "lightsout.yaml")
     .action(

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { type Accepted, showPlan, tell } from "../accepted.ts";
+import { type Accepted, showAccepted, showPlan } from "../accepted.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 
@@ -25,7 +25,7 @@ export function emitCommand(program: Command, shell: Shell): void {
       shell.action(async (type: string, pairs: string[], { data, id, plan, wait }: Given) => {
         const event = { type, data: readData(data, pairs), ...(id === undefined ? {} : { id }) };
         if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", event), type);
-        return tell(shell, type, await shell.client.post<Accepted>("/v1/events", event), { wait, type });
+        return showAccepted(shell, type, await shell.client.post<Accepted>("/v1/events", event), { wait, type });
       }),
     );
 }

@@ -3,7 +3,7 @@ import { Failure } from "../failure.ts";
 import type { InitAsked, InitMachine, Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
-type Told = Pick<InitAsked, "kind" | "user" | "passwordEnv" | "name" | "pin"> & {
+type Flags = Pick<InitAsked, "kind" | "user" | "passwordEnv" | "name" | "pin"> & {
   readonly port?: string;
   readonly out: string;
   readonly add?: boolean;
@@ -26,7 +26,7 @@ export function initCommand(program: Command, shell: Shell): void {
     .option("--out <file>", "the file to write", "lightsout.yaml")
     .option("--add", "add to the existing file, and keep its content")
     .action(
-      shell.action(async (addresses: readonly string[], { port, ...told }: Told) => {
+      shell.action(async (addresses: readonly string[], { port, ...told }: Flags) => {
         if (addresses.length > 1 && (told.name ?? told.pin) !== undefined) {
           const option = told.name === undefined ? "--pin" : "--name";
           throw new Failure("usage", `${option} is for one machine, but ${addresses.length} addresses are given`, {

@@ -119,13 +119,13 @@ async function trustedKey(shell: Shell, url: string, wanted: string | undefined,
     });
   }
   // These modules are loaded only here, so that other commands do not wait for them.
-  const [{ fingerprintOf }, { lookAtServer }] = await Promise.all([
+  const [{ fingerprintOf }, { fetchServerCertificate }] = await Promise.all([
     import("#adapters/http/certificate.ts"),
     import("../../server-certificate.ts"),
   ]);
   const at = { host: parsed.hostname.replace(/^\[|\]$/g, ""), port: Number(parsed.port || 443) };
   const late = AbortSignal.timeout(10_000);
-  const { certificate, untrusted } = await lookAtServer(at, late).catch((error: unknown) => {
+  const { certificate, untrusted } = await fetchServerCertificate(at, late).catch((error: unknown) => {
     const cause = late.aborted ? Object.assign(new Error("no answer"), { code: "ETIMEDOUT", syscall: "connect" }) : error;
     throw unreachable(url, new Error("no handshake", { cause }), "GET");
   });

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { Outage } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
-import { type Accepted, showPlan, tell } from "../accepted.ts";
+import { type Accepted, showAccepted, showPlan } from "../accepted.ts";
 import { Failure } from "../failure.ts";
 import { type Sending, sendingOptions } from "../orders.ts";
 import { readMachine } from "../scope.ts";
@@ -34,7 +34,7 @@ export function recoverCommand(program: Command, shell: Shell): void {
       }
       const body = { machines, ...rest };
       if (plan) return showPlan(shell, await shell.client.post("/v1/recover?plan=true", body));
-      return tell(shell, `recover ${machines.join(", ")}`, await shell.client.post<Accepted>("/v1/recover", body), { wait });
+      return showAccepted(shell, `recover ${machines.join(", ")}`, await shell.client.post<Accepted>("/v1/recover", body), { wait });
     }),
   );
 }

@@ -13,7 +13,7 @@ export const trustRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/trust",
     needs: "admin",
-    summary: "sets how much a machine or a pool lets Lightsout do",
+    summary: "sets how much Lightsout may do to a machine or a pool",
     body: trust,
     answers: { 202: acceptedSchema },
     handle: async (ask) => accepted(await submit(ask, { type: trustChanged.type, data: ask.body })),

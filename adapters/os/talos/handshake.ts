@@ -44,7 +44,7 @@ export interface Handshake {
  * Connects and does the TLS handshake. The caller decides whether to trust the certificate; nothing else has been sent yet. Rejects with
  * the socket's error, or with the signal's reason.
  */
-export async function shakeHands(
+export async function tlsHandshake(
   address: TalosAddress,
   tls: SecureContextOptions,
   limits: { clock: Clock; timeoutMs: number; signal: AbortSignal | undefined },

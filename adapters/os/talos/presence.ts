@@ -1,7 +1,7 @@
 import type { SecureContextOptions } from "node:tls";
 import type { Clock } from "#events";
 import type { TalosPresence } from "../port.ts";
-import { type Handshake, maintenanceName, PeerError, shakeHands, type TalosAddress } from "./handshake.ts";
+import { type Handshake, maintenanceName, PeerError, type TalosAddress, tlsHandshake } from "./handshake.ts";
 
 /** Identifies the peer by its certificate. */
 function judgePeer(handshake: Pick<Handshake, "trusted" | "why" | "name">): TalosPresence {
@@ -49,7 +49,7 @@ export async function askPresence(
   limits: { clock: Clock; timeoutMs: number; signal: AbortSignal | undefined },
 ): Promise<TalosPresence> {
   try {
-    const handshake = await shakeHands(address, tls, limits);
+    const handshake = await tlsHandshake(address, tls, limits);
     try {
       return judgePeer(handshake);
     } finally {

@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, connect } from "node:http2";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "#events";
-import { type Handshake, shakeHands, type TalosAddress } from "./handshake.ts";
+import { type Handshake, type TalosAddress, tlsHandshake } from "./handshake.ts";
 
 /** One HTTP/2 connection to one machine. It is opened when it is needed, and again after it breaks. */
 export interface Session {
@@ -39,7 +39,7 @@ export function createSession(options: {
     if (current === connection) current = undefined;
   };
   const dial = async (): Promise<ClientHttp2Session> => {
-    const handshake = await shakeHands(address, options.tls(), { clock, timeoutMs, signal: undefined });
+    const handshake = await tlsHandshake(address, options.tls(), { clock, timeoutMs, signal: undefined });
     try {
       options.verify(handshake);
     } catch (error) {

@@ -2,7 +2,7 @@ import { milliseconds, systemClock } from "#events";
 import { Refused, type Secret, secret, value } from "../../values.ts";
 import { login, type Misfit, network, powerDriver } from "../driver.ts";
 import { createIpmiPower, ipmiCan } from "./power.ts";
-import { lookAtIpmi } from "./probe.ts";
+import { probeIpmi } from "./probe.ts";
 import { createIpmiTransport } from "./transport.ts";
 
 const cipherSuite = value(
@@ -41,7 +41,7 @@ export const ipmi = powerDriver({
   async probe({ host, port, signal }) {
     const transport = createIpmiTransport({ clock: systemClock });
     try {
-      const offer = await lookAtIpmi({ host, port, transport, signal });
+      const offer = await probeIpmi({ host, port, transport, signal });
       const suites = offer?.suites === undefined ? "" : `, cipher suites ${offer.suites.join(", ")}`;
       return offer && { version: `${offer.rmcpPlus ? "2.0" : "1.5 only"}${suites}` };
     } finally {

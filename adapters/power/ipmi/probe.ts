@@ -19,7 +19,7 @@ export interface IpmiOffer {
 /**
  * Checks whether IPMI over LAN responds, without logging in. Returns `undefined` if it does not. Rejects if the host name does not resolve.
  */
-export async function lookAtIpmi(options: {
+export async function probeIpmi(options: {
   host: string;
   port: number;
   transport: IpmiTransport;

@@ -1,9 +1,9 @@
 import { milliseconds } from "#events";
 import { choice } from "../../values.ts";
 import { login, network, powerDriver } from "../driver.ts";
-import { lookAtCertificate, tls, tlsCheck } from "../tls.ts";
+import { fetchBmcCertificate, tls, tlsCheck } from "../tls.ts";
 import { createRedfishPower, redfishCan } from "./power.ts";
-import { lookAtRedfish } from "./root.ts";
+import { probeRedfish } from "./root.ts";
 
 /** Host and port, as in a URL. */
 const authority = (host: string, port: number) => `${host.includes(":") ? `[${host}]` : host}:${port}`;
@@ -21,9 +21,9 @@ export const redfish = powerDriver({
   },
   can: redfishCan,
   async probe({ host, legacy, port, signal }) {
-    const certificate = await lookAtCertificate({ target: host, host, port, legacy, signal });
+    const certificate = await fetchBmcCertificate({ target: host, host, port, legacy, signal });
     const check = { pin: certificate.fingerprint, legacy };
-    const root = await lookAtRedfish({ target: host, address: authority(host, port), tls: check, signal });
+    const root = await probeRedfish({ target: host, address: authority(host, port), tls: check, signal });
     return root && { version: root.version, certificate, ...(root.maker !== "" && { maker: root.maker }) };
   },
   open: ({ clock, pins }) => ({

@@ -13,7 +13,7 @@ export function etagOf(reply: Reply): string | undefined {
  * The If-Match values to try in turn while the BMC answers 412 or 428: the ETag as given, as a strong ETag, without its `-gzip` suffix,
  * without quotes, and no If-Match at all (sushy `_etag_handler`; gofish; community.general 6434). Without an ETag: no If-Match, then `*`.
  */
-export function ladder(etag: string | undefined): readonly (string | undefined)[] {
+export function etagVariants(etag: string | undefined): readonly (string | undefined)[] {
   if (etag === undefined) return [undefined, "*"];
   const strong = etag.replace(/^W\//, "");
   const plain = strong.replace(/-gzip"$/, '"');
@@ -30,7 +30,7 @@ export async function patch(
   body: Fields,
   options: { etag: string | undefined; gate?: () => Promise<void>; signal?: AbortSignal | undefined },
 ): Promise<Reply> {
-  const [first, ...others] = ladder(options.etag);
+  const [first, ...others] = etagVariants(options.etag);
   const send = (match: string | undefined) => {
     const headers = match === undefined ? {} : { "if-match": match };
     return client.change({ method: "PATCH", path, body, headers, gate: options.gate, signal: options.signal });

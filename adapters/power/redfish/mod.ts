@@ -1,3 +1,3 @@
 export { createRedfishPower } from "./power.ts";
-export { lookAtRedfish } from "./root.ts";
+export { probeRedfish } from "./root.ts";
 export type { RedfishOptions } from "./session.ts";

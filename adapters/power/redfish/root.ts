@@ -13,7 +13,7 @@ export interface RedfishRoot {
  * Reads the service root without a login. Returns `undefined` if the server is not a Redfish service. Rejects with a `DeviceError` if
  * nothing responds.
  */
-export async function lookAtRedfish(options: {
+export async function probeRedfish(options: {
   target: string;
   /** Host name or address, with `:port` if it is not the protocol's default port. */
   address: string;

@@ -103,12 +103,13 @@ const outcomesOf = (entries: readonly Entry[], step: string) =>
   entries.filter((entry): entry is Extract<Entry, { is: "outcome" }> => entry.is === "outcome" && entry.step === step);
 
 /** The step's outcomes since a person last decided about it. */
-function latelyOf(context: RunContext, step: string): ReturnType<typeof outcomesOf> {
+function outcomesSinceDecision(context: RunContext, step: string): ReturnType<typeof outcomesOf> {
   const { entries } = context.journal;
   return outcomesOf(entries.slice(entries.findLastIndex((entry) => entry.is === "word" && entry.step === step) + 1), step);
 }
 
-const attemptsOf = (context: RunContext, step: string): number => latelyOf(context, step).filter(({ sent }) => sent !== false).length;
+const attemptsOf = (context: RunContext, step: string): number =>
+  outcomesSinceDecision(context, step).filter(({ sent }) => sent !== false).length;
 
 /** For how long the act has repeatedly been too late to be sent. Time in which a guard held it back does not count. */
 function lateMs(context: RunContext, step: string): number {
@@ -155,7 +156,7 @@ async function settleOpenIntent(context: RunContext, step: string, act: Act, tim
 
 async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"no view" | undefined> {
   const { clock, slots } = context.runtime;
-  const before = await clearView(context, step, act, times);
+  const before = await observeUntilKnown(context, step, act, times);
   context.control.boundary();
   if (!before) return "no view";
   const verdicts = await judge(context, step, act, before);
@@ -250,7 +251,7 @@ async function settle(context: RunContext, act: Act, times: Times, startedMono: 
  * Reads the machine's state before the act until it is clear. If it is not clear after one settle time, a person is asked, except for
  * `patient` acts, which wait longer. Returns `undefined` if the run can continue without the act.
  */
-async function clearView(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
+async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
   const { clock } = context.runtime;
   const end = clock.mono() + times.settleMs;
   const since = clock.now();
@@ -321,7 +322,7 @@ async function undisturbedPosition(context: RunContext): Promise<number> {
  */
 async function park(context: RunContext, step: string, reason: string, act?: Act): Promise<never> {
   const position = await undisturbedPosition(context);
-  await context.journal.append({ is: "parked", step, reason, undo: undoCard(context, act), position });
+  await context.journal.append({ is: "parked", step, reason, undo: undoCommands(context, act), position });
   throw new RunEnd({ kind: "parked" });
 }
 
@@ -333,7 +334,7 @@ async function undisturbed(context: RunContext, ms: number): Promise<void> {
 }
 
 /** The commands with which a person undoes what this run has done. */
-function undoCard(context: RunContext, act?: Act): string[] {
+function undoCommands(context: RunContext, act?: Act): string[] {
   const obligations = openObligations(context.journal.entries).map((open) => open.undo);
   return [...(act ? [act.undo] : []), ...obligations];
 }

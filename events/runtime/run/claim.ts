@@ -4,7 +4,7 @@ import { stableId } from "../../define-event.ts";
 import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../journal.ts";
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import type { Contender } from "../function.ts";
-import { leave } from "./finish.ts";
+import { recordLeftovers } from "./finish.ts";
 import { limited, pauseOf, retryStore } from "./waits.ts";
 
 /** How soon a run that waits for its machine checks again if the machine's release does not wake it. The interval grows with the wait. */
@@ -28,7 +28,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
     const { entries } = await retryStore(context, () => readJournal(runtime.store, holder.subject));
     if (entries.length === 0 || isFinished(entries)) {
       // The holder's worker may have died before it updated the ledger, so what the holder left is recorded before its claim is passed on.
-      await retryStore(context, () => leave(runtime, { ...holder, key: machine }, machine, entries));
+      await retryStore(context, () => recordLeftovers(runtime, { ...holder, key: machine }, machine, entries));
       await retryStore(context, () => runtime.claims.pass(machine, holder.run, claim));
       continue;
     }
@@ -66,7 +66,7 @@ async function mustBeOurs({ journal, name, runtime }: RunContext, machine: strin
   try {
     const { entries } = await readJournal(runtime.store, journal.subject);
     if (isFinished(entries)) {
-      await leave(runtime, name, machine, entries);
+      await recordLeftovers(runtime, name, machine, entries);
       await runtime.claims.release(machine, name.run);
     }
   } catch {

@@ -26,7 +26,7 @@ export async function epilogue(
   const { status, reason } = finished;
   const machine = spec ? machineOf(spec, name.key) : await heldBy(runtime, name);
   if (machine !== undefined) {
-    await leave(runtime, name, machine, entries);
+    await recordLeftovers(runtime, name, machine, entries);
     await settleOrder(runtime, name, machine, entries);
     for (const guard of runtime.guards) await guard.ended?.({ machine, run: name.run }, entries);
     if (spec && isRecovery(spec.on.type)) await endRound(runtime, name, entries);
@@ -55,7 +55,7 @@ const heldBy = async ({ claims }: Pick<RuntimeContext, "claims">, { key, run }: 
  * Records in the ledger what a finished run left on its machine, for the next run there, and quarantines the machine if nobody understands
  * its state. Idempotent. Every worker that releases the claim or passes it to another run must call this first.
  */
-export async function leave(runtime: RuntimeContext, name: RunName, machine: string, entries: readonly Entry[]): Promise<void> {
+export async function recordLeftovers(runtime: RuntimeContext, name: RunName, machine: string, entries: readonly Entry[]): Promise<void> {
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
   await notePower(runtime, name, machine, entries);

@@ -5,9 +5,9 @@ export interface OrphanScan {
   /** Requests a search, because a run may have no worker although no lease has ended. */
   wanted(): void;
   /** Notes that a cancellation, takeover or decision has arrived for a run that this worker does not have. */
-  spoken(run: string): void;
-  /** Returns the runs that `spoken` has noted, and clears the list. */
-  spokenOf(): readonly string[];
+  signalled(run: string): void;
+  /** Returns the runs that `signalled` has noted, and clears the list. */
+  takeSignalled(): readonly string[];
   /** Notes a worker that may have runs. */
   saw(worker: string): void;
   /** Whether to search now: a search was requested, a known worker has died, or the last search was long ago. */
@@ -19,17 +19,17 @@ export const searchEveryMs = 300_000;
 
 export function createOrphanScan(clock: Clock): OrphanScan {
   const seen = new Set<string>();
-  const spoken = new Set<string>();
+  const signalled = new Set<string>();
   let asked = true;
   let last = clock.mono();
   return {
     wanted() {
       asked = true;
     },
-    spoken: (run) => void spoken.add(run),
-    spokenOf() {
-      const all = [...spoken];
-      spoken.clear();
+    signalled: (run) => void signalled.add(run),
+    takeSignalled() {
+      const all = [...signalled];
+      signalled.clear();
       return all;
     },
     saw: (worker) => void seen.add(worker),

@@ -11,10 +11,10 @@ import type { OrphanScan } from "./orphan-scan.ts";
 
 /** Passes events to the runs of this worker: cancellations, decisions about parked acts, and events that may end a wait. */
 export interface RunSignals {
-  /** Every event after this position will be passed to `hear`. */
+  /** Every event after this position will be passed to `deliver`. */
   hearsAfter(position: number): void;
   /** Passes an event to the runs that it concerns: those with its key, or all runs if it may end any wait. */
-  hear(item: StoredEvent): void;
+  deliver(item: StoredEvent): void;
   /** Passes a run the events about it that arrived after the run's own event, but before this worker had the run. */
   catchUp(one: ActiveRun): Promise<void>;
 }
@@ -46,11 +46,11 @@ export function createRunSignals(
     hearsAfter(position) {
       knownAfter = position;
     },
-    hear(item) {
+    deliver(item) {
       const { type, subject } = item.event;
       if (types.has(type) && recent.push(item) > remembered) knownAfter = recent.shift()?.position ?? knownAfter;
       const concerned = active.about(subject);
-      if (concerned.length === 0 && words.some((word) => word.type === type)) orphans.spoken(subject);
+      if (concerned.length === 0 && words.some((word) => word.type === type)) orphans.signalled(subject);
       for (const one of concerned) {
         passOn(one, item);
         one.context.control.wake();

@@ -17,7 +17,7 @@ const attentionId = (run: string) => `stranded/${run}`;
  *
  * @param why the reason why no worker can take the run
  */
-export async function keepStranded(runtime: RuntimeContext, runs: Runs, found: Found, why: string, halted: AbortSignal): Promise<void> {
+export async function handleStranded(runtime: RuntimeContext, runs: Runs, found: Found, why: string, halted: AbortSignal): Promise<void> {
   const { entries, run, subject } = found;
   const [started] = entries;
   if (started?.is !== "started") return;

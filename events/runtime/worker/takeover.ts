@@ -8,7 +8,7 @@ import type { RuntimeContext } from "../context.ts";
 import type { ActiveRuns } from "./active-runs.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
 import type { RunSignals } from "./signals.ts";
-import { forgetStranded, keepStranded } from "./stranded.ts";
+import { forgetStranded, handleStranded } from "./stranded.ts";
 
 /** Whether the lease of a worker has expired. */
 type Expired = (worker: string) => Promise<boolean>;
@@ -51,7 +51,7 @@ async function look(parts: WorkerParts, expired: Expired): Promise<void> {
     if (worker === runtime.worker() || !(await expired(worker))) living.add(worker);
   }
   const orphaned = async (owner: string) => owner === runtime.worker() || (!living.has(owner) && (await expired(owner)));
-  for (const run of orphans.spokenOf()) {
+  for (const run of orphans.takeSignalled()) {
     const found = await runs.unfinished(run);
     if (found && found.status !== "finished") await takeOver(parts, run, found.subject, orphaned);
   }
@@ -98,7 +98,7 @@ async function takeOver(
   }
   if (unable) {
     const why = spec ? "its journal has a newer format" : `function ${started.function} is not installed`;
-    return keepStranded(runtime, runs, { run, subject, entries, last }, why, halted).catch((error) => {
+    return handleStranded(runtime, runs, { run, subject, entries, last }, why, halted).catch((error) => {
       // Another worker took the run first.
       if (!(error instanceof RunLostError)) throw error;
     });

@@ -122,11 +122,11 @@ export function createWorker(options: WorkerOptions): Worker {
       await lease.begin();
       await runtime.settings.gather();
       const from = await runtime.bus.position();
-      const hear = (item: StoredEvent) => {
-        signals.hear(item);
+      const deliver = (item: StoredEvent) => {
+        signals.deliver(item);
         void takeReleased(parts, item);
       };
-      stops.push(await runtime.bus.follow(from, hear));
+      stops.push(await runtime.bus.follow(from, deliver));
       signals.hearsAfter(from);
       stops.push(await store.kv.watch("claims", (machine) => active.wake(decodeToken(machine))));
       // Also notices workers that start and die between two scans, because they leave runs too.

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { isArmed, overrideOf, planBoot } from "#adapters/power/redfish/boot.ts";
-import { ladder } from "#adapters/power/redfish/etag.ts";
+import { etagVariants } from "#adapters/power/redfish/etag.ts";
 import { dell, supermicro } from "#adapters/power/redfish/vendors.ts";
 import { UnsupportedError } from "#events";
 import { createRig, type Rig, rejection, verdict } from "./rig.ts";
@@ -168,8 +168,8 @@ describe("as data", () => {
   });
 
   test("lists the forms of If-Match in the order in which they are tried", () => {
-    expect(ladder('W/"ab-gzip"')).toEqual(['W/"ab-gzip"', '"ab-gzip"', '"ab"', "ab", undefined]);
-    expect(ladder('"ab"')).toEqual(['"ab"', "ab", undefined]);
-    expect(ladder(undefined)).toEqual([undefined, "*"]);
+    expect(etagVariants('W/"ab-gzip"')).toEqual(['W/"ab-gzip"', '"ab-gzip"', '"ab"', "ab", undefined]);
+    expect(etagVariants('"ab"')).toEqual(['"ab"', "ab", undefined]);
+    expect(etagVariants(undefined)).toEqual([undefined, "*"]);
   });
 });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { greeter } from "#config/powers.ts";
+import { earlyLogin } from "#config/powers.ts";
 import { hostileLog } from "#test/lab/redfish-hostile.ts";
 import { createRig, type Rig, rejection } from "./rig.ts";
 
@@ -58,11 +58,11 @@ test("a BMC that sends one byte at a time delays neither a read nor the reads af
   expect((await power.state()).state).toBe("on");
 });
 
-test("a BMC that is greeted in advance and never ends its answer is dropped at the same deadline", async () => {
+test("a BMC that is logged in to in advance and never ends its answer is dropped at the same deadline", async () => {
   const power = rig.power({ readMs: 500, timeouts: { requestMs: 60_000 } });
   await power.state();
   rig.bmc.intercept = () => "drip";
-  greeter({ of: () => power })({ uses: ["power"] }, "w1");
+  earlyLogin({ of: () => power })({ uses: ["power"] }, "w1");
   await rejection(power.state());
   rig.bmc.intercept = undefined;
   expect((await power.state()).state).toBe("on");
