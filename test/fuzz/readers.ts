@@ -18,7 +18,7 @@ import { decodePacket } from "#adapters/power/ipmi/packet.ts";
 import type { Client } from "#adapters/power/redfish/client.ts";
 import type { Service } from "#adapters/power/redfish/discovery.ts";
 import { resetTypes } from "#adapters/power/redfish/discovery.ts";
-import { ladder } from "#adapters/power/redfish/etag.ts";
+import { etagVariants } from "#adapters/power/redfish/etag.ts";
 import { readLog } from "#adapters/power/redfish/log.ts";
 import { dell } from "#adapters/power/redfish/vendors.ts";
 import { cephHealth, longhornHealth } from "#adapters/storage/storage.ts";
@@ -29,12 +29,12 @@ import type { Dice } from "./mutate.ts";
 import { bodies, readBody } from "./redfish.ts";
 import { pick } from "./sample.ts";
 
-/** Something that reads what devices, clusters and other people's files say. */
+/** A parser of input from devices, clusters or files. */
 export interface Reader {
   readonly name: string;
   /** Whether a list or a nesting may stand in place of a text. */
   readonly lists: boolean;
-  /** One way of giving it something hostile: where it stands among the rest. */
+  /** One position of a hostile value in the parser's input. */
   readonly prepare: (dice: Dice) => Read;
 }
 
@@ -57,7 +57,7 @@ const json = (name: string, seeds: readonly Json[], read: (value: Json) => unkno
   },
 });
 
-/** Picks a place anywhere in the value; answers what makes the same value with something else there. */
+/** Picks a random place in the value. Returns a function that copies the value with something else in that place. */
 function placeIn(value: unknown, dice: Dice): (hostile: unknown) => unknown {
   if (typeof value !== "object" || value === null || Object.keys(value).length === 0 || dice(12) === 0) return (hostile) => hostile;
   const key = pick(Object.keys(value), dice);
@@ -109,7 +109,7 @@ const pod = {
   },
   status: { phase: "Running" },
 };
-/** Fits nowhere, and is tried everywhere. */
+/** This pod fits on no node, so every node is tried. */
 const stranger = { ...pod, spec: { ...pod.spec, nodeSelector: { pool: "other" } } };
 const nodes = Array.from({ length: 50 }, (_, index) => ({ ...node, metadata: { ...node.metadata, name: `w${index}` } }));
 const readObjects = (one: Json) => async () => (Array.isArray(one.items) ? one.items : [one]);
@@ -127,7 +127,7 @@ const uuid = "4c4c4544-0043-3010-8052-b4c04f564231";
 export const readers: readonly Reader[] = [
   json("a Redfish resource", bodies, (body) => readBody(body, bodies[0] ?? {})),
   json("a Redfish log", logs, readLogOf),
-  text("an ETag", (hostile) => ladder(hostile)),
+  text("an ETag", (hostile) => etagVariants(hostile)),
   text("reset types", (hostile) => resetTypes([hostile])),
   text("an identity", (hostile) => [
     isPlaceholderUuid(hostile),
