@@ -40,6 +40,7 @@ export async function lookAtEach<Item>(
   look: (item: Item) => Promise<void>,
   signal?: AbortSignal,
 ): Promise<void> {
+  if (items.length === 0) return;
   const waiting = items.values();
   const next = async () => {
     for (const item of waiting) {

@@ -162,7 +162,7 @@ export function checkName(name: string): void {
 
 /** Whether `subject` matches `filter`. */
 export function matches(filter: Subject, subject: Subject): boolean {
-  if (filter === ">") return true;
+  if (filter === ">" || filter === subject) return true;
   const want = filter.split(".");
   const have = subject.split(".");
   for (const [index, token] of want.entries()) {

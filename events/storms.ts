@@ -1,4 +1,4 @@
-import { canonical } from "./json.ts";
+import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import type { EventStore } from "./store.ts";
 
@@ -28,7 +28,7 @@ export function createStorms(store: EventStore): Storms {
     async change(next) {
       const after = await records.change(key, (now = []) => {
         const then = next(now);
-        return canonical(then) === canonical(now) ? undefined : then;
+        return isSameJson(then, now) ? undefined : then;
       });
       return after ?? [];
     },

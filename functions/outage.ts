@@ -25,14 +25,11 @@ export async function readOutage(
   const { clock, inventory, ledger, settings } = sources;
   // This runs every few seconds, and usually no machine is lost.
   if (nodes.filter(({ machine, ready }) => machine !== undefined && ready === "unknown").length < atLeast) return { meant: [], lost: [] };
-  const nodeOf = new Map(nodes.flatMap((node) => (node.machine === undefined ? [] : [[node.machine, node] as const])));
+  const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
   const [entries, holds] = await Promise.all([ledger.all(), settings.holds(clock.now())]);
-  const judged = entries.map(async (entry): Promise<readonly [string, LedgerEntry]> => {
-    const { quarantine, ...rest } = entry;
-    const isCounted = quarantine !== undefined && nodeOf.get(entry.machine)?.ready === "unknown" && (await counts(entry));
-    return [entry.machine, isCounted ? rest : entry];
-  });
-  const entryOf = new Map(await Promise.all(judged));
+  const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
+  const quarantined = entries.filter(({ machine, quarantine }) => quarantine && nodeOf.get(machine)?.ready === "unknown");
+  for (const { quarantine: _, ...rest } of await filterAsync(quarantined, counts)) entryOf.set(rest.machine, rest);
   const meant = inventory.machines().filter((machine) => {
     const node = nodeOf.get(machine.name);
     const annotated = annotationText(node?.hold, clock.now());

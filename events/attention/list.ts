@@ -1,5 +1,5 @@
 import type { Clock } from "../clock.ts";
-import { canonical } from "../json.ts";
+import { isSameJson } from "../json.ts";
 import { createRecords } from "../records.ts";
 import { type EventStore, encodeToken } from "../store.ts";
 
@@ -48,7 +48,7 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
     records.change(encodeToken(entry.id), (now) => {
       if (entry.source !== undefined && now && now.source !== entry.source) return undefined;
       const next = nextOf(now, entry, clock);
-      return now && canonical(now) === canonical(next) ? undefined : next;
+      return now && isSameJson(now, next) ? undefined : next;
     });
   return {
     async all() {
@@ -65,7 +65,7 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
       for (const entry of current) {
         const now = before.get(entry.id);
         const next = { ...entry, source };
-        if (!now || canonical(now) !== canonical(nextOf(now, next, clock))) await raise(next);
+        if (!now || !isSameJson(now, nextOf(now, next, clock))) await raise(next);
       }
       const wanted = new Set(current.map(({ id }) => id));
       for (const { id, source: whose } of before.values()) {

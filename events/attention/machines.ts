@@ -120,6 +120,8 @@ const marked = (site: SiteRecords): Found[] =>
     if (!left || quarantine || want === "off" || !site.placeOf(machine)) return [];
     const { obligations, run } = left;
     const half = obligations.find(({ kind }) => kind === "half-installed");
+    // Only a restart shows which version the machine starts.
+    const action = obligations.some(({ kind }) => kind === "pending-upgrade") ? "cycle" : "on";
     return {
       id: `left/${machine}`,
       severity: half ? "urgent" : "normal",
@@ -127,7 +129,7 @@ const marked = (site: SiteRecords): Found[] =>
       why: `Run ${run} left it like this`,
       machines: [machine],
       commands: [
-        ...(half ? [half.undo] : [`lightsout power on ${machine}`, ...obligations.map(({ undo }) => undo)]),
+        ...(half ? [half.undo] : [`lightsout power ${action} ${machine}`, ...obligations.map(({ undo }) => undo)]),
         `lightsout show ${run}`,
       ],
     };

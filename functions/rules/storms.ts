@@ -53,8 +53,8 @@ export function stormsIn({ lost, meant }: Outage, { most, share }: Pick<StormLim
   const groupsOf = ({ domains }: Machine) => [fleet, ...domains];
   const sizes = new Map<string, number>();
   const losses = new Map<string, number>();
-  for (const group of meant.flatMap(groupsOf)) sizes.set(group, (sizes.get(group) ?? 0) + 1);
-  for (const group of lost.flatMap(groupsOf)) losses.set(group, (losses.get(group) ?? 0) + 1);
+  for (const machine of meant) for (const group of groupsOf(machine)) sizes.set(group, (sizes.get(group) ?? 0) + 1);
+  for (const machine of lost) for (const group of groupsOf(machine)) losses.set(group, (losses.get(group) ?? 0) + 1);
   const limit = (group: string) =>
     Math.max(1, Math.min(share * (sizes.get(group) ?? 0), group === fleet ? most : Number.POSITIVE_INFINITY));
   return [...losses].flatMap(([group, count]) => (count > limit(group) ? [group] : []));

@@ -88,7 +88,11 @@ async function everywhere({ spec, data, prepare }: Story, how: "crash" | "stop")
     spec,
     {
       world(clock, store) {
-        const controlPlanes = ["cp-01", machine, "cp-03"].map((name, index) => ({ name, role: "control-plane" as const, address: `10.0.0.${index + 1}` }));
+        const controlPlanes = ["cp-01", machine, "cp-03"].map((name, index) => ({
+          name,
+          role: "control-plane" as const,
+          address: `10.0.0.${index + 1}`,
+        }));
         const world = createFakeWorld(clock, { machines: [...controlPlanes, "gpu-01"] });
         prepare(world);
         return { world, store };

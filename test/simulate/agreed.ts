@@ -68,17 +68,20 @@ export const ofMaintenance: Readonly<Record<string, (sent: Sent, site: Site) => 
 
 /** Compares the versions of each machine with those that it had at the last look. Only a rebuild that says so may install an older Talos. */
 export function createVersionJudge(): (site: Site) => string | undefined {
-  const last = new Map<string, string>();
+  const last = new Map<string, { readonly talos: string; readonly configuration: string }>();
+  let judged = 0;
   return ({ observed, world }) => {
+    for (const { function: name, machine } of observed.sent.slice(judged)) if (name === "install") last.delete(machine);
+    judged = observed.sent.length;
     for (const { facts, name, node, system } of world.machines()) {
-      const parts = componentsOf(facts.role).map((part) => [part, lineOf(system.configuration, part)] as const);
-      for (const [part, now] of [["Talos", system.slots[system.active]?.version], ...parts] as const) {
-        const before = last.get(`${name} ${part}`);
-        // Without its Node, nothing says what a machine ran.
-        if (!node.exists) last.delete(`${name} ${part}`);
-        if (!node.exists || now === undefined || now === before) continue;
-        last.set(`${name} ${part}`, now);
-        if (before === undefined || now.localeCompare(before, "en", { numeric: true }) > 0) continue;
+      const [talos, { configuration }, was] = [system.slots[system.active]?.version, system, last.get(name)];
+      // Without its Node, nothing says what a machine ran.
+      if (!node.exists) last.delete(name);
+      if (!node.exists || !talos || !configuration || (talos === was?.talos && configuration === was.configuration)) continue;
+      last.set(name, { talos, configuration });
+      const parts = componentsOf(facts.role).map((part) => [part, lineOf(was?.configuration, part), lineOf(configuration, part)]);
+      for (const [part, before, now] of [["Talos", was?.talos, talos], ...parts]) {
+        if (before === undefined || now === undefined || now.localeCompare(before, "en", { numeric: true }) >= 0) continue;
         const questions = [...observed.runs.values()].flatMap(({ machine, yes }) => (machine === name ? yes : []));
         if (part !== "Talos" || !questions.some((question) => question.includes(`older than ${before}`)))
           return `${part} on ${name} goes from ${before} back to ${now}`;

@@ -101,7 +101,7 @@ export interface Pace {
 /** The program looks every second. That would cost more than all the rest of a quiet day. */
 export const paces = {
   /** For histories drawn at random: the more there are, the better. */
-  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 300_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
+  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
   /** For defects that show only when a process is there in the right moment. */
   close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000 }, leases: { heartbeatMs: 4000, ttlMs: 15_000 } },
 } satisfies Record<string, Pace>;

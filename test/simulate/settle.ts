@@ -83,15 +83,15 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
       if (commands.some((command) => command.startsWith("kubectl taint"))) node.taintedAt = undefined;
     }
   }
-  if (
-    await reinstall(
-      scene,
-      listed.flatMap(({ commands }) => commands),
-    )
-  )
-    return;
+  const advised = listed.flatMap(({ commands }) => commands);
+  if (await reinstall(scene, advised)) return;
   // Whoever is not back in an hour is switched on, or started anew by hand, one after the other.
   if (tenMinutes % 6 !== 5) return;
+  for (const { commands, id } of listed) {
+    const [, action, machine = ""] = /^lightsout power (on|cycle) (\S+)$/.exec(commands[0] ?? "") ?? [];
+    if (id.startsWith("left/") && action && world.machine(machine).up())
+      say(action === "on" ? powerOnRequested.type : powerCycle.type, { machine });
+  }
   const still = world.machines().filter(({ node, up }) => !up() || node.unschedulable || !node.exists);
   for (const { facts, press, up } of still) {
     if (facts.bmc || up()) continue;
