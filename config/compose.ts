@@ -108,7 +108,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
         os,
         talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
         netboot: netboot.port,
-        snapshots: openSnapshots(config, clock),
+        snapshots: await openSnapshots(config, clock),
         storage: openStorage(config, cluster),
         kubeconfig,
         cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
@@ -123,7 +123,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       stopFile: stopped,
       clusterHealth: cluster.health,
       limits: stormLimits(config),
-      pinOf: async (machine) => createPins(store).get(machine),
+      pinOf: (machine, from) => createPins(from).get(machine),
       tokens: () => tokenRows(config.http.tokens, tokenUses),
       attested: (machine) => lookAtAttested(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
     });

@@ -1,5 +1,4 @@
 import { hostname } from "node:os";
-import { openDoor } from "#adapters/nats/mod.ts";
 import { explain, type Json, LightsoutError, type RuntimeLog, type Stop, type Worker } from "#events";
 import { keepRefused } from "../functions/operator/dead-letters.ts";
 import type { StoreConfig } from "./schema.ts";
@@ -18,6 +17,7 @@ export async function openNatsDoor(
   log: RuntimeLog,
 ): Promise<Stop> {
   const name = doorHere("nats");
+  const { openDoor } = await import("#adapters/nats/mod.ts");
   const door = await openDoor({
     ...natsAddress(store),
     site,

@@ -1,4 +1,4 @@
-import { createFolderSnapshots, createS3Snapshots } from "#adapters/snapshots/mod.ts";
+import { createFolderSnapshots } from "#adapters/snapshots/mod.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import { type Clock, LightsoutError } from "#events";
 import type { Config } from "./schema.ts";
@@ -18,10 +18,12 @@ const snapshotless: Snapshots = {
 };
 
 /** Opens the configured storage for snapshots. */
-export function openSnapshots({ site, snapshots }: Config, clock: Clock): Snapshots {
+export async function openSnapshots({ site, snapshots }: Config, clock: Clock): Promise<Snapshots> {
   if (!snapshots) return snapshotless;
   const { keep, to } = snapshots;
   if ("folder" in to) return createFolderSnapshots({ folder: to.folder, keep, clock, site });
+  // The SDK of S3 is large, so only a site with a bucket loads it.
+  const { createS3Snapshots } = await import("#adapters/snapshots/s3.ts");
   const { secretKey, prefix, ...rest } = to.s3;
   return createS3Snapshots({ ...rest, secretKey: secretKey.reveal(), ...(prefix !== undefined && { prefix }), keep, clock, site });
 }

@@ -1,5 +1,4 @@
 import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
-import { createNatsStore } from "#adapters/nats/mod.ts";
 import { agreeOnKey, type Clock, clearLeases, type EventStore, type RuntimeLog } from "#events";
 import type { NatsAuth } from "./schema/store.ts";
 import type { StoreConfig } from "./schema.ts";
@@ -11,6 +10,8 @@ export async function openStore(store: StoreConfig, site: string, clock: Clock, 
     await clearLeases(opened);
     return opened;
   }
+  // Only a site that uses NATS loads its client.
+  const { createNatsStore } = await import("#adapters/nats/mod.ts");
   const opened = await createNatsStore({ ...natsAddress(store), site, replicas: store.replicas, clock });
   await agreeOnKey(opened).catch(async (error: unknown) => {
     await opened.close();

@@ -18,7 +18,7 @@ export async function checkSnapshots(config: Config, signal: AbortSignal): Promi
         "Give the user that runs Lightsout write access, or name another snapshots.to",
       ),
     ];
-  const kept = await openSnapshots(config, systemClock).list(signal);
+  const kept = await (await openSnapshots(config, systemClock)).list(signal);
   const [newest] = kept;
   const where = "folder" in to ? to.folder : `s3://${to.s3.bucket}${to.s3.prefix === undefined ? "" : `/${to.s3.prefix}`}`;
   const seen = newest === undefined ? "it has none yet" : `it has ${kept.length}, the newest from ${new Date(newest.at).toISOString()}`;

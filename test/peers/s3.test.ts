@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ListMultipartUploadsCommand, S3Client } from "@aws-sdk/client-s3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { createS3Snapshots, type S3Options } from "#adapters/snapshots/mod.ts";
+import { createS3Snapshots, type S3Options } from "#adapters/snapshots/s3.ts";
 import { systemClock } from "#events";
 import { inChunks, snapshotBytes, snapshotContract } from "#test/contracts/snapshots.ts";
 import { peer } from "#test/peers/peer.ts";

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { createS3Snapshots } from "#adapters/snapshots/mod.ts";
+import { createS3Snapshots } from "#adapters/snapshots/s3.ts";
 import { systemClock } from "#events";
 
 /** What no real server can be asked for: servers that break. The contract runs on one that this project did not write. */
