@@ -8,6 +8,8 @@ const placeholderUuids = [
   "00020003-0004-0005-0006-000700080009",
   // AMI's other example value: the bytes in ascending order.
   "00010203-0405-0607-0809-0a0b0c0d0e0f",
+  // Only a beginning: the rest varies.
+  "12345678-1234",
 ];
 
 const placeholderSerials = new Set([
@@ -51,6 +53,7 @@ const placeholderSerials = new Set([
 
 /** Converts a uuid to lower case with dashes. Accepts braces and missing dashes. Returns `undefined` for any other text. */
 export function normaliseUuid(text: string): string | undefined {
+  if (/^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/.test(text)) return text;
   const match = /^\{?([0-9a-f]{8})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{4})-?([0-9a-f]{12})\}?$/.exec(text.trim().toLowerCase());
   return match?.slice(1).join("-");
 }
@@ -63,43 +66,48 @@ export function normaliseUuid(text: string): string | undefined {
  * neither. So a reader that guesses wrong prints the bytes after one of these conversions, or after both.
  */
 export function uuidByteOrders(uuid: string): readonly string[] {
-  return readUuid(uuid).orders;
-}
-
-interface ReadUuid {
-  readonly orders: readonly string[];
-  readonly isPlaceholder: boolean;
-}
-
-/** A cache, because lists and guards compare the same uuids again and again. Each machine has up to three of them. */
-const knownUuids = new Map<string, ReadUuid>();
-const mostUuids = 50_000;
-
-function readUuid(uuid: string): ReadUuid {
-  const known = knownUuids.get(uuid);
-  if (known) return known;
   const own = normaliseUuid(uuid);
-  const orders = own === undefined ? [] : [...new Set([own, mixed(own), reversed(own), reversed(mixed(own)), mixed(reversed(own))])];
-  const isPlaceholder = orders.length === 0 || orders.some(isExample);
-  if (knownUuids.size >= mostUuids) knownUuids.clear();
-  knownUuids.set(uuid, { orders, isPlaceholder });
-  return { orders, isPlaceholder };
+  if (own === undefined) return [];
+  return [...new Set(byteOrders.map((order) => String.fromCharCode(...order.map((from) => own.charCodeAt(from)))))];
 }
 
-/** Whether a uuid is a maker's example value, or one byte repeated. */
-function isExample(uuid: string): boolean {
-  const hex = uuid.replaceAll("-", "");
-  return placeholderUuids.includes(uuid) || hex === hex.slice(0, 2).repeat(16) || hex.startsWith("123456781234");
+/** Where each of the 16 bytes begins in the text of a uuid. */
+const printed = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+const firstDash = 8;
+const mixed = (bytes: readonly number[]) => [
+  ...[bytes.slice(0, 4), bytes.slice(4, 6), bytes.slice(6, 8)].flatMap((group) => group.reverse()),
+  ...bytes.slice(8),
+];
+/** For each byte order, where each character of the converted text stands in the given text. */
+const byteOrders = [printed, mixed(printed), printed.toReversed(), mixed(printed).toReversed(), mixed(printed.toReversed())].map((bytes) =>
+  bytes.flatMap((at, index) => ([4, 6, 8, 10].includes(index) ? [firstDash, at, at + 1] : [at, at + 1])),
+);
+
+/** Whether `uuid` begins with `text` in any byte order. Creates no strings, because a list compares dozens of uuids for each machine. */
+function beginsWith(uuid: string, text: string): boolean {
+  for (const order of byteOrders) {
+    let same = 0;
+    while (same < text.length && uuid.charCodeAt(order[same] ?? 0) === text.charCodeAt(same)) same += 1;
+    if (same === text.length) return true;
+  }
+  return false;
 }
+
+/** Whether a normalised uuid is a maker's example value, or one byte repeated. */
+const isExample = (uuid: string): boolean => /^(..)(?:-?\1)+$/.test(uuid) || placeholderUuids.some((example) => beginsWith(uuid, example));
 
 /** Whether two uuids mean the same machine, in any known byte order. Placeholders and texts that are not uuids never match. */
 export function sameUuid(a: string, b: string): boolean {
-  const [other] = uuidByteOrders(b);
-  return other !== undefined && !isPlaceholderUuid(a) && uuidByteOrders(a).includes(other);
+  const one = normaliseUuid(a);
+  const other = normaliseUuid(b);
+  return one !== undefined && other !== undefined && (one === other || beginsWith(one, other)) && !isExample(one);
 }
 
 /** Whether `uuid` identifies no machine: a maker's example value in any byte order, one byte repeated, or not a uuid ("Not Settable"). */
-export const isPlaceholderUuid = (uuid: string): boolean => readUuid(uuid).isPlaceholder;
+export function isPlaceholderUuid(uuid: string): boolean {
+  const own = normaliseUuid(uuid);
+  return own === undefined || isExample(own);
+}
 
 /** Whether two serial numbers mean the same machine. Ignores case and surrounding spaces. Placeholders never match. */
 export function sameSerial(a: string, b: string): boolean {
@@ -140,10 +148,3 @@ export function compareIdentity(inventory: Identity, reported: Identity): Identi
   );
   return { matches: compared.some(({ same }) => same), differs: compared.find(({ same }) => !same)?.text };
 }
-
-const mixed = (uuid: string) => {
-  const [a = "", b = "", c = "", ...rest] = uuid.split("-");
-  return [swap(a), swap(b), swap(c), ...rest].join("-");
-};
-const reversed = (uuid: string) => swap(uuid.replaceAll("-", "")).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, "$1-$2-$3-$4-$5");
-const swap = (hex: string) => (hex.match(/../g) ?? []).reverse().join("");

@@ -133,10 +133,7 @@ export interface Kv {
 export function encodeToken(text: string): string {
   if (text === "") return "=";
   if (/^[A-Za-z0-9_-]+$/.test(text)) return text;
-  return Buffer.from(text, "utf8").reduce((out, byte) => {
-    const char = String.fromCharCode(byte);
-    return out + (/[A-Za-z0-9_-]/.test(char) ? char : `=${byte.toString(16).padStart(2, "0")}`);
-  }, "");
+  return text.replace(/[^A-Za-z0-9_-]+/g, (others) => Buffer.from(others, "utf8").toString("hex").replace(/../g, "=$&"));
 }
 
 /** The inverse of `encodeToken`. */

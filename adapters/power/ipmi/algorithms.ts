@@ -69,6 +69,8 @@ export function deriveKeys(suite: Suite, sik: Buffer): SessionKeys {
   };
 }
 
+const padding = Uint8Array.from({ length: 15 }, (_, index) => index + 1);
+
 /** Encodes a message as an encrypted, authenticated packet. `iv` is random; only tests pass one. */
 export function seal(
   keys: SessionKeys,
@@ -78,8 +80,10 @@ export function seal(
 ): Buffer {
   const pad = (16 - ((message.length + 1) % 16)) % 16;
   const cipher = createCipheriv("aes-128-cbc", keys.confidentiality, iv).setAutoPadding(false);
-  const plain = Buffer.concat([message, Buffer.from(Array.from({ length: pad }, (_, index) => index + 1)), Buffer.from([pad])]);
-  const payload = Buffer.concat([iv, cipher.update(plain), cipher.final()]);
+  const plain = Buffer.concat([message, padding], message.length + pad + 1);
+  plain[plain.length - 1] = pad;
+  // Without automatic padding, `update` returns every block.
+  const payload = Buffer.concat([iv, cipher.update(plain)]);
   const body = encodeBody({ type: 0xc0 | payloadTypes.ipmi, ...header }, payload);
   return encodeAuthenticated(body, (signed) => mac(keys.suite, keys.integrity, signed).subarray(0, keys.suite.codeLength));
 }
@@ -98,7 +102,7 @@ export function unseal(keys: SessionKeys, packet: Packet): Buffer | undefined {
 function decrypt(key: KeyObject, payload: Buffer): Buffer | undefined {
   if (payload.length < 32 || payload.length % 16 !== 0) return undefined;
   const decipher = createDecipheriv("aes-128-cbc", key, payload.subarray(0, 16)).setAutoPadding(false);
-  const plain = Buffer.concat([decipher.update(payload.subarray(16)), decipher.final()]);
+  const plain = decipher.update(payload.subarray(16));
   const pad = plain.readUInt8(plain.length - 1);
   const length = plain.length - 1 - pad;
   if (length < 0) return undefined;

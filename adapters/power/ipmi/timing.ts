@@ -28,4 +28,8 @@ export const defaultTimeouts: IpmiTimeouts = {
 };
 
 /** The timeout of each of `tries` transmissions. */
-export const waits = (packetMs: number, tries: number): number[] => Array.from({ length: tries }, (_, index) => packetMs * (1 + index / 2));
+export function waits(packetMs: number, tries: number): number[] {
+  const all: number[] = [];
+  for (let index = 0; index < tries; index += 1) all.push(packetMs * (1 + index / 2));
+  return all;
+}
