@@ -18,9 +18,12 @@ import {
 import type { PowerStatus, Powers } from "./port.ts";
 
 /**
- * How many BMCs are asked in a second at most, so that a large fleet does not load the network in bursts. 10,000 take less than a minute.
+ * A worker divides its machines into groups of at most this size. A round reads the power of all groups, but the identities of only one,
+ * because an identity takes three times as many requests.
  */
-const perSecond = 200;
+const groupSize = 2500;
+/** How many BMCs of each group are asked in a second. So a round takes less than a minute, and does not load the network in bursts. */
+const perSecond = 50;
 /** How many are asked at the same moment. */
 const atOnce = 10;
 /** A round does not wait longer for BMCs that do not answer. They are asked again when their requests have ended. */
@@ -34,6 +37,12 @@ const untoldMs = 3_600_000;
  * overwrite each other's record at every poll.
  */
 const silenceAgainMs = 15 * 60_000;
+
+/** The record of a machine's power; empty if there is none. */
+interface Stored {
+  readonly revision?: number;
+  readonly value?: PowerSeen;
+}
 
 /**
  * Polls the power state of every machine and publishes changes: `power-changed`, and `machine-found-off` for a machine that went off
@@ -69,8 +78,8 @@ export function watchPower(options: {
   const recordState = async (
     machine: string,
     { raw, state }: PowerStatus,
-    before: PowerSeen | undefined,
-    revision: number,
+    { revision = 0, value: before }: Stored,
+    identifies: boolean,
     signal: AbortSignal,
   ) => {
     if (silent.delete(machine)) log.note("info", `the BMC of ${machine} answers again`);
@@ -86,7 +95,7 @@ export function watchPower(options: {
       written = await write(told, written);
     }
     // A BMC that was away may have got new firmware, or belong to another machine now.
-    if (written === undefined || (isKnown(now) && !silence)) return;
+    if (written === undefined || (!silence && (!identifies || isKnown(now)))) return;
     const bmc = await readBmc(machine, signal);
     if (bmc) await write({ ...told, bmc }, written);
   };
@@ -123,7 +132,7 @@ export function watchPower(options: {
     return entry.want === "off" || switchedOffBy(entry, offSinceMs) !== undefined || (await runtime.claims.holder(machine)) !== undefined;
   };
 
-  const recordSilence = async (machine: string, error: unknown, before: PowerSeen | undefined, revision: number) => {
+  const recordSilence = async (machine: string, error: unknown, { revision = 0, value: before }: Stored) => {
     const written = silent.get(machine);
     if (written === undefined) log.note("warn", `cannot read the power state: ${explain(error)}`);
     const writes = !before?.silent && (written === undefined || clock.mono() - written >= silenceAgainMs);
@@ -132,12 +141,10 @@ export function watchPower(options: {
     await write({ machine, ...before, silent: { since: new Date(clock.now()).toISOString(), why: explain(error) } }, revision);
   };
 
-  const look = async (machine: string, { revision = 0, value }: { revision?: number; value?: PowerSeen } = {}, signal: AbortSignal) => {
+  const look = async (machine: string, stored: Stored, identifies: boolean, signal: AbortSignal) => {
     const answer = await read(machine, signal);
     if (signal.aborted) return;
-    await ("silence" in answer
-      ? recordSilence(machine, answer.silence, value, revision)
-      : recordState(machine, answer, value, revision, signal));
+    await ("silence" in answer ? recordSilence(machine, answer.silence, stored) : recordState(machine, answer, stored, identifies, signal));
   };
   const read = async (machine: string, signal: AbortSignal): Promise<PowerStatus | { readonly silence: unknown }> => {
     try {
@@ -149,6 +156,7 @@ export function watchPower(options: {
 
   /** Whether the log already says that the store is unreachable. */
   let storeUnreachable = false;
+  let rounds = 0;
   const round = async (signal: AbortSignal) => {
     let failed = false;
     const trouble = (error: unknown) => {
@@ -161,16 +169,23 @@ export function watchPower(options: {
       (error: unknown) => [trouble(error), []] as const,
     );
     const mine = known ? options.machines().filter((machine) => watcherOf(machine, workers) === runtime.worker()) : [];
+    const groups = Math.ceil(mine.length / groupSize);
+    let due = clock.mono();
     for (const [index, machine] of mine.entries()) {
-      if (index > 0 && index % atOnce === 0) await clock.sleep((1000 * atOnce) / perSecond, signal).catch(() => undefined);
+      if (index > 0 && index % atOnce === 0) {
+        // Timers fire late, which must not add up over a round. But a process that was stopped must not ask all BMCs at once.
+        due = Math.max(due + (1000 * atOnce) / (groups * perSecond), clock.mono() - 1000);
+        await clock.sleep(Math.max(0, due - clock.mono()), signal).catch(() => undefined);
+      }
       if (signal.aborted) break;
       if (asking.has(machine)) continue;
-      const asked = look(machine, known?.get(powerKey(machine)), signal).catch(trouble);
+      const asked = look(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(trouble);
       asking.set(
         machine,
         asked.finally(() => asking.delete(machine)),
       );
     }
+    rounds += 1;
     const late = new AbortController();
     await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, AbortSignal.any([signal, late.signal])).catch(() => undefined)]);
     late.abort();
