@@ -40,20 +40,24 @@ export function createPowers(options: { machines: readonly MachineConfig[]; cloc
     if (!bmc) continue;
     const power = open(bmc.kind).create(machine, { ...bmc, port: portOf(bmc) });
     powers.set(machine.name, power);
-    shown.set(machine.name, createShownPower(power));
   }
 
-  const known = <Found>(found: ReadonlyMap<string, Found>, machine: string): Found => {
-    const power = found.get(machine);
+  const known = (machine: string): Power & Surveyed => {
+    const power = powers.get(machine);
     if (power) return power;
     throw new UnsupportedError(machine, "power", "it has no BMC in the inventory", {
       hint: `Switch it by hand, or add its bmc in lightsout.yaml. To free its volumes while it is off: lightsout attest ${machine} off`,
     });
   };
+  const toShow = (machine: string): Power => {
+    const power = shown.get(machine) ?? createShownPower(known(machine));
+    shown.set(machine, power);
+    return power;
+  };
 
   return {
-    of: (machine, why) => known(why === "to-show" ? shown : powers, machine),
-    about: (machine, signal) => known(powers, machine).about(signal),
+    of: (machine, why) => (why === "to-show" ? toShow(machine) : known(machine)),
+    about: (machine, signal) => known(machine).about(signal),
     async close() {
       await Promise.allSettled([...powers.values()].map((power) => power.close()));
       await Promise.allSettled([...opened.values()].map((driver) => driver.close?.()));

@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import type { Clock } from "./clock.ts";
 import type { Stop } from "./store.ts";
 
@@ -26,6 +27,16 @@ export function keepLooking(clock: Clock, look: (signal: AbortSignal) => Promise
 
 /** A `pauseMs` for `keepLooking`: one call about every `everyMs`, with a little jitter so that many workers do not ask at once. */
 export const spread = (everyMs: number) => (tookMs: number) => Math.max(1000, everyMs * (0.9 + 0.2 * Math.random()) - tookMs);
+
+/** Returns a function that a long loop awaits in each pass. It lets timers and sockets run when the loop has worked for 10 ms. */
+export function createPause(): () => Promise<void> {
+  let since = performance.now();
+  return async () => {
+    if (performance.now() - since < 10) return;
+    await setImmediate();
+    since = performance.now();
+  };
+}
 
 /** `Array.filter` with an asynchronous test. All items are tested at the same time. */
 export async function filterAsync<Item>(items: readonly Item[], test: (item: Item) => Promise<boolean>): Promise<Item[]> {

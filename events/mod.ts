@@ -64,7 +64,7 @@ export {
 } from "./journal.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical } from "./json.ts";
-export { filterAsync, keepLooking, lookAtEach, spread } from "./keep-looking.ts";
+export { createPause, filterAsync, keepLooking, lookAtEach, spread } from "./keep-looking.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, switchedOffBy } from "./ledger.ts";
@@ -96,7 +96,7 @@ export type {
 } from "./runtime/function.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit } from "./runtime/permit.ts";
-export { askGuards, previews } from "./runtime/run/ask-guards.ts";
+export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export type { Accepted } from "./runtime/worker/accept.ts";

@@ -1,7 +1,6 @@
 import {
   type ActIntent,
   type ActVerb,
-  askGuards,
   type EventDefinition,
   type FunctionSpec,
   type Guard,
@@ -10,6 +9,7 @@ import {
   powerOnRequested,
   previews,
   type Verdict,
+  verdictOfError,
 } from "#events";
 
 /**
@@ -56,15 +56,25 @@ export function createPreflight(
     return spec ? [{ ...one, spec }] : [];
   });
   return async (machine) => {
-    const found = new Map<string, Objection>();
+    const found: (Objection & { readonly against: Prospect[] })[] = [];
+    const note = (prospect: Prospect, guard: string, { reason, says }: Pick<Verdict, "reason" | "says">) => {
+      if (says === "allow") return;
+      const same = found.find((one) => one.guard === guard && one.says === says && one.reason === reason);
+      if (same) same.against.push(prospect);
+      else found.push({ against: [prospect], guard, says, reason });
+    };
     for (const one of known) {
-      for (const { guard, reason, says } of await askGuards(asked, intentOf(machine, one, one.spec))) {
-        if (says === "allow") continue;
-        const key = `${guard} ${says} ${reason}`;
-        found.set(key, { against: [...(found.get(key)?.against ?? []), one.prospect], guard, says, reason });
+      const intent = intentOf(machine, one, one.spec);
+      // Nothing is reserved or approved here, so this needs less than `askGuards` does. A list asks it for thousands of machines.
+      for (const guard of asked) {
+        try {
+          note(one.prospect, guard.name, await guard.check(intent));
+        } catch (error) {
+          note(one.prospect, guard.name, verdictOfError(guard.name, error));
+        }
       }
     }
-    return [...found.values()];
+    return found;
   };
 }
 
@@ -79,8 +89,8 @@ const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpe
     subject: machine,
     datacontenttype: "application/json",
     lsversion: on.version,
-    ...(person ? { lsactor: "a person" } : {}),
     data: { machine },
+    ...(person && { lsactor: "a person" }),
   },
   step: "preflight",
   machine,

@@ -1,6 +1,6 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Bucket, Json, Kv, KvEntry } from "#events";
-import { checkName } from "#events";
+import { checkName, createPause } from "#events";
 import type { Commits } from "./commit.ts";
 
 /** Buckets whose writes may use the disk space that is reserved for outcomes. Without them, running work could not end. */
@@ -47,7 +47,14 @@ export function createKv(db: DatabaseSync, commits: Commits, closing: AbortSigna
     },
     async list(bucket) {
       closing.throwIfAborted();
-      return list.all(bucket).map(entryOf);
+      const pause = createPause();
+      const entries: KvEntry[] = [];
+      // The rows are read at once, so they show one moment. Parsing them takes most of the time.
+      for (const row of list.all(bucket)) {
+        entries.push(entryOf(row));
+        if (entries.length % 500 === 0) await pause();
+      }
+      return entries;
     },
     async watch(bucket, onChange) {
       closing.throwIfAborted();

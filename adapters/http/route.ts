@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import type { Clock, EventDefinition } from "#events";
+import { type Clock, createPause, type EventDefinition } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
 import type { Who } from "./auth.ts";
 import type { Trouble } from "./openapi/troubles.ts";
@@ -69,3 +69,21 @@ export function route<Query extends z.ZodObject = z.ZodObject, Body extends z.Zo
 
 /** A JSON response. */
 export const answer = (body: unknown, status = 200): Response => Response.json(body, { status });
+
+/** How many items of a list are sent at a time. */
+const perPart = 100;
+
+/** The JSON response `{ ...rest, [name]: items }`. It is sent in parts, because encoding thousands of items at once would delay acts. */
+export function answerList(name: string, items: readonly unknown[], rest: object): Response {
+  if (items.length <= perPart) return answer({ ...rest, [name]: items });
+  async function* parts() {
+    const pause = createPause();
+    yield Buffer.from(JSON.stringify({ ...rest, [name]: [] }).slice(0, -"]}".length));
+    for (let at = 0; at < items.length; at += perPart) {
+      const end = at + perPart < items.length ? "," : "]}";
+      yield Buffer.from(JSON.stringify(items.slice(at, at + perPart)).slice(1, -1) + end);
+      await pause();
+    }
+  }
+  return new Response(ReadableStream.from(parts()), { headers: { "content-type": "application/json" } });
+}

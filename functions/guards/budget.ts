@@ -11,6 +11,7 @@ export function freeAgain(
   used: readonly Use[],
   now: number,
 ): { readonly rate: Rate; readonly at: number; readonly by: readonly Use[] } | undefined {
+  if (used.length === 0) return undefined;
   const broken = rates.flatMap((rate) => {
     const { count, windowMs } = parseRate(rate);
     const by = used.filter((use) => use.at > now - windowMs).toSorted((a, b) => a.at - b.at);

@@ -53,35 +53,32 @@ export async function lookAt(
   const store = withJournalsOnce(await picture.read());
   const records = recordsIn(store, clock, 0);
   const silent = new Set<string>();
-  const seen = new Map(
-    await Promise.all(
-      machines.map(async (machine) => [machine, (await store.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined] as const),
-    ),
-  );
-  const powerOf = each((machine) => {
-    const power = ports.power.of(machine, "to-show");
+  const seen = await picture.records<PowerSeen>("seen");
+  const powerOf = (live ? each : recent)((machine) => {
     // What was read of a machine without a BMC is a person's word.
-    if (live || !ports.inventory.machine(machine).bmc) return askedOnce(power, silent);
-    const last = seen.get(machine);
+    if (live || !ports.inventory.machine(machine).bmc) return askedOnce(ports.power.of(machine, "to-show"), silent);
+    const last = seen.get(powerKey(machine))?.value;
     if (last?.silent) silent.add(machine);
+    // Only a silent BMC may be asked, for an attestation. The others need no reads of low priority, which take memory.
+    const power = last?.silent ? ports.power.of(machine, "to-show") : ports.power.of(machine);
     return asSeen(power, last, async () => (await records.settings.attestation(machine, clock.now())) !== undefined);
   });
-  const asking = machines.map(async (machine) => {
+  const asking = (live ? machines : []).map(async (machine) => {
     const { capabilities, identity, state } = powerOf(machine);
-    if (live) await Promise.allSettled([state(), identity(), capabilities()]);
+    await Promise.allSettled([state(), identity(), capabilities()]);
   });
   const all = await nodesOf(ports.cluster, live);
   await Promise.allSettled(asking);
-  const nodes = all && new Map(all.flatMap((node) => (node.machine === undefined ? [] : [[node.machine, node] as const])));
+  const nodes = all && byMachine(all);
   const noAnswer = (target: string, operation: string) =>
-    new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer");
+    withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
   const pods = each((machine) => inTime("LO_CLUSTER_UNREACHABLE", machine, "read pods", (signal) => ports.cluster.pods(machine, signal)));
   return {
     nodes,
     silent,
     readAt: live ? new Date(clock.now()).toISOString() : await readSince(store),
     runs: createRuns(store),
-    runtime: { ...runtime, ...records, ...readOnce(records, clock.now()), store },
+    runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
     ports: {
       ...ports,
       power: { of: powerOf },
@@ -105,27 +102,31 @@ export async function lookAt(
   };
 }
 
-type MachineRecords = Pick<RuntimeContext, "claims" | "incidents" | "ledger" | "settings">;
+function byMachine(nodes: readonly NodeView[]): ReadonlyMap<string, NodeView> {
+  const found = new Map<string, NodeView>();
+  for (const node of nodes) if (node.machine !== undefined) found.set(node.machine, node);
+  return found;
+}
+
+type MachineRecords = Pick<RuntimeContext, "incidents" | "ledger" | "reservations" | "settings">;
 
 /** Several guards ask the same about a machine, for each thing that could be done to it. Reading it once makes a list twice as fast. */
-function readOnce({ claims, incidents, ledger, settings }: MachineRecords, now: number): MachineRecords {
-  const [trustInMachine, trustInPool] = (["machine", "pool"] as const).map((scope) => each((name) => settings.trust(scope, name)));
-  const held = new Map<string, ReturnType<typeof settings.holdOn>>();
+function readOnce({ incidents, ledger, reservations, settings }: MachineRecords, { inventory }: Ports, now: number): MachineRecords {
+  const trust = { machine: recent((name) => settings.trust("machine", name)), pool: each((name) => settings.trust("pool", name)) };
+  const holds = once(() => settings.holds(now));
+  const holdOn = recent(async (name) => ((await holds()).length === 0 ? undefined : settings.holdOn(inventory.machine(name), now)));
   return {
-    claims: { ...claims, holder: each(claims.holder) },
-    incidents: { ...incidents, of: each(incidents.of) },
-    ledger: { ...ledger, of: each(ledger.of) },
+    incidents: { ...incidents, of: recent(incidents.of) },
+    ledger: { ...ledger, of: recent(ledger.of) },
+    reservations: { ...reservations, uses: recent(reservations.uses) },
     settings: {
       ...settings,
-      holds: once(() => settings.holds(now)),
-      drill: each(settings.drill),
-      nodeHold: each(settings.nodeHold),
-      trust: async (scope, name) => (scope === "machine" ? trustInMachine : trustInPool)?.(name),
-      holdOn(machine) {
-        const known = held.get(machine.name) ?? settings.holdOn(machine, now);
-        held.set(machine.name, known);
-        return known;
-      },
+      holds,
+      freeze: once(settings.freeze),
+      drill: recent(settings.drill),
+      nodeHold: recent(settings.nodeHold),
+      trust: (scope, name) => trust[scope](name),
+      holdOn: ({ name }) => holdOn(name),
     },
   };
 }
@@ -166,10 +167,12 @@ function askedOnce(power: Power, silent: Set<string>): Power {
 
 /** A BMC as it was last read. While it is silent, a person's attestation that the machine is off counts. */
 function asSeen(power: Power, seen: PowerSeen | undefined, isAttested: () => Promise<boolean>): Power {
-  const told = <Answer>(operation: string, answer: Answer | undefined): Answer => {
-    if (answer !== undefined) return answer;
+  const told = <Answer>(operation: string, answer: Answer | undefined): Promise<Answer> => {
+    if (answer !== undefined) return Promise.resolve(answer);
     const why = seen?.silent?.why ?? "it has not been read yet";
-    throw new DeviceError("LO_BMC_UNREACHABLE", { target: power.machine, operation, effect: "none" }, why);
+    return Promise.reject(
+      withoutStack(() => new DeviceError("LO_BMC_UNREACHABLE", { target: power.machine, operation, effect: "none" }, why)),
+    );
   };
   const { bmc, raw = "", state } = seen ?? {};
   return {
@@ -178,9 +181,18 @@ function asSeen(power: Power, seen: PowerSeen | undefined, isAttested: () => Pro
       if (seen?.silent && (await isAttested())) return power.state(signal);
       return told("read power state", state && !seen?.silent ? { state, raw } : undefined);
     },
-    identity: async () => told("read identity", bmc?.identity),
-    capabilities: async () => told("read capabilities", bmc && new Set(bmc.can as readonly Capability[])),
+    identity: once(() => told("read identity", bmc?.identity)),
+    capabilities: () => told("read capabilities", bmc && new Set(bmc.can as readonly Capability[])),
   };
+}
+
+/** Creates an error of which only the message is shown. Capturing a stack takes longer than listing a machine. */
+function withoutStack(create: () => Error): Error {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  const error = create();
+  Error.stackTraceLimit = stackTraceLimit;
+  return error;
 }
 
 /** How long an answer of etcd is shown. */
@@ -240,13 +252,17 @@ function once<Answer>(ask: () => Answer): () => Answer {
   };
 }
 
-/** Calls `ask` once for each text. */
-function each<Answer>(ask: (about: string) => Answer): (about: string) => Answer {
-  const answers = new Map<string, Answer>();
+/** Like `each`, but keeps only the last answers: a list works on a few machines at a time, and does not return to them. */
+const recent = <Answer>(ask: (about: string) => Answer) => each(ask, 100);
+
+/** Calls `ask` once for each text. Forgets all answers when it has `most` of them. */
+function each<Answer>(ask: (about: string) => Answer, most = Number.POSITIVE_INFINITY): (about: string) => Answer {
+  let answers = new Map<string, Answer>();
   return (about) => {
     const known = answers.get(about);
     if (known !== undefined) return known;
     const answer = ask(about);
+    if (answers.size >= most) answers = new Map();
     answers.set(about, answer);
     return answer;
   };

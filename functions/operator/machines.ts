@@ -1,10 +1,19 @@
-import { setImmediate } from "node:timers/promises";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, MachineFilter, MachineList, MachineRow, Trusted } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
-import { type Claim, covers, explain, type Guard, isPlaceholderUuid, type LedgerEntry, UnsupportedError } from "#events";
+import {
+  type Claim,
+  covers,
+  createPause,
+  type EventStore,
+  explain,
+  type Guard,
+  isPlaceholderUuid,
+  type LedgerEntry,
+  UnsupportedError,
+} from "#events";
 import {
   annotationText,
   drillLapsed,
@@ -29,7 +38,7 @@ export interface MachineListOptions extends Sight {
   /** Whether trust `auto` requires a passed drill. */
   readonly drills: boolean;
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
-  readonly pinOf: (machine: string) => Promise<string | undefined>;
+  readonly pinOf: (machine: string, store: EventStore) => Promise<string | undefined>;
 }
 
 /** The state of the machines in the order of the inventory, and the objections to acting on them. Throws LO_UNKNOWN_MACHINE. */
@@ -46,11 +55,16 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
     { live },
   );
   const objections = createPreflight(options.guardsOver(look), look.runtime.specs);
+  // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
+  const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
   const machines: MachineRow[] = [];
+  const pause = createPause();
   for (let at = 0; at < page.length; at += atOnce) {
-    machines.push(...(await Promise.all(page.slice(at, at + atOnce).map((machine) => rowOf(machine, look, objections, options)))));
+    machines.push(
+      ...(await Promise.all(page.slice(at, at + atOnce).map((machine) => rowOf(machine, look, objections, options.drills, pinOf)))),
+    );
     // An act must not wait until thousands of machines are listed.
-    await setImmediate();
+    await pause();
   }
   const now = new Date(look.runtime.clock.now()).toISOString();
   return { machines, more: from + limit < found.length, now, ...(look.readAt !== undefined && { readAt: look.readAt }) };
@@ -60,12 +74,13 @@ async function rowOf(
   machine: Machine,
   look: Look,
   objections: ReturnType<typeof createPreflight>,
-  { drills, pinOf }: MachineListOptions,
+  drills: boolean,
+  pinOf: (machine: string) => Promise<string | undefined>,
 ): Promise<MachineRow> {
   const { nodes, runtime } = look;
   const { bmc, gpus, name, node: nodeName, pool, role } = machine;
   const node = nodes?.get(name);
-  const [ledger, holder, incident, trusted, seen, drill, holds, against] = await Promise.all([
+  const [ledger, holder, incident, trusted, { seen, isRead }, drill, holds, against] = await Promise.all([
     runtime.ledger.of(name),
     runtime.claims.holder(name),
     runtime.incidents.of(name),
@@ -75,7 +90,6 @@ async function rowOf(
     holdsOn(machine, look, nodes ? node : "silent"),
     objections(name),
   ]);
-  // Read after the BMC was asked: a certificate that was seen for the first time is pinned by then.
   const pinned = await pinOf(name);
   return {
     name,
@@ -97,19 +111,19 @@ async function rowOf(
     left: leftOn(node, ledger, holder, runtime.site),
     ...(holder && { run: holder.run }),
     ...(pinned && { pinned }),
-    objections: [...ofBmc(machine, seen), ...(bmc ? against : against.filter(({ guard }) => guard !== "identity"))],
+    objections: [...ofBmc(machine, isRead && !seen.canProveOff), ...(bmc ? against : against.filter(({ guard }) => guard !== "identity"))],
   };
 }
 
 type Seen = Pick<MachineRow, "powerState" | "power" | "identity" | "agree" | "identityDetail" | "witnesses" | "canProveOff">;
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
-function ofBmc({ bmc }: Machine, { canProveOff, power }: Seen): Objection[] {
+function ofBmc({ bmc }: Machine, cannotProveOff: boolean): Objection[] {
   if (!bmc) {
     const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", reason }];
   }
-  if (canProveOff || power === noAnswer || power === notRead) return [];
+  if (!cannotProveOff) return [];
   return [
     {
       against: ["recovery"],
@@ -120,15 +134,14 @@ function ofBmc({ bmc }: Machine, { canProveOff, power }: Seen): Objection[] {
   ];
 }
 
-const noAnswer = "no answer";
-const notRead = "not read yet";
-
-async function askBmc(machine: Machine, node: NodeView | undefined, { ports, silent }: Look): Promise<Seen> {
+/** `isRead`: the BMC has told both its power state and what it can do. */
+async function askBmc(machine: Machine, node: NodeView | undefined, { ports, silent }: Look): Promise<{ seen: Seen; isRead: boolean }> {
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
   const told = identity.status === "fulfilled" ? identity.value : undefined;
-  return {
+  const isRead = state.status === "fulfilled" && capabilities.status === "fulfilled";
+  const seen: Seen = {
     powerState: state.status === "fulfilled" ? state.value.state : "unknown",
     power:
       state.status === "fulfilled"
@@ -136,8 +149,8 @@ async function askBmc(machine: Machine, node: NodeView | undefined, { ports, sil
         : silence instanceof UnsupportedError
           ? "no BMC"
           : silent.has(machine.name)
-            ? noAnswer
-            : notRead,
+            ? "no answer"
+            : "not read yet",
     ...(identity.status === "fulfilled" ? judged(machine, identity.value, node) : judgedWithoutBmc(machine, identity.reason, node)),
     agree: witnessesThatAgree(machine, told, node),
     witnesses: {
@@ -145,8 +158,9 @@ async function askBmc(machine: Machine, node: NodeView | undefined, { ports, sil
       ...identifiersFrom("bmc", told?.uuids.find((uuid) => !isPlaceholderUuid(uuid)) ?? told?.uuids[0], told?.serial),
       ...identifiersFrom("node", node?.systemUUID, undefined),
     },
-    canProveOff: state.status === "fulfilled" && capabilities.status === "fulfilled" && capabilities.value.has("prove-off"),
+    canProveOff: isRead && capabilities.value.has("prove-off"),
   };
+  return { seen, isRead };
 }
 
 type Identity = Pick<MachineRow, "identity" | "identityDetail">;

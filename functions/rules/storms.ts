@@ -62,6 +62,7 @@ export function stormsIn({ lost, meant }: Outage, { most, share }: Pick<StormLim
 
 /** Updates the list of storms: keeps earlier storms until their cooldown is over, and adds the groups that are in a storm now. */
 export function nextStorms(before: readonly Storm[], groups: readonly string[], now: number, cooldownMs: number): readonly Storm[] {
+  if (before.length === 0 && groups.length === 0) return [];
   const at = new Date(now).toISOString();
   const remaining = before.flatMap((storm): Storm[] => {
     const { calm, group, since } = storm;

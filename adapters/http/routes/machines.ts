@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { powerCycle, powerOffRequested, powerOnRequested } from "#events";
-import { answer, type Route, route } from "../route.ts";
+import { answer, answerList, type Route, route } from "../route.ts";
 import { inventoryEntry, machineRow, why } from "../schema/machine.ts";
 import { moment } from "../schema/run.ts";
 import { planOr, sent, submitOrPlan } from "../submit.ts";
@@ -50,8 +50,10 @@ export const machineRoutes: readonly Route[] = [
       }),
     },
     troubles: ["machine"],
-    handle: async ({ operator, query: { name, ...rest } }) =>
-      answer(await operator.machines({ ...rest, ...(name !== undefined && { names: name.split(",") }) })),
+    async handle({ operator, query: { name, ...wanted } }) {
+      const { machines, ...rest } = await operator.machines({ ...wanted, ...(name !== undefined && { names: name.split(",") }) });
+      return answerList("machines", machines, rest);
+    },
   }),
   route({
     id: "listInventory",

@@ -30,19 +30,24 @@ function settled(verdict: Verdict, approved: ActIntent["approved"]): Verdict {
   return { guard, says: "allow", reason: `${reason}; a person agreed` };
 }
 
-/** Asks every guard. If a guard throws, its verdict is `wait`, or `refuse` if waiting cannot help. */
+/** The verdict of a guard that has thrown: `wait`, or `refuse` if waiting cannot help. */
+export function verdictOfError(guard: string, error: unknown): Verdict {
+  const reason = explain(error);
+  // Waiting does not bring a machine back into the inventory.
+  if (error instanceof LightsoutError && error.code === "LO_UNKNOWN_MACHINE") return { guard, says: "refuse", quarantine: true, reason };
+  // Waiting does not give a machine a capability that it lacks.
+  if (error instanceof UnsupportedError) return { guard, says: "refuse", reason };
+  return { guard, says: "wait", reason: `it cannot be checked: ${reason}` };
+}
+
+/** Asks every guard. If a guard throws, its verdict is that of `verdictOfError`. */
 export async function askGuards(guards: readonly Guard[], intent: ActIntent): Promise<Verdict[]> {
   const verdicts: Verdict[] = [];
   const ask = async (guard: Guard) => {
     try {
       verdicts.push(settled({ guard: guard.name, ...(await guard.check(intent)) }, intent.approved));
     } catch (error) {
-      // Waiting does not bring a machine back into the inventory.
-      const gone = error instanceof LightsoutError && error.code === "LO_UNKNOWN_MACHINE";
-      if (gone) verdicts.push({ guard: guard.name, says: "refuse", quarantine: true, reason: explain(error) });
-      // Waiting does not give a machine a capability that it lacks.
-      else if (error instanceof UnsupportedError) verdicts.push({ guard: guard.name, says: "refuse", reason: explain(error) });
-      else verdicts.push({ guard: guard.name, says: "wait", reason: `it cannot be checked: ${explain(error)}` });
+      verdicts.push(verdictOfError(guard.name, error));
     }
   };
   const reserving = guards.filter((item) => item.reserves);
