@@ -1,2 +1,3 @@
 export { createFolderSnapshots } from "./folder.ts";
 export type { Keep } from "./retention.ts";
+export { isOfSite } from "./snapshots.ts";

@@ -4,10 +4,10 @@ import type { StormLimits } from "../rules/storms.ts";
 import { againGuard } from "./again.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
+import { cached } from "./cached.ts";
 import { drillLapsed } from "./drill.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
-import { lately } from "./lately.ts";
 import { lostGuard } from "./lost.ts";
 import { petGuard, repeatGuard, selfProtectionGuard } from "./machine.ts";
 import { quorumGuard } from "./quorum.ts";
@@ -98,10 +98,10 @@ export function createGuards(
       limits: options.storm,
     }),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
-    repeatGuard({ incidents: lately(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
+    repeatGuard({ incidents: cached(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
     budgetGuard({ reservations, now }),
     burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
-    storageGuard({ storage: ports.storage, node, reservations, runs, clock }),
+    storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ inventory: ports.inventory, talos: ports.talos, node, reservations, runs, now }),
   ];
