@@ -1,7 +1,7 @@
 import { format } from "node:util";
-import { setFlagsFromString } from "node:v8";
 import { createCli, createPrinter } from "#adapters/cli/mod.ts";
 import { explain } from "#events";
+import { limitHeap } from "./heap.ts";
 import { jsonLog, terminalLog } from "./logging.ts";
 
 // Files that Lightsout writes contain tokens, people's plans and the cluster's secrets, so only this user may read them.
@@ -36,8 +36,8 @@ const cli = createCli({
   // Commands that need all of Lightsout load it on demand. The others only send HTTP requests to a running Lightsout, and should start
   // fast.
   async serve({ accept, config }) {
-    // Serving takes months, beside other programs. Without these, V8 keeps several times as much memory as is in use.
-    for (const flag of ["--heap-growing-percent=30", "--max-semi-space-size=4", "--semi-space-growth-factor=1"]) setFlagsFromString(flag);
+    // Serving takes months, beside other programs.
+    limitHeap();
     const { serve } = await import("./serve.ts");
     // A person at a terminal reads lines, a log collector reads JSON.
     const log = process.stdout.isTTY ? terminalLog(out) : jsonLog();
