@@ -15,6 +15,7 @@ import {
   watcherOf,
   workersOf,
 } from "#events";
+import { createPace } from "./pace.ts";
 import type { PowerStatus, Powers } from "./port.ts";
 
 /**
@@ -87,7 +88,11 @@ export function watchPower(options: {
     const changed = state !== "unknown" && state !== known.state;
     // Nobody knows when the power changed while the BMC did not answer. A run may have cut it just before.
     const since = silence?.since ?? new Date(clock.now()).toISOString();
-    const now: PowerSeen = changed ? { ...known, state, raw, since, ...(known.state && { was: known.state }), untold: true } : known;
+    // No event reports a machine that is on when it is first read, so one write is enough.
+    const isNews = known.state !== undefined || state === "off";
+    const now: PowerSeen = changed
+      ? { ...known, state, raw, since, ...(known.state && { was: known.state }), ...(isNews && { untold: true }) }
+      : known;
     const { untold: isUntold, ...told } = now;
     let written = changed || silence ? await write(now, revision) : revision;
     if (written !== undefined && isUntold) {
@@ -170,13 +175,9 @@ export function watchPower(options: {
     );
     const mine = known ? options.machines().filter((machine) => watcherOf(machine, workers) === runtime.worker()) : [];
     const groups = Math.ceil(mine.length / groupSize);
-    let due = clock.mono();
+    const pace = createPace(clock, (1000 * atOnce) / (groups * perSecond), signal);
     for (const [index, machine] of mine.entries()) {
-      if (index > 0 && index % atOnce === 0) {
-        // Timers fire late, which must not add up over a round. But a process that was stopped must not ask all BMCs at once.
-        due = Math.max(due + (1000 * atOnce) / (groups * perSecond), clock.mono() - 1000);
-        await clock.sleep(Math.max(0, due - clock.mono()), signal).catch(() => undefined);
-      }
+      if (index > 0 && index % atOnce === 0) await pace();
       if (signal.aborted) break;
       if (asking.has(machine)) continue;
       const asked = look(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(trouble);

@@ -6,11 +6,11 @@ import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 async function watching(
   prepare: (world: ReturnType<typeof createFakeWorld>) => void = () => undefined,
   wrap: (store: EventStore) => EventStore = (store) => store,
+  machines = ["gpu-01", "gpu-02"],
 ) {
   const clock = createFakeTime().clock();
   const memory = createMemoryStore({ clock });
   const store = wrap(memory);
-  const machines = ["gpu-01", "gpu-02"];
   const world = createFakeWorld(clock, { machines });
   prepare(world);
   const notes: string[] = [];
@@ -217,4 +217,20 @@ test("stores the identity that the BMC reports, and when it was read", async () 
   expect(seen).toMatchObject({ state: "on", bmc: { identity: await world.ports.power.of("gpu-01").identity() } });
   expect(seen.bmc?.can).toContain("prove-off");
   expect(clock.now() - Date.parse((await readSince(memory)) ?? "")).toBeLessThan(100_000);
+});
+
+test("a large fleet has its power read in the first round and its identities in the next ones, with one write for each", async () => {
+  const machines = Array.from({ length: 2600 }, (_, index) => `m${index}`);
+  const { clock, memory } = await watching(undefined, undefined, machines);
+  const writes: string[] = [];
+  await memory.kv.watch("seen", (key) => writes.push(key));
+  const known = async () => {
+    const seen = (await memory.kv.list("seen")).map(({ value }) => value as unknown as PowerSeen);
+    return { states: seen.filter(({ state }) => state === "on").length, identities: seen.filter(({ bmc }) => bmc).length };
+  };
+  await clock.sleep(50_000);
+  expect(await known()).toEqual({ states: 2600, identities: 1300 });
+  await clock.sleep(50_000);
+  expect(await known()).toEqual({ states: 2600, identities: 2600 });
+  expect(writes.filter((key) => key === powerKey("m2000"))).toHaveLength(2);
 });
