@@ -63,6 +63,8 @@ export async function viewFleet(
     const power = last?.silent ? ports.power.of(machine, "to-show") : ports.power.of(machine);
     return asSeen(power, last, async () => (await records.settings.attestation(machine, clock.now())) !== undefined);
   });
+  // `powerOf` notes that a BMC is silent, and callers may read `silent` before they ask for the power.
+  for (const machine of machines) if (seen.get(powerKey(machine))?.value.silent) powerOf(machine);
   const asking = (live ? machines : []).map(async (machine) => {
     const { capabilities, identity, state } = powerOf(machine);
     await Promise.allSettled([state(), identity(), capabilities()]);

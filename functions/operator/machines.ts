@@ -45,10 +45,13 @@ export interface MachineListOptions extends FleetSources {
 export async function listMachines(options: MachineListOptions, wanted: MachineFilter): Promise<MachineList> {
   const { after, limit = Number.POSITIVE_INFINITY, live = false, names, pool, rack } = wanted;
   const { inventory } = options.ports;
-  const among = names ? names.map((name) => inventory.machine(name)) : inventory.machines();
-  const found = among.filter((machine) => (pool === undefined || machine.pool === pool) && (rack === undefined || machine.rack === rack));
-  const from = after === undefined ? 0 : found.indexOf(inventory.machine(after)) + 1;
-  const page = found.slice(from, from + limit);
+  const among = names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();
+  // The last machine of the page before may have moved to another pool or rack since, so it is looked up before the filter.
+  const from = after === undefined ? 0 : among.indexOf(inventory.machine(after)) + 1;
+  const found = among
+    .slice(from)
+    .filter((machine) => (pool === undefined || machine.pool === pool) && (rack === undefined || machine.rack === rack));
+  const page = found.slice(0, limit);
   const look = await viewFleet(
     options,
     page.map(({ name }) => name),
@@ -60,14 +63,14 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   const machines: MachineRow[] = [];
   const pause = createPause();
   for (let at = 0; at < page.length; at += atOnce) {
+    // An act must not wait until thousands of machines are listed.
+    if (at > 0) await pause();
     machines.push(
       ...(await Promise.all(page.slice(at, at + atOnce).map((machine) => rowOf(machine, look, objections, options.drills, pinOf)))),
     );
-    // An act must not wait until thousands of machines are listed.
-    await pause();
   }
   const now = new Date(look.runtime.clock.now()).toISOString();
-  return { machines, more: from + limit < found.length, now, ...(look.readAt !== undefined && { readAt: look.readAt }) };
+  return { machines, more: limit < found.length, now, ...(look.readAt !== undefined && { readAt: look.readAt }) };
 }
 
 async function rowOf(
