@@ -98,9 +98,10 @@ const isExample = (uuid: string): boolean => /^(..)(?:-?\1)+$/.test(uuid) || pla
 
 /** Whether two uuids mean the same machine, in any known byte order. Placeholders and texts that are not uuids never match. */
 export function sameUuid(a: string, b: string): boolean {
+  if (a === b) return !isPlaceholderUuid(a);
   const one = normaliseUuid(a);
   const other = normaliseUuid(b);
-  return one !== undefined && other !== undefined && (one === other || beginsWith(one, other)) && !isExample(one);
+  return one !== undefined && other !== undefined && beginsWith(one, other) && !isExample(one);
 }
 
 /** Whether `uuid` identifies no machine: a maker's example value in any byte order, one byte repeated, or not a uuid ("Not Settable"). */

@@ -26,15 +26,15 @@ export function judgeIdentity(
   node: Pick<NodeView, "name" | "systemUUID"> | undefined,
 ): Answer {
   const { name, uuid, serial } = machine;
-  const uuids = bmc.uuids.filter((item) => !isPlaceholderUuid(item));
+  const bmcUuid = bmc.uuids.find(isUsable);
   const bmcSerial = bmc.serial !== undefined && !isPlaceholderSerial(bmc.serial) ? bmc.serial : undefined;
-  if (uuid !== undefined && uuids.length > 0 && !uuids.some((item) => sameUuid(item, uuid))) {
-    return refuse(`the BMC reports uuid ${uuids[0]}, but the inventory says ${name} has ${uuid}: this BMC belongs to another machine`);
+  if (uuid !== undefined && bmcUuid !== undefined && !bmc.uuids.some((item) => sameUuid(item, uuid))) {
+    return refuse(`the BMC reports uuid ${bmcUuid}, but the inventory says ${name} has ${uuid}: this BMC belongs to another machine`);
   }
   if (serial !== undefined && bmcSerial !== undefined && !sameSerial(bmcSerial, serial)) {
     return refuse(`the BMC reports serial ${bmcSerial}, but the inventory says ${serial}: this BMC belongs to another machine`);
   }
-  const byUuid = uuid !== undefined && uuids.length > 0;
+  const byUuid = uuid !== undefined && bmcUuid !== undefined;
   const bySerial = serial !== undefined && bmcSerial !== undefined;
   if (!byUuid && !bySerial)
     return refuse(`the identity of ${name} cannot be proven: set its uuid or serial in the inventory, as the BMC reports it`);
@@ -42,7 +42,7 @@ export function judgeIdentity(
   if (!node) return allow(`${two}; there is no Node to compare`);
   if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${two}, but the Node reports no usable uuid`);
   // If the inventory has no uuid, use the uuid that the BMC reports: the serial has already proven that the BMC belongs to the machine.
-  const known = uuid === undefined ? uuids : [uuid];
+  const known = uuid === undefined ? bmc.uuids.filter(isUsable) : [uuid];
   if (known.length === 0) return untied(node, name, `${two}, but neither has a uuid to compare with the Node's ${node.systemUUID}`);
   if (!known.some((item) => sameUuid(node.systemUUID, item))) {
     return refuse(`Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${known[0]}: the Node names are swapped`);
@@ -50,6 +50,8 @@ export function judgeIdentity(
   if (byUuid) return allow("BMC, Node and inventory agree by uuid");
   return allow(`${two}, Node and ${uuid === undefined ? "BMC" : "inventory"} by uuid`);
 }
+
+const isUsable = (uuid: string) => !isPlaceholderUuid(uuid);
 
 const untied = (node: Pick<NodeView, "name">, machine: string, why: string): Answer =>
   ask(`Node ${node.name} cannot be matched to ${machine}: ${why}`);
@@ -66,13 +68,11 @@ export function witnessesThatAgree(
   const sameAs = (known: string | undefined, told: readonly (string | undefined)[], same: typeof sameUuid) =>
     told.some((one) => known !== undefined && one !== undefined && same(one, known));
   const bySerial = sameAs(serial, [bmc?.serial], sameSerial);
-  const pairs: readonly (readonly [boolean, readonly Witness[]])[] = [
-    [sameAs(uuid, bmc?.uuids ?? [], sameUuid) || bySerial, ["inventory", "BMC"]],
-    [sameAs(uuid, [node?.systemUUID], sameUuid), ["inventory", "Node"]],
-    [sameAs(node?.systemUUID, bmc?.uuids ?? [], sameUuid), ["BMC", "Node"]],
-  ];
-  const agreeing = new Set(pairs.flatMap(([agree, pair]) => (agree ? pair : [])));
-  return (["inventory", "BMC", "Node"] as const).filter((witness) => agreeing.has(witness));
+  const withBmc = bySerial || sameAs(uuid, bmc?.uuids ?? [], sameUuid);
+  const withNode = sameAs(uuid, [node?.systemUUID], sameUuid);
+  const bmcWithNode = sameAs(node?.systemUUID, bmc?.uuids ?? [], sameUuid);
+  const agrees = { inventory: withBmc || withNode, BMC: withBmc || bmcWithNode, Node: withNode || bmcWithNode };
+  return (["inventory", "BMC", "Node"] as const).filter((witness) => agrees[witness]);
 }
 
 /**

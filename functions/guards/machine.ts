@@ -53,8 +53,11 @@ export function repeatGuard(options: {
     name: "repeat",
     async check(intent) {
       if (!intent.function.recovery || !intent.first) return allow("not a first act of recovery");
-      const recent = (await options.incidents()).filter((incident) => incident.openedAt > options.now() - dayMs);
-      const mine = recent.find((incident) => incident.machine === intent.machine);
+      const all = await options.incidents();
+      const since = options.now() - dayMs;
+      const mine = all.find(({ machine, openedAt }) => openedAt > since && machine === intent.machine);
+      // A list asks about every machine, and most of them were not lost.
+      const recent = mine ? all.filter(({ openedAt }) => openedAt > since) : [];
       const on = (other: (typeof recent)[number], which: "workloads" | "suspects") =>
         other === mine ? [] : (mine?.[which] ?? []).filter((workload) => other[which]?.includes(workload));
       const asked = (shared: readonly string[], { machine }: (typeof recent)[number]) =>
