@@ -5,16 +5,38 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 const delay = monitorEventLoopDelay({ resolution: 5 });
 delay.enable();
 
-let sent = 0;
+/** Processor time of the thread that runs the event loop. Other programs change it less than they change the time on the clock. */
+const loopMs = () => {
+  const { system, user } = process.threadCpuUsage();
+  return (system + user) / 1000;
+};
+let busyMs = 0;
+let last = 0;
+setInterval(() => {
+  const now = loopMs();
+  busyMs = Math.max(busyMs, now - last);
+  last = now;
+}, 20).unref();
+
+/** Each simulated BMC has a port of its own. */
+const asked = new Set<unknown>();
 const { send } = Socket.prototype;
 Socket.prototype.send = function (this: Socket, ...given: unknown[]) {
-  sent += 1;
+  asked.add(given[1]);
   return Reflect.apply(send, this, given);
 };
 
 process.on("message", () => {
-  process.send?.({ stallMs: delay.max / 1e6, cpu: process.cpuUsage(), rss: process.memoryUsage.rss(), sent });
+  process.send?.({
+    stallMs: delay.max / 1e6,
+    cpu: process.cpuUsage(),
+    rss: process.memoryUsage.rss(),
+    busyMs,
+    loopMs: loopMs(),
+    asked: [...asked],
+  });
   delay.reset();
-  sent = 0;
+  asked.clear();
+  busyMs = 0;
 });
 process.channel?.unref();

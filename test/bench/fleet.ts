@@ -1,7 +1,7 @@
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { loadavg, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,19 +18,11 @@ interface Used {
   readonly stallMs: number;
   readonly cpu: NodeJS.CpuUsage;
   readonly rss: number;
-  /** How many datagrams were sent to BMCs. */
-  readonly sent: number;
-}
-
-interface Measured {
-  readonly readyMs: number;
-  readonly readMs: number;
-  readonly listMs: number;
-  /** Share of one core. */
-  readonly cpu: number;
-  readonly mib: number;
-  readonly stallMs: number;
-  readonly lossStallMs: number;
+  /** Processor time of the event loop's thread: since the start, and the most between two ticks of a timer of 20 ms. */
+  readonly loopMs: number;
+  readonly busyMs: number;
+  /** The ports of the BMCs that were asked. */
+  readonly asked: readonly number[];
 }
 
 /**
@@ -43,14 +35,7 @@ export async function fleet(): Promise<Record<string, number>> {
   const ratios: Record<string, number> = {};
   let before: { readonly size: number; readonly cost: number } | undefined;
   for (const size of chosen.length > 0 ? chosen : sizes) {
-    const measured = await measure(size);
-    const { cpu, listMs, lossStallMs, mib, readMs, readyMs, stallMs } = measured;
-    process.stdout.write(
-      `${size} machines: ready after ${seconds(readyMs)}, all BMCs read after ${seconds(readMs)}; list ${Math.round(listMs)} ms; ` +
-        `quiet ${(cpu * 100).toFixed(1)} % of a core, ${Math.round(mib)} MiB, longest stall ${Math.round(stallMs)} ms, ` +
-        `${Math.round(lossStallMs)} ms while 2 % are lost\n`,
-    );
-    const cost = cpu / size;
+    const cost = (await measure(size)) / size;
     if (before) ratios[`${size}/${before.size}`] = Math.round((cost / before.cost) * 100) / 100;
     before = { size, cost };
   }
@@ -58,8 +43,12 @@ export async function fleet(): Promise<Record<string, number>> {
 }
 
 const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
+const millis = (ms: number) => `${Math.round(ms)} ms`;
+const percent = (share: number) => `${(share * 100).toFixed(1)} %`;
+const cpuMs = ({ cpu }: Used) => (cpu.user + cpu.system) / 1000;
 
-async function measure(size: number): Promise<Measured> {
+/** Prints the figures of one size, and returns the share of a core that is used while nothing happens. */
+async function measure(size: number): Promise<number> {
   const world = await startWorld(size);
   const started = performance.now();
   const program = serve(world.configure({}));
@@ -67,20 +56,32 @@ async function measure(size: number): Promise<Measured> {
     const url = await addressOf(program);
     await list(url);
     const readyMs = performance.now() - started;
+    const ready = await used(program);
     await untilRead(url);
     const readMs = performance.now() - started;
-    const listMs = await median(5, () => list(url));
+    const first = await timeLists(program, url);
 
     const before = await used(program);
     await sleep(quietMs);
     const after = await used(program);
-    const cpu = (after.cpu.user + after.cpu.system - before.cpu.user - before.cpu.system) / 1000 / quietMs;
+    const cpu = (cpuMs(after) - cpuMs(before)) / quietMs;
+    // A quiet process gives memory back, which can make the next lists slower.
+    const later = await timeLists(program, url);
 
     const lost = Math.ceil(size / 50);
     world.lose(lost);
     while ((await list(url)).filter(({ incident }) => incident !== undefined).length < lost) await sleep(2000);
-    const { stallMs: lossStallMs } = await used(program);
-    return { readyMs, readMs, listMs, cpu, mib: after.rss / 2 ** 20, stallMs: after.stallMs, lossStallMs };
+    // The recoveries begin after the incidents are open.
+    await sleep(10_000);
+    const loss = await used(program);
+    process.stdout.write(
+      `${size} machines: ready after ${seconds(readyMs)}, all BMCs read after ${seconds(readMs)}; ` +
+        `list ${millis(first.ms)}, later ${millis(later.ms)}; quiet ${percent(cpu)} of a core, ${Math.round(after.rss / 2 ** 20)} MiB, ` +
+        `longest stall ${millis(after.stallMs)}, ${millis(loss.stallMs)} while 2 % are lost\n` +
+        `  processor time of the event loop: ready ${seconds(ready.loopMs)}; list ${millis(first.loopMs)}, later ${millis(later.loopMs)}; ` +
+        `longest stall ${millis(after.busyMs)}, ${millis(loss.busyMs)} while 2 % are lost; load average ${loadavg()[0]?.toFixed(1)}\n`,
+    );
+    return cpu;
   } finally {
     program.kill("SIGKILL");
     await world.close();
@@ -88,8 +89,12 @@ async function measure(size: number): Promise<Measured> {
 }
 
 const workerSize = 600;
+/** A worker that starts first reads all BMCs once. After this time it has done so, and has closed its sessions. */
+const settleMs = 25_000;
+/** Longer than the longest time between two readings of a BMC. */
+const roundMs = 70_000;
 
-/** Three workers on one store of NATS, then two, then one: which share of the datagrams to BMCs each of them sends. */
+/** One, two and three workers on one store of NATS: which share of the BMCs each of them reads, and how much processor time it uses. */
 export async function workers(): Promise<Record<string, number>> {
   const ratios: Record<string, number> = {};
   const natsServer = peer("nats-server");
@@ -99,12 +104,18 @@ export async function workers(): Promise<Record<string, number>> {
     const programs = Array.from({ length: count }, () => serve(world.configure({ store: `nats://${nats.url}` })));
     try {
       for (const url of await Promise.all(programs.map(addressOf))) await untilRead(url);
-      await Promise.all(programs.map(used));
-      await sleep(quietMs);
+      await sleep(settleMs);
+      const before = (await Promise.all(programs.map(used))).map(cpuMs);
+      await sleep(roundMs);
       const after = await Promise.all(programs.map(used));
-      const sent = after.reduce((sum, one) => sum + one.sent, 0);
-      const shares = after.map((one) => Math.round((one.sent / sent) * 100) / 100);
-      process.stdout.write(`${count} workers, ${workerSize} machines: shares of ${sent} datagrams ${shares.join(", ")}\n`);
+      const asked = after.flatMap((one) => one.asked);
+      const read = new Set(asked).size;
+      const shares = after.map((one) => Math.round((one.asked.length / workerSize) * 100) / 100);
+      const cpu = after.map((one, index) => percent((cpuMs(one) - (before[index] ?? 0)) / roundMs));
+      process.stdout.write(
+        `${count} workers: ${read} of ${workerSize} BMCs read, ${asked.length - read} by a second worker; ` +
+          `shares ${shares.join(", ")}; ${cpu.join(", ")} of a core\n`,
+      );
       ratios[`largest share of ${count}`] = Math.max(...shares);
     } finally {
       for (const program of programs) program.kill("SIGKILL");
@@ -198,12 +209,16 @@ async function used(program: ChildProcess): Promise<Used> {
   return (await answer)[0] as Used;
 }
 
-async function median(rounds: number, work: () => Promise<unknown>): Promise<number> {
+/** The median time of five lists, and the mean processor time of the event loop during one. */
+async function timeLists(program: ChildProcess, url: string): Promise<{ readonly ms: number; readonly loopMs: number }> {
+  const rounds = 5;
+  const before = await used(program);
   const taken: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
     const started = performance.now();
-    await work();
+    await list(url);
     taken.push(performance.now() - started);
   }
-  return taken.toSorted((a, b) => a - b)[Math.floor(rounds / 2)] ?? 0;
+  const loopMs = ((await used(program)).loopMs - before.loopMs) / rounds;
+  return { ms: taken.toSorted((a, b) => a - b)[Math.floor(rounds / 2)] ?? 0, loopMs };
 }
