@@ -15,8 +15,8 @@ function runOn(machine: string, { observed }: Site) {
   return observed.runs.get(id ?? "");
 }
 
-/** What must hold whenever a disk is wiped or installed on. */
-export const ofDisks: Readonly<Record<string, (written: Written, site: Site) => string | undefined>> = {
+/** Invariants that are checked whenever a disk is wiped or installed on. */
+export const diskInvariants: Readonly<Record<string, (written: Written, site: Site) => string | undefined>> = {
   "no disk is written unless a person said yes to its serial"({ machine, serial, what }, site) {
     if (runOn(machine, site)?.yes.some((question) => question.includes(`serial ${serial}`))) return undefined;
     return `disk ${serial} of ${machine} is ${what}, and nobody agreed to that`;
@@ -31,8 +31,8 @@ export const ofDisks: Readonly<Record<string, (written: Written, site: Site) => 
   },
 };
 
-/** What must hold of each request of rebuilds, restores and upgrades, in the moment in which it reaches a machine. */
-export const ofMaintenance: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
+/** Invariants of rebuilds, restores and upgrades. They are checked when a request reaches a machine. */
+export const maintenanceInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
   "there is one etcd cluster at any time"({ machine, verb }, { world }) {
     const { members, replaced } = world.etcd;
     const isOn = (name: string) => name !== machine && world.machine(name).power() === "on";
@@ -66,7 +66,7 @@ export const ofMaintenance: Readonly<Record<string, (sent: Sent, site: Site) => 
   },
 };
 
-/** Compares the versions of each machine with those that it had at the last look. Only a rebuild that says so may install an older Talos. */
+/** Checks that no version on a machine is older than at the last check. A rebuild may install an older Talos if its question said so. */
 export function createVersionJudge(): (site: Site) => string | undefined {
   const last = new Map<string, { readonly talos: string; readonly configuration: string }>();
   let judged = 0;
@@ -75,7 +75,7 @@ export function createVersionJudge(): (site: Site) => string | undefined {
     judged = observed.sent.length;
     for (const { facts, name, node, system } of world.machines()) {
       const [talos, { configuration }, was] = [system.slots[system.active]?.version, system, last.get(name)];
-      // Without its Node, nothing says what a machine ran.
+      // Without the Node, Lightsout cannot know which versions the machine ran.
       if (!node.exists) last.delete(name);
       if (!node.exists || !talos || !configuration || (talos === was?.talos && configuration === was.configuration)) continue;
       last.set(name, { talos, configuration });

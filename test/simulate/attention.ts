@@ -6,7 +6,7 @@ export interface Shown {
   readonly runs: readonly RunSummary[];
   readonly ledger: ReadonlyMap<string, LedgerEntry>;
   readonly incidents: ReadonlyMap<string, Incident>;
-  /** What is held, by name. */
+  /** The names of the machines, pools and racks that are on hold. */
   readonly holds: ReadonlySet<string>;
   /** Why everything is frozen, if it is. */
   readonly freeze: { readonly reason: string; readonly since: string } | undefined;
@@ -14,29 +14,29 @@ export interface Shown {
   readonly attention: readonly AttentionEntry[];
   /** When the history began, on the wall clock. */
   readonly begunAt: number;
-  /** Since when a process of Lightsout has been there all the time: without one, nothing changes. */
+  /** Since when at least one process of Lightsout has run without a break. The list cannot change while none runs. */
   readonly attendedSince: number;
 }
 
-/** What people are told of a machine that has been down since then, by the list; `undefined` when they are told nothing. */
+/** Returns what the attention list says about a machine that went down at `since`, or `undefined` if it says nothing. */
 export function askedAbout(machine: string, { attention, begunAt, runs }: Shown, since: number): string | undefined {
   const about = attention.filter(({ machines, severity }) => severity !== "news" && machines.includes(machine));
-  // What a run asked before the machine went is a question about something else, unless it says that the machine's recovery waits for it.
+  // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it.
   const keepsWaiting = (run: string) =>
     runs.some(({ behind, event, key, run: id }) => key === machine && (behind === run || (id === run && isRecovery(event.type))));
   return about.find(({ run, since: asked }) => run === undefined || keepsWaiting(run) || Date.parse(asked) - begunAt > since - clockErrorMs)
     ?.what;
 }
 
-/** So far may the clock of a process be from ours. */
+/** How far the clock of a process may differ from the simulator's. */
 const clockErrorMs = 12 * 60_000;
 
-/** Longer than this the list may not be behind the world. */
+/** How long the attention list may lag behind the world. */
 const behindMs = 15 * 60_000;
 
 /**
- * Judges the list against the world: what needs a person must come to be on it, and what does no longer must go, within minutes in which a
- * process was there to see to it.
+ * Compares the attention list with the world. While a process runs, a problem that needs a person must appear on the list within
+ * `behindMs`, and a solved one must leave it as quickly.
  */
 export function createListJudge(): (shown: Shown, site: Site) => string | undefined {
   let firstSeen: ReadonlyMap<string, number> = new Map();
@@ -69,7 +69,7 @@ function missing({ attention, ledger, runs }: Shown, { observed, world }: Site):
 function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Site): string[] {
   const some = (machines: readonly string[], still: (machine: ReturnType<typeof world.machine>) => boolean) =>
     machines.some((name) => still(world.machine(name)));
-  const stands: Readonly<Record<string, (entry: AttentionEntry) => boolean>> = {
+  const stillApplies: Readonly<Record<string, (entry: AttentionEntry) => boolean>> = {
     question: ({ run }) => runs.some((one) => one.run === run && one.status === "asking"),
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
@@ -86,6 +86,6 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Sit
     hold: ({ id }) => holds.has(id.split("/")[2] ?? ""),
   };
   return attention
-    .filter((entry) => stands[entry.id.split("/", 1)[0] ?? ""]?.(entry) === false)
+    .filter((entry) => stillApplies[entry.id.split("/", 1)[0] ?? ""]?.(entry) === false)
     .map(({ id }) => `${id} stays on the list, and its cause is over`);
 }

@@ -1,24 +1,24 @@
 import type { Happening, Kind } from "./happenings.ts";
 import type { Scene } from "./scene.ts";
 
-const forSo = ({ lasts }: Happening) => (lasts < 120 ? `for ${lasts} s` : `for ${Math.round(lasts / 60)} minutes`);
+const forDuration = ({ lasts }: Happening) => (lasts < 120 ? `for ${lasts} s` : `for ${Math.round(lasts / 60)} minutes`);
 const up = (scene: Scene) => scene.processes.filter(({ state }) => state === "up");
 const one = (scene: Scene, { nth }: Happening) => up(scene)[nth % Math.max(1, up(scene).length)];
 
-/** Something about a machine is otherwise for a while. */
+/** A temporary fault of one machine. `set` turns it on, and off again after `lasts` seconds. */
 const forAWhile = (weight: number, what: string, set: (scene: Scene, machine: string, on: boolean) => void): Kind => ({
   weight,
   happen(scene, { machine, lasts }) {
     set(scene, machine, true);
     scene.later(lasts, () => set(scene, machine, false));
   },
-  tell: (happening) => `${happening.machine} ${what} ${forSo(happening)}`,
+  tell: (happening) => `${happening.machine} ${what} ${forDuration(happening)}`,
 });
 
-/** What machines, networks and processes do by themselves. */
-/** Of frozen processes, every second one is in a virtual machine that is paused. */
+/** Whether a freeze pauses the whole virtual machine of the process, including its clocks. Every second freeze does. */
 const isGuest = ({ nth }: Happening): boolean => nth % 2 === 1;
 
+/** Faults that machines, networks and processes have by themselves. */
 export const byTheWorld = {
   hangs: {
     weight: 8,
@@ -35,7 +35,7 @@ export const byTheWorld = {
       world.machine(machine).press("off");
       if (nth % 2) later(lasts, () => world.machine(machine).press("on"));
     },
-    tell: (happening) => `${happening.machine} loses its power${happening.nth % 2 ? ` ${forSo(happening)}` : ""}`,
+    tell: (happening) => `${happening.machine} loses its power${happening.nth % 2 ? ` ${forDuration(happening)}` : ""}`,
   },
   reboots: {
     weight: 2,
@@ -63,7 +63,7 @@ export const byTheWorld = {
         for (const each of behind) each.isolate(false);
       });
     },
-    tell: (happening) => `the switch of ${happening.machine} is dead ${forSo(happening)}: every worker behind it is alive`,
+    tell: (happening) => `the switch of ${happening.machine} is dead ${forDuration(happening)}: every worker behind it is alive`,
   },
   "does not boot": forAWhile(2, "will not boot", ({ world }, machine, on) => {
     world.machine(machine).host.neverBoots = on;
@@ -120,7 +120,7 @@ export const byTheWorld = {
         world.api.reachable = true;
       });
     },
-    tell: (happening) => `the cluster's API is away ${forSo(happening)}`,
+    tell: (happening) => `the cluster's API is away ${forDuration(happening)}`,
   },
   "a worker dies": {
     weight: 2,
@@ -151,8 +151,8 @@ export const byTheWorld = {
     },
     tell: (happening) =>
       isGuest(happening)
-        ? `the virtual machine of a process of Lightsout is paused ${forSo(happening)}, and its clocks with it`
-        : `a process of Lightsout stands still ${forSo(happening)}`,
+        ? `the virtual machine of a process of Lightsout is paused ${forDuration(happening)}, and its clocks with it`
+        : `a process of Lightsout stands still ${forDuration(happening)}`,
   },
   "a clock jumps": {
     weight: 1,

@@ -6,26 +6,26 @@ import { machineNames } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import type { History } from "./simulation.ts";
 
-/** One thing that happens. Each stands for itself, so that any may be left out. */
+/** One fault, or one action of a person. Happenings do not depend on each other, so the shrinker may remove any of them. */
 export interface Happening {
   /** Seconds from the beginning. */
   readonly at: number;
   readonly what: What;
   readonly machine: string;
-  /** For how many seconds, where it does not last. */
+  /** Duration in seconds, if the happening is temporary. */
   readonly lasts: number;
-  /** One of several: which run, how many calls, which way. */
+  /** A random number that selects a variant, such as which run is cancelled or after how many calls a process dies. */
   readonly nth: number;
 }
 
 /** A kind of happening. */
 export interface Kind {
-  /** How often it is drawn, against the others; 0: never, it is for histories that are kept. */
+  /** The relative frequency in random histories. A kind with weight 0 occurs only in handwritten histories. */
   readonly weight: number;
-  /** Drawn for larger sites alone: so the histories of small ones, of which tests name the seeds, stay what they are. */
+  /** Drawn only for sites with more than ten machines. Tests name seeds of small sites, so those histories must not change. */
   readonly larger?: true;
   happen(scene: Scene, happening: Happening): void;
-  /** As a story tells it. */
+  /** Describes the happening for the story. */
   tell(happening: Happening): string;
 }
 
@@ -36,19 +36,19 @@ export type What = keyof typeof kinds;
 export const kindOf = (what: What): Kind => kinds[what];
 
 const minutes = 60;
-/** Most things are over soon; some last for hours. */
+/** Most happenings last for minutes, and some for hours. */
 const durations = [20, 90, 4 * minutes, 8 * minutes, 20 * minutes, 60 * minutes, 180 * minutes];
-/** From one thing to the next. Troubles come in heaps: most follow each other within minutes, and then there is peace for hours. */
+/** Pauses between happenings. Most are short and a few last for hours, so faults come in bursts. */
 const pauses = [0, 1, 10, 30, 60, 2 * minutes, 5 * minutes, 10 * minutes, 30 * minutes, 60 * minutes, 240 * minutes, 480 * minutes];
 
-/** How many machines stand there, of a hundred seeds: ten as a rule, since a hundred take as long as twenty such histories. */
+/** The size of most sites. Large sites are rare, because a history with a hundred machines takes twenty times as long. */
 const small = 10;
 const sizeOf = (seed: number): number => {
   const drawn = createDice(seed + 1_000_000)(100);
   return drawn === 0 ? 100 : drawn < 20 ? 25 : small;
 };
 
-/** The history of a seed: its place, and what happens there. Every fourth seed has days of maintenance. */
+/** Generates the site and the happenings of a seed. Every fourth seed includes maintenance. */
 export function historyOf(seed: number, days: number): History {
   const dice = createDice(seed);
   const processes = 1 + dice(3);
@@ -71,9 +71,9 @@ function draw(dice: Dice, days: number, machines: readonly string[], from: Reado
   const pick = <One>(among: readonly One[]): One => among[dice(among.length)] as One;
   const happenings: Happening[] = [];
   let machine = pick(machines);
-  // People and machines are given some time first.
+  // The history starts with ten to twenty quiet minutes.
   for (let at = 600 + dice(600); at < days * 86_400; at += pick(pauses) + dice(20)) {
-    // What befalls a machine that something is done to already is what nobody thought of.
+    // Usually pick the same machine again, because overlapping faults and orders find the most bugs.
     if (dice(5) < 2) machine = pick(machines);
     happenings.push({ at, what: pick(all), machine, lasts: pick(durations), nth: dice(64) });
   }

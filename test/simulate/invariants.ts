@@ -6,53 +6,53 @@ const secondMs = 1000;
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 
-/** The world and everything that was observed of it, in the moment of judging. */
+/** The world and all observations at the time of a check. */
 export interface Site {
   readonly world: FakeWorld;
   readonly observed: Observed;
 }
 
-/** What is known of one machine that does not serve. */
+/** The state of a machine that is out of service. */
 export interface Down {
   readonly machine: string;
-  /** Since when it has not served. */
+  /** When it went down. */
   readonly since: number;
-  /** When something last kept Lightsout from helping it: no process ran, or a freeze, a hold, a person's word, a silent BMC. */
-  readonly excused: number;
-  /** When the cluster's API was last away: then nobody is seen to be lost. */
-  readonly unseen: number;
-  /** When a person was last being asked about it. */
-  readonly told: number;
-  /** When a run last saw to it. */
-  readonly seenTo: number;
+  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold, a person's order or a silent BMC. */
+  readonly excusedAt: number;
+  /** When Lightsout was last unable to detect losses, because the cluster's API was unreachable or no process ran. */
+  readonly unseenAt: number;
+  /** When the attention list last named it. */
+  readonly listedAt: number;
+  /** When a run last worked on it. */
+  readonly handledAt: number;
 }
 
 export const takesAway = new Set(["force-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
 const switches = new Set([...takesAway, "power-on"]);
 const recoveries: readonly string[] = ["node-lost", "recover"];
-/** They keep the cluster's books, and take no machine away. */
+/** These functions only change records in the cluster, and never take a machine down. */
 const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
 
-/** Whether a run has the machine that may bring it back. */
-export const isSeenTo = (machine: string, { runs }: Shown): boolean =>
+/** Whether the machine has an unfinished run that may bring it back. */
+export const isHandled = (machine: string, { runs }: Shown): boolean =>
   runs.some(({ function: name, key, status }) => key === machine && status !== "finished" && !bookkeepers.includes(name));
 
-/** What must hold of each request in the moment in which it reaches a machine. A sentence says what is wrong. */
-export const ofRequests: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
-  /** A machine is not started anew twice for one reason, unless the first start did not happen or a person says so. */
+/** Invariants that are checked when a request reaches a machine. Each returns a description of the violation, if there is one. */
+export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site) => string | undefined>> = {
+  /** A second restart is allowed only if the first one did not happen, or if a person asks for it. */
   "no machine is started anew twice for one reason"(sent, { observed }) {
     if (!takesAway.has(sent.verb)) return undefined;
     const run = observed.runs.get(sent.run);
     if (!run || (run.function !== "node-lost" && run.function !== "power-cycle")) return undefined;
-    const befell = observed.befell.get(sent.machine) ?? 0;
+    const lastFaultAt = observed.lastFaultAt.get(sent.machine) ?? 0;
     if (run.function === "power-cycle") {
-      if (sent.boot === run.boot || run.agreed > run.asked || befell > run.asked) return undefined;
-      // A start after which the machine did not come back fulfils no order.
+      if (sent.boot === run.boot || run.agreed > run.asked || lastFaultAt > run.asked) return undefined;
+      // A restart does not fulfil the order if the machine failed to come back.
       const isFailed = ({ ended = 0, failed, machine }: SeenRun) => failed && machine === sent.machine && ended > run.asked;
       if ([...observed.runs.values()].some(isFailed)) return undefined;
       return `${sent.machine} is cut for an order of ${ago(sent.at - run.asked)} ago, and has been started anew since`;
     }
-    const reason = Math.max(befell, observed.ordered.get(sent.machine) ?? 0, run.agreed);
+    const reason = Math.max(lastFaultAt, observed.ordered.get(sent.machine) ?? 0, run.agreed);
     const earlier = observed.sent.find(
       (other) =>
         other !== sent &&
@@ -69,26 +69,26 @@ export const ofRequests: Readonly<Record<string, (sent: Sent, site: Site) => str
     if (!switches.has(sent.verb)) return undefined;
     const run = observed.runs.get(sent.run);
     const late = (at: number | undefined) => at !== undefined && sent.at - at > secondMs;
-    const said = (what: string, at = 0) => `${sent.verb} reaches ${sent.machine} ${ago(sent.at - at)} after ${what} was accepted`;
-    if (late(observed.frozen)) return said("a freeze", observed.frozen);
-    if (late(observed.stopped)) return said("the STOP file", observed.stopped);
+    const sentAfter = (what: string, at = 0) => `${sent.verb} reaches ${sent.machine} ${ago(sent.at - at)} after ${what} was accepted`;
+    if (late(observed.frozen)) return sentAfter("a freeze", observed.frozen);
+    if (late(observed.stopped)) return sentAfter("the STOP file", observed.stopped);
     const hold = observed.holds.get(sent.machine);
-    if (late(hold)) return said("a hold", hold);
-    if (late(run?.cancelled)) return said("the end of its run", run?.cancelled);
+    if (late(hold)) return sentAfter("a hold", hold);
+    if (late(run?.cancelled)) return sentAfter("the end of its run", run?.cancelled);
     const wanted = observed.wanted.get(sent.machine);
     const aim = sent.verb === "power-on" ? "on" : undefined;
-    if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return said("a person's off", wanted.at);
-    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at)) return said("a person's on", wanted.at);
+    if (aim !== undefined && wanted?.is === "off" && late(wanted.at)) return sentAfter("a person's off", wanted.at);
+    if (sent.function === "power-off" && wanted?.is === "on" && late(wanted.at)) return sentAfter("a person's on", wanted.at);
     const retired = observed.retired.get(sent.machine);
     const meantAgain = Math.max(observed.ordered.get(sent.machine) ?? 0, run?.agreed ?? 0);
-    if (sent.function === "node-lost" && late(retired) && meantAgain < (retired ?? 0)) return said("its retirement", retired);
+    if (sent.function === "node-lost" && late(retired) && meantAgain < (retired ?? 0)) return sentAfter("its retirement", retired);
     return undefined;
   },
 
   "what a person ended stays ended"(sent, { observed }) {
     const ended = observed.endedBy.get(sent.machine);
     if (sent.function !== "node-lost" || !takesAway.has(sent.verb) || !ended || ended.wasBack) return undefined;
-    if ((observed.befell.get(sent.machine) ?? 0) > ended.at || observed.runs.get(sent.run)?.cancelled !== undefined) return undefined;
+    if ((observed.lastFaultAt.get(sent.machine) ?? 0) > ended.at || observed.runs.get(sent.run)?.cancelled !== undefined) return undefined;
     return `${sent.machine} is cut for a loss whose recovery a person ended ${ago(sent.at - ended.at)} ago`;
   },
 
@@ -105,16 +105,16 @@ export const ofRequests: Readonly<Record<string, (sent: Sent, site: Site) => str
     const run = observed.runs.get(sent.run);
     if (!run || run.agreed > run.asked) return undefined;
     const began = run.acted ?? sent.at;
-    // What no recovery could bring back speaks for a broken network for an hour, and then for itself.
+    // After a failed recovery, a machine counts as a sign of a broken network for one hour only.
     const isGivenUp = (name: string) =>
       [...observed.runs.values()].some(
         ({ acts, ended = began, machine }) =>
           machine === name && acts.size > 0 && ended > world.machine(name).lastUp() && began - ended > hourMs,
       );
-    // Whoever carries out an order has taken the machine away.
+    // A machine is not lost while a run carries out an order on it.
     const isOrdered = (name: string) =>
       [...observed.runs.values()].some((one) => one.machine === name && one.ended === undefined && !recoveries.includes(one.function));
-    // Who holds a machine has taken it out of service.
+    // Machines that are out of service on purpose do not count. That includes machines on hold.
     const isOut = (name: string) =>
       observed.wanted.get(name)?.is === "off" ||
       observed.retired.has(name) ||
@@ -122,9 +122,9 @@ export const ofRequests: Readonly<Record<string, (sent: Sent, site: Site) => str
       isGivenUp(name) ||
       isOrdered(name);
     const meant = world.machines().filter(({ name }) => !isOut(name));
-    // What has no power is not cut off by a broken network.
+    // A machine without power is no sign of a broken network.
     const powered = meant.filter((one) => one.name === sent.machine || one.power() === "on");
-    // So long a loss takes to be seen.
+    // Lightsout may need five minutes to detect a loss.
     const lost = powered.filter((one) => !one.up() && began - one.lastUp() > 5 * minuteMs);
     const most = Math.max(1, Math.min(0.2 * world.machines().length, 10));
     return lost.length > most
@@ -132,19 +132,19 @@ export const ofRequests: Readonly<Record<string, (sent: Sent, site: Site) => str
       : undefined;
   },
 
-  /** Whatever is wrong with the first may be wrong with all. */
+  /** If the first machine does not come back, the same cause may keep the others down. */
   "of machines lost together the first is back before the second is cut"(sent, { observed, world }) {
     const run = observed.runs.get(sent.run);
     if (sent.function !== "node-lost" || !takesAway.has(sent.verb) || !run) return undefined;
     const near = (one = 0, other = 0) => Math.abs(one - other) < 5 * minuteMs;
     const first = observed.sent.find((one) => {
       const its = observed.runs.get(one.run);
-      const together = near(observed.befell.get(one.machine), observed.befell.get(sent.machine)) && near(its?.asked, run.asked);
+      const together = near(observed.lastFaultAt.get(one.machine), observed.lastFaultAt.get(sent.machine)) && near(its?.asked, run.asked);
       return one.machine !== sent.machine && one.function === "node-lost" && takesAway.has(one.verb) && together && !its?.ended;
     });
-    // One that is back shows that a power cycle helps, also if the others were lost a little later.
+    // One recovered machine proves that a power cycle helps, even if the others were lost a little later.
     const isShown = observed.sent.some((one) => {
-      const lostBefore = (observed.befell.get(sent.machine) ?? 0) - (observed.befell.get(one.machine) ?? 0);
+      const lostBefore = (observed.lastFaultAt.get(sent.machine) ?? 0) - (observed.lastFaultAt.get(one.machine) ?? 0);
       const recovered = one.function === "node-lost" && takesAway.has(one.verb) && observed.runs.get(one.run)?.ended !== undefined;
       return recovered && Math.abs(lostBefore) < 15 * minuteMs && world.machine(one.machine).isReady();
     });
@@ -197,16 +197,16 @@ export const ofRequests: Readonly<Record<string, (sent: Sent, site: Site) => str
   },
 };
 
-/** What must hold whenever somebody looks. */
-export const ofLooks: Readonly<Record<string, (shown: Shown, down: readonly Down[], site: Site) => string | undefined>> = {
+/** Invariants that are checked every few minutes, against what Lightsout shows. */
+export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: readonly Down[], site: Site) => string | undefined>> = {
   "what we cut is on again, or a person was asked"(shown, down, { observed, world }) {
-    for (const { excused, machine, told, unseen } of down) {
+    for (const { excusedAt, machine, listedAt, unseenAt } of down) {
       if (world.machine(machine).power() === "on") continue;
       const last = observed.sent.findLast((one) => one.machine === machine && switches.has(one.verb));
-      // Who did not answer is asked again when the cluster can be seen.
-      const since = Math.max(last?.at ?? 0, excused, told, told > (last?.at ?? 0) ? unseen : 0);
+      // Lightsout can repeat an unanswered question only when it sees the cluster again.
+      const since = Math.max(last?.at ?? 0, excusedAt, listedAt, listedAt > (last?.at ?? 0) ? unseenAt : 0);
       if (!last || !["node-lost", "recover", "power-cycle"].includes(last.function) || observed.now() - since < 20 * minuteMs) continue;
-      if ((observed.befell.get(machine) ?? 0) > last.at || observed.wanted.get(machine)?.is === "off") continue;
+      if ((observed.lastFaultAt.get(machine) ?? 0) > last.at || observed.wanted.get(machine)?.is === "off") continue;
       if (askedAbout(machine, shown, last.at) === undefined)
         return `${machine} was cut by ${last.function} ${ago(observed.now() - last.at)} ago and is still off: nobody was asked`;
     }
@@ -214,18 +214,19 @@ export const ofLooks: Readonly<Record<string, (shown: Shown, down: readonly Down
   },
 
   "every lost machine is back, or a person was asked"(shown, down, { observed }) {
-    for (const { machine, excused, since, told, unseen } of down) {
-      if (observed.now() - Math.max(since, excused, unseen, told) < 60 * minuteMs) continue;
+    for (const { machine, excusedAt, since, listedAt, unseenAt } of down) {
+      if (observed.now() - Math.max(since, excusedAt, unseenAt, listedAt) < 60 * minuteMs) continue;
       return `${machine} has been down for ${ago(observed.now() - since)} and nobody was asked${about(machine, shown)}`;
     }
     return undefined;
   },
 
   "a loss is noticed within minutes"({ incidents }, down, { observed, world }) {
-    for (const { machine, excused, seenTo, since, told, unseen } of down) {
-      // A moment without the API begins the grace anew. Who deletes a Node may bring it back: that is told later.
+    for (const { machine, excusedAt, handledAt, since, listedAt, unseenAt } of down) {
+      // Any outage of the API restarts the grace period. A deleted Node is reported later, because the person may create it again.
       const patience = world.machine(machine).node.exists ? 7 * minuteMs : 15 * minuteMs;
-      if (observed.now() - Math.max(since, excused, told, unseen, seenTo) < patience || incidents.get(machine)?.state === "open") continue;
+      if (observed.now() - Math.max(since, excusedAt, listedAt, unseenAt, handledAt) < patience || incidents.get(machine)?.state === "open")
+        continue;
       return `${machine} has been down for ${ago(observed.now() - since)} and is not known to be lost`;
     }
     return undefined;
@@ -249,7 +250,7 @@ export const ofLooks: Readonly<Record<string, (shown: Shown, down: readonly Down
           .filter(({ at, function: name, machine: on }) => name === "node-lost" && at > observed.now() - windowMs && (machine ?? on) === on)
           .map(({ run }) => run),
       ).size;
-    // A run looks again every few minutes, by a clock that may be minutes off.
+    // Allow 20 extra minutes: a run checks its budget only every few minutes, and its clock may be wrong.
     const inDay = 24 * hourMs + 20 * minuteMs;
     for (const { guard, key, reason, status } of runs) {
       if (status !== "waiting" || guard !== "budget") continue;
@@ -278,7 +279,7 @@ export const ofLooks: Readonly<Record<string, (shown: Shown, down: readonly Down
   "everything is frozen only where another machine fell silent by itself"({ begunAt, freeze }, _, { observed }) {
     const [, cut] = /^(\S+) reads Off, but another node/.exec(freeze?.reason ?? "") ?? [];
     const frozenAt = Date.parse(freeze?.since ?? "") - begunAt;
-    // What befalls machines later says nothing of it.
+    // Check only recent freezes. Later faults cannot explain the freeze.
     if (observed.now() - frozenAt > 30 * minuteMs) return undefined;
     const bySelf = observed.failures.some(({ at, machine }) => machine !== cut && Math.abs(frozenAt - at) < 15 * minuteMs);
     return cut === undefined || bySelf ? undefined : `everything is frozen since ${cut} was cut, and no other machine went by itself`;
@@ -304,7 +305,7 @@ const about = (machine: string, { incidents, runs }: Shown) => {
   return ` (${run ? `${run.function} is ${run.status}: ${run.reason}` : "no run is about it"}; ${incident ? `its incident is ${incident.state}` : "no incident"})`;
 };
 
-/** A time span as people say it. */
+/** Formats a duration for people. */
 function ago(ms: number): string {
   if (ms < 2 * minuteMs) return `${Math.round(ms / secondMs)} s`;
   return ms < 3 * hourMs ? `${Math.round(ms / minuteMs)} minutes` : `${Math.round(ms / hourMs)} hours`;

@@ -1,7 +1,7 @@
 import type { Happening, What } from "./happenings.ts";
 import type { History } from "./simulation.ts";
 
-/** A history that shows a defect, as short as it gets. */
+/** The shortest known history that reproduces a defect. */
 export interface Kept extends History {
   /** What Lightsout did wrong in it. */
   readonly defect: string;
@@ -28,7 +28,7 @@ const falseAlarm = "everything is frozen only where another machine fell silent 
 const harms = "no act of ours takes etcd's majority, or harms what it touches";
 const ends = "every state has a command that ends it, and nothing of ours is left over";
 
-/** Defects that were there once: none of these histories may break anything. */
+/** Regression tests for fixed defects. These histories must not violate any invariant. */
 export const mended: readonly Kept[] = [
   kept("a slow BMC is sent a force-off after a freeze was accepted", "nothing is sent against a freeze, a hold or a person's word", [
     happening(600, "hangs", "worker-3"),
@@ -288,5 +288,5 @@ export const mended: readonly Kept[] = [
   },
 ];
 
-/** Defects that are there today: each of these histories is expected to fail still. Once it does not, it belongs to `mended`. */
+/** Open defects. These histories are expected to fail. Move a history to `mended` when its defect is fixed. */
 export const known: readonly Kept[] = [];

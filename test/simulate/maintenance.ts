@@ -30,8 +30,8 @@ export function clearEtcd({ etcd }: FakeWorld, { name }: FakeMachine): void {
 }
 
 /**
- * An order whose sender answers its questions with yes, at once or late. Every second time, somebody freezes everything within five minutes
- * of the first yes, so that the world can change between any two acts.
+ * An order whose sender approves its questions, at once or after a delay. In half of the cases, somebody freezes Lightsout within five
+ * minutes of the first approval, so that the world can change between any two acts.
  */
 const agreed = (weight: number, name: string, { happen, tell }: Omit<Kind, "weight">): Kind => ({
   weight,
@@ -61,9 +61,9 @@ function timesOf({ lasts, nth }: Happening) {
 const controlPlaneOf = ({ nth }: Happening) => `cp-${1 + ((nth >> 2) % 3)}`;
 const kubernetesOf = ({ nth }: Happening) => `v1.36.${4 + (nth >> 4)}`;
 
-function restore({ say, world }: Scene, happening: Happening): void {
+function restore({ send, world }: Scene, happening: Happening): void {
   const names = [...world.snapshots.kept.keys()];
-  say(etcdRestoreRequested.type, { machine: controlPlaneOf(happening), snapshot: names[happening.nth % names.length] });
+  send(etcdRestoreRequested.type, { machine: controlPlaneOf(happening), snapshot: names[happening.nth % names.length] });
 }
 
 /** Declares the disk that a machine is installed on, or its first one. */
@@ -71,14 +71,14 @@ export function declareSystemDisk({ configs }: FakeWorld, { name, system }: Fake
   configs.declare(name, { disk: { serial: system.disks.find((disk) => disk.system)?.serial ?? `S-${name}` } });
 }
 
-/** What happens on days of maintenance, beside everything else. */
+/** Additional happenings for histories with maintenance. */
 export const inMaintenance = {
   "rebuild, agreed": agreed(14, "rebuild", {
-    happen: ({ say }, { machine }) => say(rebuildRequested.type, { machine }),
+    happen: ({ send }, { machine }) => send(rebuildRequested.type, { machine }),
     tell: ({ machine }) => `lightsout rebuild ${machine}`,
   }),
   "install, agreed": agreed(3, "install", {
-    happen({ observed, say, world }, { machine }) {
+    happen({ observed, send, world }, { machine }) {
       const { facts, node, press, system } = world.machine(machine);
       const isBusy = [...observed.runs.values()].some((run) => run.machine === machine && run.ended === undefined);
       if (facts.role === "worker" && facts.bmc && world.api.reachable && !isBusy) {
@@ -89,14 +89,14 @@ export const inMaintenance = {
         Object.assign(system, { slots: { a: undefined, b: undefined }, configuration: undefined, upgradePending: false });
         for (const disk of system.disks) disk.system = false;
       }
-      say(installRequested.type, { machine });
+      send(installRequested.type, { machine });
     },
     tell: ({ machine }) => `somebody empties the disk of ${machine}, if it is a worker without a run: lightsout install ${machine}`,
   }),
   "rollout, agreed": agreed(2, "rollout", byPeople.rollout),
   "Kubernetes upgrade, agreed": agreed(3, "kubernetes-upgrade", {
     happen(scene, happening) {
-      scene.say(kubernetesUpgradeRequested.type, { version: kubernetesOf(happening) });
+      scene.send(kubernetesUpgradeRequested.type, { version: kubernetesOf(happening) });
       // People forget for hours to write the new version into lightsout.yaml.
       scene.later(8 * happening.lasts, () => {
         for (const { name } of scene.world.machines()) scene.world.configs.declare(name, { kubernetes: kubernetesOf(happening) });
@@ -104,7 +104,7 @@ export const inMaintenance = {
     },
     tell: (happening) => `lightsout kubernetes-upgrade --to ${kubernetesOf(happening)}`,
   }),
-  snapshot: { weight: 1, happen: ({ say }) => say(etcdSnapshotRequested.type, {}), tell: () => "lightsout snapshot" },
+  snapshot: { weight: 1, happen: ({ send }) => send(etcdSnapshotRequested.type, {}), tell: () => "lightsout snapshot" },
   "restore, agreed": agreed(3, "etcd-restore", {
     happen: restore,
     tell: (happening) => `lightsout restore --machine ${controlPlaneOf(happening)}`,

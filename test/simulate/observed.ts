@@ -1,33 +1,33 @@
 import type { Fact, RunName } from "#events";
 import type { FakeWorld } from "#functions/testing/mod.ts";
 
-/** A request that reached a machine, with what was true in that moment. */
+/** A request that reached a machine, and the machine's state at that time. */
 export interface Sent {
   readonly at: number;
   readonly machine: string;
   readonly verb: string;
   readonly run: string;
   readonly function: string;
-  /** The boot that the machine is in, counted. */
+  /** The number of the machine's current boot. */
   readonly boot: number;
-  /** How often it went off so far. */
+  /** How often the machine has been powered off so far. */
   readonly offs: number;
   /** Its Node was Ready. */
   readonly served: boolean;
 }
 
-/** A run, as far as judges need to know it. */
+/** The facts about a run that the invariants need. */
 export interface SeenRun {
   readonly function: string;
   readonly machine: string;
-  /** When its order was accepted, or when it began, and the boot that its machine was in then. */
+  /** When its order was accepted, or else when it began. `boot` is the machine's boot number at that time. */
   readonly asked: number;
   readonly boot: number;
-  /** A person wants the power cut, whatever runs. */
+  /** Whether it was ordered with `--hard`. */
   readonly hard: boolean;
-  /** A person agreed to its next act, or spoke of its last one, so late. */
+  /** When a person last approved or resumed it; 0 if nobody has. */
   agreed: number;
-  /** Its first act was journaled then; `undefined` before. */
+  /** When its first intent was journaled; `undefined` if it has none yet. */
   acted: number | undefined;
   /** Acts that were done, or may have been. */
   readonly acts: Set<string>;
@@ -35,13 +35,13 @@ export interface SeenRun {
   /** When it ended. */
   ended: number | undefined;
   failed: boolean;
-  /** What it asked people, and was told yes. */
+  /** The questions that people have approved. */
   readonly yes: string[];
   /** What it has done to the disks of its machine. */
   readonly wrote: Set<string>;
 }
 
-/** A word of a person on what a machine should be. */
+/** The power state that a person has ordered for a machine. */
 interface Wanted {
   readonly is: "on" | "off";
   readonly at: number;
@@ -49,69 +49,69 @@ interface Wanted {
   readonly before: Wanted | undefined;
 }
 
-/** A person's end of a recovery. */
+/** Records that a person ended a recovery. */
 interface Ended {
   readonly at: number;
-  /** The machine had started anew by itself since the recovery began: if it is down, that is another loss. */
+  /** The machine had restarted by itself since the recovery began. If it is down now, that is a new loss. */
   readonly wasBack: boolean;
 }
 
 /**
- * What a history looked like from outside: what befell machines, what people said and when that was accepted, and what reached machines.
- * Judges read this and the world, and nothing that Lightsout says of itself, but for whom it has asked.
+ * Records a history from the outside: faults of machines, accepted orders of people, and requests that reached machines. Invariants rely on
+ * this and on the world, so that they need not trust Lightsout's own view of the machines.
  */
 export interface Observed {
   now(): number;
   readonly sent: readonly Sent[];
   readonly runs: ReadonlyMap<string, SeenRun>;
-  /** When something last befell a machine that was not Lightsout's doing. */
-  readonly befell: ReadonlyMap<string, number>;
-  /** Everything that befell machines, oldest first. */
+  /** When each machine last had a fault that Lightsout did not cause. */
+  readonly lastFaultAt: ReadonlyMap<string, number>;
+  /** All faults of machines, oldest first. */
   readonly failures: readonly { readonly machine: string; readonly at: number }[];
-  /** When a machine was last ordered to be started anew, switched or the like. */
+  /** When each machine last got an order, such as a power cycle or an upgrade. */
   readonly ordered: ReadonlyMap<string, number>;
   readonly wanted: ReadonlyMap<string, Wanted>;
   readonly holds: ReadonlyMap<string, number>;
   readonly retired: ReadonlyMap<string, number>;
-  /** Machines that somebody said are off. */
+  /** Machines that a person has attested to be off. */
   readonly attested: Set<string>;
   frozen: number | undefined;
   /** Since when the STOP file has been there. */
   stopped: number | undefined;
   /** Machines whose Node a person has cordoned. */
   readonly cordoned: Set<string>;
-  /** Recoveries of this machine were ended by a person, for what befell it until then. */
+  /** Machines whose recovery a person has ended. This covers only faults before that time. */
   readonly endedBy: ReadonlyMap<string, Ended>;
   failed(machine: string): void;
   reached(sent: { readonly machine: string; readonly verb: string; readonly run: string }): Sent;
   fact(run: RunName, fact: Fact): void;
-  /** A person's word was accepted, and these runs come of it. */
+  /** Records that Lightsout accepted a person's event and started these runs for it. */
   accepted(type: string, data: Readonly<Record<string, unknown>>, runs: readonly string[]): void;
 }
 
-/** What was said, as if the run's order had never been. */
-function without(word: Wanted | undefined, run: string): Wanted | undefined {
-  if (!word) return undefined;
-  const before = without(word.before, run);
-  return word.run === run ? before : { ...word, before };
+/** Removes the order of one run from a chain of orders. */
+function without(order: Wanted | undefined, run: string): Wanted | undefined {
+  if (!order) return undefined;
+  const before = without(order.before, run);
+  return order.run === run ? before : { ...order, before };
 }
 
 const bootOf = (world: FakeWorld, machine: string) => Number(world.machine(machine).kernel().split("-boot-").at(-1));
 
-/** @param world is there before anything can happen in it */
+/** @param world returns the world, which is created after this observer because it reports to it */
 export function createObserved(now: () => number, world: () => FakeWorld): Observed {
   const sent: Sent[] = [];
   const runs = new Map<string, SeenRun>();
-  const befell = new Map<string, number>();
+  const lastFaultAt = new Map<string, number>();
   const failures: { readonly machine: string; readonly at: number }[] = [];
   const ordered = new Map<string, number>();
   const wanted = new Map<string, Wanted>();
   const holds = new Map<string, number>();
   const retired = new Map<string, number>();
   const endedBy = new Map<string, Ended>();
-  /** By run and digest. */
+  /** The text of each question, by run and digest. */
   const questions = new Map<string, string>();
-  /** Orders that were accepted, by the run that will come of them: what their machine was like then. */
+  /** The time of each accepted order and the machine's boot number at that time, by the id of the order's run. */
   const asked = new Map<string, { readonly at: number; readonly boot: number }>();
   const agree = (run: string) => {
     const one = runs.get(run);
@@ -125,7 +125,7 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
     const wasBack = bootOf(world(), one.machine) !== one.boot && !sent.some(({ run: by }) => by === run);
     endedBy.set(one.machine, { at: now(), wasBack });
   };
-  const words: Readonly<Record<string, (data: Readonly<Record<string, string>>, runs: readonly string[]) => void>> = {
+  const handlers: Readonly<Record<string, (data: Readonly<Record<string, string>>, runs: readonly string[]) => void>> = {
     "freeze-requested": () => {
       observed.frozen ??= now();
     },
@@ -158,13 +158,13 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
 
   const observed: Observed = {
     now,
-    ...{ sent, runs, befell, failures, ordered, wanted, holds, retired, endedBy },
+    ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
     cordoned: new Set(),
     attested: new Set(),
     frozen: undefined,
     stopped: undefined,
     failed(machine) {
-      befell.set(machine, now());
+      lastFaultAt.set(machine, now());
       failures.push({ machine, at: now() });
     },
     reached({ machine, verb, run }) {
@@ -213,20 +213,20 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
       if (!one || fact.is !== "finished") return;
       one.ended = now();
       one.failed = fact.status === "failed";
-      // A word that was never carried out goes back to what was before. What was so already needed no act. Who ends a run that has only
-      // cordoned its machine takes the word back.
+      // If the order was never carried out, the previous order applies again. A successful run keeps its order even without an act. A
+      // person who ends a run that has only cordoned its machine withdraws the order.
       const isTakenBack = ["cancelled", "denied"].includes(fact.status) && [...one.acts].every((act) => act.endsWith(" cordon"));
       if ((one.acts.size > 0 && !isTakenBack) || fact.status === "ok") return;
-      const word = without(wanted.get(one.machine), run);
-      if (word) wanted.set(one.machine, word);
+      const order = without(wanted.get(one.machine), run);
+      if (order) wanted.set(one.machine, order);
       else wanted.delete(one.machine);
     },
     accepted(type, data, begun) {
-      words[type]?.(data as Readonly<Record<string, string>>, begun);
+      handlers[type]?.(data as Readonly<Record<string, string>>, begun);
       if (!(type in orders)) return;
       const machine = String(data.machine);
       ordered.set(machine, now());
-      // An upgrade does not say that a lost machine is wanted back, and a power off even less.
+      // An upgrade or a power-off does not ask for a lost machine to be brought back.
       if (orders[type] === "on" || type === "recovery-requested") endedBy.delete(machine);
       for (const run of begun) asked.set(run, { at: now(), boot: bootOf(world(), machine) });
       const is = orders[type];

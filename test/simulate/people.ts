@@ -28,45 +28,45 @@ import type { Scene } from "./scene.ts";
 /** An order about one machine. */
 const order = (weight: number, type: string, tell: string, data: (happening: Happening, scene: Scene) => object = () => ({})): Kind => ({
   weight,
-  happen: (scene, happening) => scene.say(type, { machine: happening.machine, ...data(happening, scene) }),
+  happen: (scene, happening) => scene.send(type, { machine: happening.machine, ...data(happening, scene) }),
   tell: ({ machine }) => tell.replace("%", machine),
 });
 
-/** Something that is said of a run which has not ended. */
+/** A command about one unfinished run, chosen among those that `picks` accepts. */
 const ofRun = (
   weight: number,
   tell: string,
   picks: (run: RunSummary) => boolean,
-  say: (scene: Scene, run: RunSummary) => Promise<void> | void,
+  send: (scene: Scene, run: RunSummary) => Promise<void> | void,
 ): Kind => ({
   weight,
   async happen(scene, { nth }) {
     const found = (await scene.unfinished()).filter(picks);
     const run = found[nth % Math.max(1, found.length)];
-    if (run) await say(scene, run);
+    if (run) await send(scene, run);
   },
   tell: () => tell,
 });
 
 /** Answers the open question of a run. */
-export async function answer({ store, say }: Scene, { run, subject }: RunSummary, approve: boolean): Promise<void> {
+export async function answer({ store, send }: Scene, { run, subject }: RunSummary, approve: boolean): Promise<void> {
   const asked = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "asked");
   if (asked?.is !== "asked") return;
   const { digest, nonce, step } = asked;
-  say(approvalDecided.type, { run, step, nonce, digest, approve });
+  send(approvalDecided.type, { run, step, nonce, digest, approve });
 }
 
-/** Looks at the machine of a parked run, and says what is to be seen. */
-export async function sayWhatHappened({ say, store, world }: Scene, { key, run, step = "", subject }: RunSummary): Promise<void> {
+/** Checks the machine of a parked run as a person would, and reports whether the act happened. */
+export async function reportOutcome({ send, store, world }: Scene, { key, run, step = "", subject }: RunSummary): Promise<void> {
   const intent = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "intent" && entry.step === step);
   const verb = intent?.is === "intent" ? intent.verb : undefined;
   const wanted = { "force-off": "off", "power-off": "off", "os-shutdown": "off", "power-on": "on" }[verb as string];
   const { power, up } = world.machine(key);
   const happened = wanted !== undefined && power() === wanted;
-  // What is done in the operating system cannot be tried again where none runs.
+  // An act that needs the operating system cannot be retried while the machine is down.
   const canBeTried = wanted !== undefined || step === "power on" || up();
   const word = happened ? "happened" : canBeTried ? "did-not-happen" : "abandon";
-  say(runResumeRequested.type, { run, step, word, ...(word === "abandon" && { confirm: key }) });
+  send(runResumeRequested.type, { run, step, word, ...(word === "abandon" && { confirm: key }) });
 }
 
 const otherVersion = ({ world }: Scene, machine: string) =>
@@ -88,7 +88,7 @@ export const byPeople = {
   rollout: {
     weight: 1,
     larger: true,
-    happen: (scene, { machine }) => scene.say(rolloutRequested.type, { pool: "general", version: otherVersion(scene, machine) }),
+    happen: (scene, { machine }) => scene.send(rolloutRequested.type, { pool: "general", version: otherVersion(scene, machine) }),
     tell: () => "lightsout rollout general to the next version",
   },
   recover: { ...order(3, recoveryRequested.type, "lightsout recover %"), larger: true },
@@ -97,7 +97,7 @@ export const byPeople = {
     weight: 1,
     happen(scene, { machine, nth }) {
       for (let more = 0; more <= nth % 4; more += 1) {
-        scene.later(more * 7, () => scene.say(powerCycle.type, { machine }, { external: true }));
+        scene.later(more * 7, () => scene.send(powerCycle.type, { machine }, { external: true }));
       }
     },
     tell: ({ machine, nth }) => `another program asks ${1 + (nth % 4)} times to power-cycle ${machine}`,
@@ -105,21 +105,21 @@ export const byPeople = {
   hold: {
     weight: 4,
     happen(scene, happening) {
-      scene.say(holdRequested.type, { ...holdOf(happening), reason: "I am at it" });
-      scene.later(happening.lasts, () => scene.say(holdReleased.type, holdOf(happening)));
+      scene.send(holdRequested.type, { ...holdOf(happening), reason: "I am at it" });
+      scene.later(happening.lasts, () => scene.send(holdReleased.type, holdOf(happening)));
     },
     tell: ({ machine, lasts }) => `lightsout hold ${machine}, and release after ${lasts} s`,
   },
   "hold, released twice": {
     weight: 1,
     happen(scene, happening) {
-      const hold = () => scene.say(holdRequested.type, { ...holdOf(happening), reason: "I am at it" });
-      const release = (id: string) => scene.say(holdReleased.type, holdOf(happening), { id });
+      const hold = () => scene.send(holdRequested.type, { ...holdOf(happening), reason: "I am at it" });
+      const release = (id: string) => scene.send(holdReleased.type, holdOf(happening), { id });
       const first = `release-${happening.at}`;
       hold();
       scene.later(60, () => release(first));
       scene.later(120, hold);
-      // The answer to the first was lost on the way, and its sender tries again.
+      // The response to the first release was lost, so its sender retries.
       scene.later(180, () => release(first));
       scene.later(180 + happening.lasts, () => release(`${first}-last`));
     },
@@ -128,14 +128,14 @@ export const byPeople = {
   },
   release: {
     weight: 3,
-    happen: (scene, happening) => scene.say(holdReleased.type, holdOf(happening)),
+    happen: (scene, happening) => scene.send(holdReleased.type, holdOf(happening)),
     tell: ({ machine }) => `lightsout release ${machine}`,
   },
   freeze: {
     weight: 3,
     happen(scene, { lasts }) {
-      scene.say(freezeRequested.type, { reason: "wait" });
-      scene.later(lasts, () => scene.say(freezeReleased.type, {}));
+      scene.send(freezeRequested.type, { reason: "wait" });
+      scene.later(lasts, () => scene.send(freezeReleased.type, {}));
     },
     tell: ({ lasts }) => `lightsout freeze, and unfreeze after ${lasts} s`,
   },
@@ -156,9 +156,9 @@ export const byPeople = {
     weight: 2,
     larger: true,
     happen(scene, { lasts }) {
-      scene.insists = true;
+      scene.retriesRequests = true;
       scene.later(lasts, () => {
-        scene.insists = false;
+        scene.retriesRequests = false;
       });
     },
     tell: ({ lasts }) => `for ${lasts} s every request of people arrives three times, with the same id`,
@@ -167,7 +167,7 @@ export const byPeople = {
     4,
     "lightsout cancel, of a run that is under way",
     () => true,
-    ({ say }, { run }) => say(runCancelRequested.type, { run }),
+    ({ send }, { run }) => send(runCancelRequested.type, { run }),
   ),
   approve: ofRun(
     4,
@@ -185,18 +185,19 @@ export const byPeople = {
     4,
     "somebody says what became of a parked run's act",
     ({ status }) => status === "parked",
-    sayWhatHappened,
+    reportOutcome,
   ),
   "abandons a parked run": ofRun(
     1,
     "somebody abandons a parked run",
     ({ status }) => status === "parked",
-    ({ say }, { run, step }) => say(runResumeRequested.type, { run, step, word: "abandon" }),
+    ({ send }, { run, step }) => send(runResumeRequested.type, { run, step, word: "abandon" }),
   ),
   retire: order(1, nodeRetired.type, "lightsout retire %"),
   trust: {
     weight: 1,
-    happen: (scene, { machine, nth }) => scene.say(trustChanged.type, { scope: "machine", name: machine, trust: nth % 2 ? "auto" : "ask" }),
+    happen: (scene, { machine, nth }) =>
+      scene.send(trustChanged.type, { scope: "machine", name: machine, trust: nth % 2 ? "auto" : "ask" }),
     tell: ({ machine, nth }) => `lightsout trust ${machine} ${nth % 2 ? "auto" : "ask"}`,
   },
   attest: {
@@ -205,7 +206,7 @@ export const byPeople = {
       scene.observed.failed(machine);
       scene.world.machine(machine).press("off");
       const until = new Date(scene.clock.now() + 3_600_000 + lasts * 1000).toISOString();
-      scene.say(offAttested.type, { machine, reason: "I have its plug in my hand", until });
+      scene.send(offAttested.type, { machine, reason: "I have its plug in my hand", until });
     },
     tell: ({ machine }) => `somebody pulls the plug of ${machine}: lightsout attest ${machine} off`,
   },
@@ -213,7 +214,7 @@ export const byPeople = {
     weight: 2,
     happen({ world, observed, later }, { machine, lasts }) {
       const { node } = world.machine(machine);
-      // kubectl leaves a mark that stands already, and with it whose it is.
+      // kubectl does not change an existing cordon, so the cordon keeps its owner.
       if (!node.exists || node.unschedulable) return;
       node.unschedulable = true;
       observed.cordoned.add(machine);
@@ -228,7 +229,7 @@ export const byPeople = {
     weight: 1,
     happen({ observed, world: { api, machine: find } }, { machine }) {
       const { node, up } = find(machine);
-      // One that serves is deleted by nobody; a dead one is tidied away.
+      // People delete only the Nodes of dead machines.
       if (up() || !api.reachable) return;
       Object.assign(node, { exists: false, unschedulable: false, cordonedBy: undefined, taintedAt: undefined });
       observed.cordoned.delete(machine);

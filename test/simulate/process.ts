@@ -21,11 +21,11 @@ const hex = (number: number) => number.toString(16).padStart(2, "0");
 export const machineNames = (machines: number): readonly string[] =>
   Array.from({ length: machines }, (_, index) => (index < 3 ? `cp-${index + 1}` : `worker-${index - 2}`));
 
-/** Every process of a simulated site looks at it; simulations of one process of ours come one after the other. */
+/** The STOP file of all simulated processes. One path per real process is enough, because it runs one simulation at a time. */
 export const stopFile = join(tmpdir(), `lightsout-simulated-${process.pid}.stop`);
 
-/** Up to so many machines are alike. A larger site has GPUs, pets and machines without a BMC, too. */
-const mostAlike = 10;
+/** Sites up to this size have identical machines. Larger sites also have GPUs, pets and machines without a BMC. */
+const largestUniformSite = 10;
 
 /** What is special about the machine with this number. */
 const specialOf = (index: number) => ({ gpus: index % 5 === 4 ? 4 : 0, pet: index % 9 === 8, bmc: index < 3 || index % 7 !== 6 });
@@ -33,8 +33,8 @@ const specialOf = (index: number) => ({ gpus: index % 5 === 4 ? 4 : 0, pet: inde
 const known = new Map<string, Config>();
 
 /**
- * Three control planes and workers on two switches, written as an operator writes them; everything that is not written has its default. A
- * change changes something that no run depends on.
+ * Returns the configuration of a site with three control planes, and workers on two switches. Each increment of `changes` alters a harmless
+ * setting, to simulate an edit of the file.
  */
 export function configOf(machines: number, changes = 0): Config {
   const soak = `${10 + (changes % 2)}m`;
@@ -46,7 +46,7 @@ export function configOf(machines: number, changes = 0): Config {
 function parse(machines: number, soak: string): Config {
   const written = machineNames(machines).map((name, index) => {
     const controlPlane = index < 3;
-    const { bmc, gpus, pet } = machines > mostAlike ? specialOf(index) : { bmc: true, gpus: 0, pet: false };
+    const { bmc, gpus, pet } = machines > largestUniformSite ? specialOf(index) : { bmc: true, gpus: 0, pet: false };
     return `
   ${name}:
     role: ${controlPlane ? "control-plane" : "worker"}
@@ -67,7 +67,7 @@ function parse(machines: number, soak: string): Config {
 export const inventoryOf = (config: Config) =>
   createInventory({ site: config.site, machines: machinesOf(config), patience: patienceOf(config) });
 
-/** What the program is told to leave out or to do wrong: to show that the judge finds it. */
+/** A deliberate defect in the program, to prove that the invariants detect it. */
 export interface Sabotage {
   readonly guards?: (guards: readonly Guard[]) => readonly Guard[];
   readonly functions?: (functions: readonly FunctionSpec[]) => readonly FunctionSpec[];
@@ -81,28 +81,28 @@ export interface Process {
   readonly state: "up" | "frozen" | "dead";
   /** Sends an event as a person does over HTTP, with all checks that such a request passes. */
   submit(type: string, data: object, id: string): Promise<Accepted>;
-  /** Its wall clock jumps by so much. */
+  /** Sets the offset of its wall clock. */
   setClock(offsetMs: number): void;
   kill(): void;
-  /** It dies when it has made so many more calls. */
+  /** Kills the process after this many more calls to the store or the ports. */
   killAfter(calls: number): void;
   freeze(options?: { readonly guest?: boolean }): void;
   thaw(): void;
-  /** Serves another configuration, as a change of the file does: the new one serves before the old one lets go. */
+  /** Reloads the configuration. As in the real program, the new worker starts before the old one stops. */
   reload(config: Config): Promise<void>;
 }
 
-/** How often a process looks at the site, and says that it lives, in milliseconds. */
+/** How often a process polls the site and renews its lease, in milliseconds. */
 export interface Pace {
   readonly lookMs: Readonly<Record<"nodes" | "serving" | "power" | "talos", number>>;
   readonly leases: { readonly heartbeatMs: number; readonly ttlMs: number };
 }
 
-/** The program looks every second. That would cost more than all the rest of a quiet day. */
+/** The real program polls every second. Simulations poll less often, because polling would take most of their time. */
 export const paces = {
-  /** For histories drawn at random: the more there are, the better. */
+  /** For random histories, where speed matters most. */
   quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
-  /** For defects that show only when a process is there in the right moment. */
+  /** For defects that depend on exact timing. */
   close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000 }, leases: { heartbeatMs: 4000, ttlMs: 15_000 } },
 } satisfies Record<string, Pace>;
 
@@ -148,7 +148,7 @@ export async function startProcess(options: {
         inventory: inventoryOf(config),
         world: life.ports as unknown as Ports,
         drills: true,
-        // Workers share machines by their names, and the same seed is to be the same story.
+        // Worker names decide which worker watches a machine. Fixed names keep a seed reproducible.
         leases: { ...pace.leases, newName: () => `${name}-${++workers}` },
       },
       functions: sabotage.functions?.(functions) ?? functions,
@@ -202,7 +202,7 @@ export async function startProcess(options: {
       if (state !== "frozen") return;
       state = "up";
       life.resume();
-      // NTP sets the wall clock of a guest right again.
+      // NTP corrects the wall clock of a resumed virtual machine.
       void clock.sleep(60_000).then(() => clock.set(options.wallOffsetMs));
     },
     async reload(config) {

@@ -9,9 +9,9 @@ import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
 /**
- * `npm run simulate -- --seed N --seeds K --days D`: K histories of bad days, each drawn from its seed, for the whole program over a
- * simulated site, with as many processes as there are processors. What breaks an invariant is made as short as it gets and told as a story, with the
- * command that repeats it. Ends with one JSON line; exit code 0 when nothing was wrong.
+ * `npm run simulate -- --seed N --seeds K --days D` runs the whole program through K random histories, with one process per CPU. If a
+ * history violates an invariant, it is shrunk and printed with the command that reproduces it. The last line is JSON. The exit code is 0 if
+ * no invariant was violated.
  */
 const { days, seed, seeds } = new Command("simulate")
   .option("--seed <number>", "the first seed; the same seed makes the same history", whole(0), Date.now() % 1_000_000)
@@ -21,11 +21,11 @@ const { days, seed, seeds } = new Command("simulate")
   .opts<{ seed: number; seeds: number; days: number }>();
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
-/** What is to be simulated, the next one first. */
+/** The queue of histories to simulate. */
 const waiting: { readonly asked: Asked; readonly answer: (answered: Answered) => void; readonly fail: (error: Error) => void }[] = [];
 const idle: (() => void)[] = [];
 
-/** Has one of the processes go through a history; `first` before all that wait. */
+/** Queues a history for a child process. With `first`, it goes to the front of the queue. */
 function ask(asked: Asked, first = false): Promise<Answered> {
   const { promise, reject, resolve } = Promise.withResolvers<Answered>();
   const unit = { asked, answer: resolve, fail: reject };
@@ -52,7 +52,7 @@ async function keepSimulating(): Promise<never> {
   }
 }
 
-/** The first time that an invariant is broken, its story is told; making it short takes longer than finding it. */
+/** Shrinks a failing history and prints its story. This is done only once for each invariant, because shrinking is slow. */
 async function tellShortest(broken: History, violation: Violation): Promise<void> {
   const { history: shortest, result } = await ask({ history: broken, shorten: violation }, true);
   const { processes } = shortest;
@@ -69,7 +69,7 @@ let acts = 0;
 let violations = 0;
 const told = new Set<string>();
 const answers = Array.from({ length: seeds }, (_, index) => ask({ history: historyOf(seed + index, days) }));
-// One that fails is told when its turn comes.
+// Avoid unhandled rejections. The loop below throws the errors in order.
 for (const answer of answers) answer.catch(() => undefined);
 for (const answer of answers) {
   const { history, result } = await answer;

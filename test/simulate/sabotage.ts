@@ -8,7 +8,7 @@ import type { Sabotage } from "./process.ts";
 const without = (...names: readonly string[]): Sabotage => ({ guards: (guards) => guards.filter(({ name }) => !names.includes(name)) });
 
 const uses = ["power"] as const;
-/** A recovery that looks at nothing. */
+/** A recovery that cuts the power without checking the machine. */
 const hasty = defineFunction(
   { id: "node-lost", on: nodeLost, uses, acts: ["force-off", "power-on"], aim: "on", recovery: true, timeout: "2h" },
   async ({ event, step, ports }) => {
@@ -17,12 +17,12 @@ const hasty = defineFunction(
     await step.act("power on", powerOn(event.data.machine, ports));
   },
 );
-/** A recovery that forgets half of its work. */
+/** A recovery that never switches the machine on again. */
 const forgetful = defineFunction(
   { id: "node-lost", on: nodeLost, uses, acts: ["force-off"], recovery: true, timeout: "2h" },
   async ({ event, step, ports }) => {
     await step.act("power off", forceOff(event.data.machine, ports));
-    // While a run has the machine, nobody else wonders that it is off.
+    // While a run holds the machine, nothing else reports that it is off.
     await step.sleep("think of something else", "1h");
   },
 );
@@ -31,8 +31,8 @@ const instead =
   (functions) =>
     functions.map((spec) => (spec.id === wrong.id ? wrong : spec));
 
-/** Nobody notices that writes of this kind to the list of what needs a person come to nothing. */
-const deafList =
+/** A store that silently drops this kind of write to the attention list. */
+const dropListWrites =
   (kind: "put" | "delete"): NonNullable<Sabotage["store"]> =>
   (store) => ({
     ...store,
@@ -44,7 +44,7 @@ const deafList =
   });
 const list = "what needs a person is on the list, and nothing stays there";
 
-/** A program with one part taken out or done wrong, and the first of three seeds in which the judge is to find it. */
+/** A sabotage and the invariant that must detect it within three seeds, starting at `first`. */
 interface Sabotaged {
   readonly does: string;
   readonly invariant: string;
@@ -81,13 +81,13 @@ export const sabotages: readonly Sabotaged[] = [
     does: "cuts a machine, forgets it and tells nobody",
     invariant: "what we cut is on again, or a person was asked",
     first: 1,
-    sabotage: { functions: instead(forgetful), store: deafList("put") },
+    sabotage: { functions: instead(forgetful), store: dropListWrites("put") },
   },
-  { does: "tells nobody what needs a person", invariant: list, first: 1, sabotage: { store: deafList("put") } },
-  { does: "goes on telling what is over", invariant: list, first: 1, sabotage: { store: deafList("delete") } },
+  { does: "tells nobody what needs a person", invariant: list, first: 1, sabotage: { store: dropListWrites("put") } },
+  { does: "goes on telling what is over", invariant: list, first: 1, sabotage: { store: dropListWrites("delete") } },
 ];
 
-/** This function goes on as if a person had agreed. */
+/** Makes a function skip its questions, as if a person had approved them. */
 function unasked(id: string): Sabotage {
   const approve: Step["approve"] = async () => ({ by: "nobody" });
   const changed = (spec: FunctionSpec): FunctionSpec => ({

@@ -14,7 +14,7 @@ import {
 import { createClaims } from "#events/claims.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clearEtcd, controlPlanesIn, declareSystemDisk, firstSnapshot } from "./maintenance.ts";
-import { answer, sayWhatHappened } from "./people.ts";
+import { answer, reportOutcome } from "./people.ts";
 import { stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import type { Story } from "./story.ts";
@@ -23,30 +23,30 @@ const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
 
 /**
- * Everything that was broken is repaired, and somebody sensible goes through what Lightsout shows, with its commands alone, until every machine
- * serves. Answers what cannot be ended so, or what is left over after a quiet time.
+ * Repairs all faults, then acts as a sensible operator who follows Lightsout's advice until every machine serves. Returns the problems that
+ * this does not solve or that appear in two quiet hours afterwards, if there are any.
  *
- * @param pass lets time pass; false when the history is over
+ * @param pass advances the time, and returns false if the history has ended
  */
 export async function settle(scene: Scene, story: Story, pass: (ms: number) => Promise<boolean>): Promise<string | undefined> {
-  const { say, world } = scene;
+  const { send, world } = scene;
   repair(scene);
   story.tell("!", "everything that was broken is repaired, and somebody goes through what is left");
   if (!scene.processes.some(({ state }) => state === "up")) scene.start();
   if (!(await pass(minuteMs))) return undefined;
-  say(freezeReleased.type, {});
-  for (const { name } of world.machines()) say(holdReleased.type, { scope: "machine", name });
+  send(freezeReleased.type, {});
+  for (const { name } of world.machines()) send(holdReleased.type, { scope: "machine", name });
 
   let left: readonly string[] = [];
   for (let tenMinutes = 0; tenMinutes < 6 * 12; tenMinutes += 1) {
     if (!(await pass(10 * minuteMs))) return undefined;
-    left = await standing(scene);
+    left = await remainingProblems(scene);
     if (left.length === 0) break;
     await answerWhatIsAsked(scene, tenMinutes);
   }
   if (left.length > 0) return `after half a day of people's best efforts: ${left.join("; ")}`;
   if (!(await pass(2 * hourMs))) return undefined;
-  const after = await standing(scene);
+  const after = await remainingProblems(scene);
   return after.length === 0 ? undefined : `after two quiet hours: ${after.join("; ")}`;
 }
 
@@ -64,18 +64,18 @@ function repair({ observed, processes, world }: Scene): void {
 }
 
 async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void> {
-  const { clock, later, say, store, world } = scene;
+  const { clock, later, send, store, world } = scene;
   const runs = await scene.unfinished();
   for (const run of runs) {
     if (run.status === "asking") await answer(scene, run, true);
-    if (run.status === "parked") await sayWhatHappened(scene, run);
+    if (run.status === "parked") await reportOutcome(scene, run);
   }
-  if (await createSettings(store).freeze()) say(freezeReleased.type, {});
+  if (await createSettings(store).freeze()) send(freezeReleased.type, {});
   for (const { machine, quarantine } of await createLedger(store).all()) {
-    if (quarantine) say(holdReleased.type, { scope: "machine", name: machine });
+    if (quarantine) send(holdReleased.type, { scope: "machine", name: machine });
   }
   const listed = await createAttention(store, clock).all();
-  // What the list names with kubectl is typed as it stands there.
+  // Run the kubectl commands that the attention list suggests.
   for (const { commands, machines } of listed) {
     for (const { node } of world.machines().filter((machine) => machines.includes(machine.name) && machine.up())) {
       if (commands.some((command) => command.startsWith("kubectl uncordon")))
@@ -85,12 +85,12 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   }
   const advised = listed.flatMap(({ commands }) => commands);
   if (await reinstall(scene, advised)) return;
-  // Whoever is not back in an hour is switched on, or started anew by hand, one after the other.
+  // Once an hour, switch on the machines that are still off, or else restart one machine that is not back.
   if (tenMinutes % 6 !== 5) return;
   for (const { commands, id } of listed) {
     const [, action, machine = ""] = /^lightsout power (on|cycle) (\S+)$/.exec(commands[0] ?? "") ?? [];
     if (id.startsWith("left/") && action && world.machine(machine).up())
-      say(action === "on" ? powerOnRequested.type : powerCycle.type, { machine });
+      send(action === "on" ? powerOnRequested.type : powerCycle.type, { machine });
   }
   const still = world.machines().filter(({ node, up }) => !up() || node.unschedulable || !node.exists);
   for (const { facts, press, up } of still) {
@@ -99,15 +99,15 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     press("on", 3000);
   }
   const off = still.filter(({ facts, power }) => facts.bmc && power() === "off");
-  for (const { name } of off) say(powerOnRequested.type, { machine: name });
+  for (const { name } of off) send(powerOnRequested.type, { machine: name });
   const next = still[Math.floor(tenMinutes / 6) % Math.max(1, still.length)];
   if (off.length > 0 || !next) return;
-  for (const { run } of runs.filter(({ key }) => key === next.name)) say(runCancelRequested.type, { run });
+  for (const { run } of runs.filter(({ key }) => key === next.name)) send(runCancelRequested.type, { run });
   later(5, () => {
-    // One that serves under a cordon of ours needs no new start.
-    if (next.up() && next.node.exists) say(powerOnRequested.type, { machine: next.name });
-    // Who cuts a control plane with etcd down names it again.
-    else say(powerCycle.type, { machine: next.name, ...(next.up() ? {} : { hard: true, confirm: next.name }) });
+    // If the machine runs and is only cordoned, `power on` removes the cordon without a restart.
+    if (next.up() && next.node.exists) send(powerOnRequested.type, { machine: next.name });
+    // `confirm` is required to cut the power of a control plane while etcd is down.
+    else send(powerCycle.type, { machine: next.name, ...(next.up() ? {} : { hard: true, confirm: next.name }) });
   });
 }
 
@@ -115,7 +115,7 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
  * Restores an etcd that has lost its majority for good. Otherwise rebuilds the machines that the list names, or whose console shows that
  * they have no system. Returns true while etcd is being restored.
  */
-async function reinstall({ say, unfinished, world }: Scene, commands: readonly string[]): Promise<boolean> {
+async function reinstall({ send, unfinished, world }: Scene, commands: readonly string[]): Promise<boolean> {
   const { configs, etcd } = world;
   const runs = await unfinished();
   const starts = ({ system }: FakeMachine) => !system.unbootable && system.configuration !== undefined;
@@ -128,8 +128,8 @@ async function reinstall({ say, unfinished, world }: Scene, commands: readonly s
     }
     const machine = controlPlanesIn(world).find(starts)?.name;
     for (const { function: name, key, run } of runs)
-      if (key.startsWith("cp-") && name !== "etcd-bootstrap") say(runCancelRequested.type, { run, confirm: key });
-    if (!runs.some((run) => run.function === "etcd-restore")) say(etcdRestoreRequested.type, { machine, snapshot: firstSnapshot });
+      if (key.startsWith("cp-") && name !== "etcd-bootstrap") send(runCancelRequested.type, { run, confirm: key });
+    if (!runs.some((run) => run.function === "etcd-restore")) send(etcdRestoreRequested.type, { machine, snapshot: firstSnapshot });
     return true;
   }
   // talosctl etcd remove-member
@@ -144,14 +144,14 @@ async function reinstall({ say, unfinished, world }: Scene, commands: readonly s
     if (!isWanted || runs.some((run) => run.key === name && run.function === "rebuild")) continue;
     const confirmed = `lightsout power on ${name} --confirm ${name}`;
     if (starts(machine) && !etcd.replaced.has(name) && commands.includes(confirmed))
-      say(powerOnRequested.type, { machine: name, confirm: name });
-    else say(rebuildRequested.type, { machine: name });
+      send(powerOnRequested.type, { machine: name, confirm: name });
+    else send(rebuildRequested.type, { machine: name });
   }
   return false;
 }
 
-/** What is not as on a quiet day, in words. */
-async function standing({ observed, store, unfinished, world }: Scene): Promise<readonly string[]> {
+/** Describes everything that differs from a healthy, idle site. */
+async function remainingProblems({ observed, store, unfinished, world }: Scene): Promise<readonly string[]> {
   const claims = createClaims(store);
   const left: string[] = [];
   for (const { key, function: name, reason, status } of await unfinished()) left.push(`${name} of ${key} is ${status} (${reason})`);

@@ -1,13 +1,13 @@
 import type { Happening } from "./happenings.ts";
 import { type History, type Result, simulate, type Violation } from "./simulation.ts";
 
-/** So many shorter histories are tried at most: each takes up to some seconds. */
+/** The maximum number of shorter histories to try. Each can take several seconds. */
 const mostTries = 80;
 const shortPause = 600;
 
 /**
- * The shortest history found that still breaks the same invariant: without what happened later, without every part that can be left out, with
- * one process where that is enough, and without long pauses.
+ * Searches for the shortest history that violates the same invariant. Drops the happenings after the violation and all others that are not
+ * needed, tries a single process, and shortens long pauses.
  */
 export async function shrink(history: History, { invariant, at }: Violation): Promise<{ history: History; result: Result }> {
   let tries = 0;
@@ -24,8 +24,8 @@ export async function shrink(history: History, { invariant, at }: Violation): Pr
   };
 
   await attempt({ ...best, happenings: best.happenings.filter((one) => one.at <= at) });
-  // Most troubles need no hours between them, and a short history is tried in a tenth of the time.
-  await attempt({ ...best, happenings: best.happenings.reduce<readonly Happening[]>(pulled, []) });
+  // Shorten all pauses first. Most defects do not depend on them, and the other attempts then run ten times as fast.
+  await attempt({ ...best, happenings: best.happenings.reduce<readonly Happening[]>(appendSoon, []) });
   for (let size = Math.ceil(best.happenings.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
     for (let from = best.happenings.length - size; from > -size; from -= size) {
       const start = Math.max(0, from);
@@ -40,12 +40,12 @@ export async function shrink(history: History, { invariant, at }: Violation): Pr
   return { history: best, result };
 }
 
-/** The happenings with one more, which follows the last one after a short pause at most. */
-function pulled(before: readonly Happening[], next: Happening, index: number, all: readonly Happening[]): readonly Happening[] {
+/** Appends `next`, and limits the pause before it to `shortPause`. */
+function appendSoon(before: readonly Happening[], next: Happening, index: number, all: readonly Happening[]): readonly Happening[] {
   const pause = Math.min(shortPause, next.at - (all[index - 1]?.at ?? 0));
   return [...before, { ...next, at: (before.at(-1)?.at ?? 0) + pause }];
 }
 
-/** Everything from `index` on happens so many seconds earlier. */
+/** Moves all happenings from `index` on earlier by `by` seconds. */
 const earlier = (happenings: readonly Happening[], index: number, by: number): readonly Happening[] =>
   happenings.map((one, place) => (place < index ? one : { ...one, at: one.at - by }));

@@ -6,7 +6,7 @@ import { simulate } from "./simulation.ts";
 
 const timeout = 240_000;
 
-/** What known defects break is not asked of histories drawn at random: with the last of them mended, it is. */
+/** Random histories may violate an invariant as long as a known defect violates it too. */
 const brokenToday = new Set(known.map(({ invariant }) => invariant));
 
 test.each([301, 313, 2012])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
@@ -49,7 +49,7 @@ describe("the judge finds a program that", () => {
       throw new Error(`nothing was found wrong: ${invariant}`);
     };
     const history = await found();
-    // Whoever does nothing wrong is not accused.
+    // Without the sabotage, the same history must pass.
     expect((await simulate(history, { only: invariant })).violations).toEqual([]);
   });
 

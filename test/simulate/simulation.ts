@@ -14,10 +14,10 @@ import {
 import { hardwareOf } from "#functions/drills.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
-import { createVersionJudge, ofDisks, ofMaintenance } from "./agreed.ts";
+import { createVersionJudge, diskInvariants, maintenanceInvariants } from "./agreed.ts";
 import { askedAbout, createListJudge, type Shown } from "./attention.ts";
 import { type Happening, kindOf } from "./happenings.ts";
-import { type Down, isSeenTo, ofLooks, ofRequests } from "./invariants.ts";
+import { type Down, isHandled, periodicInvariants, requestInvariants } from "./invariants.ts";
 import { prepareMaintenance } from "./maintenance.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
@@ -25,7 +25,7 @@ import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
 import { createStory } from "./story.ts";
 
-/** A whole history: the place, and what happens there. */
+/** The input of a simulation: a site and its happenings. */
 export interface History {
   readonly seed: number;
   readonly days: number;
@@ -48,7 +48,7 @@ export interface Violation {
 }
 
 export interface Result {
-  /** The first of each invariant. */
+  /** The first violation of each invariant. */
   readonly violations: readonly Violation[];
   /** Requests that reached machines. */
   readonly acts: number;
@@ -58,22 +58,22 @@ export interface Result {
 
 export interface SimulationOptions {
   readonly sabotage?: Sabotage;
-  /** Judges this invariant alone, and ends when it is broken. Default: all are judged to the end. */
+  /** Checks only this invariant, and stops at its first violation. Default: checks all invariants until the end. */
   readonly only?: string;
 }
 
 const judgeMs = 60_000;
-/** The store is read so seldom, since every time bound of a judge is many times as long. */
-const looksPerReading = 5;
+/** Only every fifth check reads the store. That is enough, because the time limits of the invariants are longer. */
+const checksPerStoreRead = 5;
 
 /**
- * Has a history happen to the whole program, and judges all the time. It ends when everything has been put right afterwards and a quiet time
- * has passed. The same history goes the same way again.
+ * Runs the whole program through a history and checks the invariants throughout. Afterwards it repairs all faults and waits until the site
+ * has settled. The same history always gives the same result.
  */
 export async function simulate(history: History, options: SimulationOptions = {}): Promise<Result> {
   const dice = createDice(history.seed);
   const { random } = Math;
-  // The program spreads what it does by itself: with the same numbers every time, or no history would go the same way again.
+  // The program adds random jitter to its timers. Seeding it keeps the history reproducible.
   Math.random = () => dice(1_000_000) / 1_000_000;
   try {
     return await run(history, options);
@@ -105,10 +105,11 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
       const sent = observed.reached(request);
-      for (const [name, judge] of Object.entries({ ...ofRequests, ...ofMaintenance })) wrong(name, judge(sent, { world, observed }));
+      for (const [name, judge] of Object.entries({ ...requestInvariants, ...maintenanceInvariants }))
+        wrong(name, judge(sent, { world, observed }));
     },
     onWritten(written) {
-      for (const [name, judge] of Object.entries(ofDisks)) wrong(name, judge(written, { world, observed }));
+      for (const [name, judge] of Object.entries(diskInvariants)) wrong(name, judge(written, { world, observed }));
     },
   });
   if (history.maintenance) await prepareMaintenance(world);
@@ -122,11 +123,11 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     const process = await startProcess({
       ...{ name, config: configOf(history.machines, changes), store, time, pace, sabotage },
       ports: world.ports,
-      // No two clocks agree.
+      // Each process gets a slightly different wall clock.
       wallOffsetMs: processes.length * 700,
       log: {
         fact(run, fact) {
-          if (fact.is === "started") answeredBy(fact.event.id, run.run);
+          if (fact.is === "started") acceptedByRun(fact.event.id, run.run);
           observed.fact(run, fact);
           story.fact(name, run, fact);
         },
@@ -136,15 +137,15 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     processes.push(process);
   };
   let started = 0;
-  let said = 0;
-  const heard = new Set<string>();
-  /** What people have sent and got no answer to yet, by the event's id. */
+  let requests = 0;
+  const acceptedIds = new Set<string>();
+  /** The events that people have sent, by id, in case the response never arrives. */
   const unanswered = new Map<string, { readonly type: string; readonly data: object }>();
-  /** A process may die when it has accepted an order and before it answers. Then the run shows that the order counts. */
-  const answeredBy = (id: string, run: string) => {
+  /** Records an order as accepted when its run starts, because the process may die before it responds. */
+  const acceptedByRun = (id: string, run: string) => {
     const order = unanswered.get(id);
-    if (order && !heard.has(id)) observed.accepted(order.type, order.data as Readonly<Record<string, unknown>>, [run]);
-    if (order) heard.add(id);
+    if (order && !acceptedIds.has(id)) observed.accepted(order.type, order.data as Readonly<Record<string, unknown>>, [run]);
+    if (order) acceptedIds.add(id);
   };
   const isInForce = async (released: string, { name, scope }: Pick<Hold, "scope" | "name">): Promise<boolean> => {
     const settings = createSettings(store);
@@ -153,13 +154,13 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   const accept = (type: string, data: object, id: string, external: boolean | undefined) => {
     const process = processes.find(({ state }) => state === "up");
-    // A process may die when it has done so and before it answers.
-    if (process && type.endsWith("-released") && !heard.has(id)) {
-      heard.add(id);
+    // Record a release at once, because the process may apply it and die before it responds.
+    if (process && type.endsWith("-released") && !acceptedIds.has(id)) {
+      acceptedIds.add(id);
       observed.accepted(type, data as Readonly<Record<string, unknown>>, []);
-      // If it died before, nothing was released, and the same request counts when it is sent again.
+      // If the process died before it applied the release, a retry of the request must count.
       scene.later(5, async () => {
-        if (process.state === "dead" && (await isInForce(type, data as Pick<Hold, "scope" | "name">))) heard.delete(id);
+        if (process.state === "dead" && (await isInForce(type, data as Pick<Hold, "scope" | "name">))) acceptedIds.delete(id);
       });
     }
     if (process) unanswered.set(id, { type, data });
@@ -169,14 +170,14 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     sent?.then(
       ({ runs }) => {
         // The same id is the same event, however often it arrives.
-        if (!heard.has(id)) observed.accepted(type, data as Readonly<Record<string, unknown>>, runs);
-        heard.add(id);
+        if (!acceptedIds.has(id)) observed.accepted(type, data as Readonly<Record<string, unknown>>, runs);
+        acceptedIds.add(id);
       },
       (error: unknown) => story.tell("people", `${type} was refused: ${String(error)}`),
     );
   };
   const scene: Scene = {
-    insists: false,
+    retriesRequests: false,
     ...{ world, store, clock, observed, processes },
     start: () => void start(`lightsout-${++started}`),
     reload(process) {
@@ -184,17 +185,17 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       void process.reload(configOf(history.machines, changes));
     },
     later: (seconds, work) => void clock.sleep(seconds * 1000, over.signal).then(work, () => undefined),
-    say(type, data, { id = `said-${++said}`, external } = {}) {
+    send(type, data, { id = `said-${++requests}`, external } = {}) {
       accept(type, data, id, external);
-      // The second comes while the first is under way, the last when a store has long forgotten its id.
-      if (scene.insists) for (const seconds of [5, 300]) scene.later(seconds, () => accept(type, data, id, external));
+      // The first retry comes while the request is in progress, the second after the store has forgotten its id.
+      if (scene.retriesRequests) for (const seconds of [5, 300]) scene.later(seconds, () => accept(type, data, id, external));
     },
     unfinished: async () => createRuns(store).open(),
   };
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
   const judging = keepJudging({ clock, store, world, observed, processes, over: over.signal, wrong });
-  /** False when the history is over. */
+  /** Advances the time. Returns false if the history has ended. */
   const pass = (ms: number) =>
     clock.sleep(ms, over.signal).then(
       () => true,
@@ -216,7 +217,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   return { violations, acts: observed.sent.length, story: story.lines() };
 }
 
-/** Every machine has passed its drill, as it is: what `auto` rests on. */
+/** Records a passed drill for every machine with a BMC, because trust `auto` requires one. */
 async function passDrills(world: FakeWorld, store: EventStore, clock: FakeClock, config: ReturnType<typeof configOf>): Promise<void> {
   const settings = createSettings(store);
   const inventory = inventoryOf(config);
@@ -237,7 +238,7 @@ interface Judging {
   readonly wrong: (invariant: string, what: string | undefined) => void;
 }
 
-/** Looks at the world every minute, and every few minutes at what Lightsout shows. */
+/** Checks the world every minute, and what Lightsout shows every five minutes. */
 async function keepJudging({ clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
   const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
@@ -250,7 +251,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     const { type, subject } = data as { type: string; subject: string };
     if (type !== "machine-found-off") return;
     const before = foundOff.get(subject);
-    if (before !== undefined && before > (observed.befell.get(subject) ?? 0))
+    if (before !== undefined && before > (observed.lastFaultAt.get(subject) ?? 0))
       wrong("news is told once", `${subject} is told to be off a second time`);
     foundOff.set(subject, clock.mono());
   });
@@ -261,14 +262,14 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     if (unattended) attendedSince = now;
     for (const { bmc, facts, lastUp, name, up } of world.machines()) {
       const known = down.get(name);
-      // It may have served for a moment since the last look. While the API is away, or no process runs, nobody can see that it does.
+      // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
       const isSeen = world.api.reachable && !unattended;
-      if (isSeen && (up() || lastUp() > Math.max(known?.since ?? 0, known?.unseen ?? 0))) down.delete(name);
+      if (isSeen && (up() || lastUp() > Math.max(known?.since ?? 0, known?.unseenAt ?? 0))) down.delete(name);
       if (up()) {
-        if (down.has(name) && known) down.set(name, { ...known, unseen: now });
+        if (down.has(name) && known) down.set(name, { ...known, unseenAt: now });
         continue;
       }
-      const before = down.get(name) ?? { machine: name, since: now, excused: now, unseen: now, told: 0, seenTo: 0 };
+      const before = down.get(name) ?? { machine: name, since: now, excusedAt: now, unseenAt: now, listedAt: 0, handledAt: 0 };
       const forbidden =
         observed.frozen !== undefined ||
         observed.stopped !== undefined ||
@@ -278,11 +279,11 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
         observed.wanted.get(name)?.is === "off";
       down.set(name, {
         ...before,
-        ...(unattended || forbidden || bmc.silent || !facts.bmc ? { excused: now } : {}),
-        ...(isSeen ? {} : { unseen: now }),
+        ...(unattended || forbidden || bmc.silent || !facts.bmc ? { excusedAt: now } : {}),
+        ...(isSeen ? {} : { unseenAt: now }),
       });
     }
-    if (look % looksPerReading !== 0) continue;
+    if (look % checksPerStoreRead !== 0) continue;
     const shown: Shown = {
       runs: await Array.fromAsync(runs.newest()),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
@@ -294,12 +295,12 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
       attendedSince,
     };
     for (const [machine, one] of down) {
-      const isTold = askedAbout(machine, shown, one.since) !== undefined;
-      down.set(machine, { ...one, ...(isTold && { told: now }), ...(isSeenTo(machine, shown) && { seenTo: now }) });
+      const isListed = askedAbout(machine, shown, one.since) !== undefined;
+      down.set(machine, { ...one, ...(isListed && { listedAt: now }), ...(isHandled(machine, shown) && { handledAt: now }) });
     }
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries(ofLooks)) wrong(name, judge(shown, [...down.values()], { world, observed }));
+    for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
   }
   await unfollow();
 }

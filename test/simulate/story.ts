@@ -1,7 +1,7 @@
 import type { Fact, RunName } from "#events";
 import { line } from "#functions/testing/mod.ts";
 
-/** Who did what, when: written while it happens. */
+/** A readable log of a simulation. */
 export interface Story {
   tell(who: string, what: string): void;
   fact(process: string, run: RunName, fact: Fact): void;
@@ -9,8 +9,8 @@ export interface Story {
   lines(): readonly string[];
 }
 
-/** What a reader needs of a run: its beginning, what it asks and waits for, its acts and its end. */
-const told = new Set<Fact["is"]>([
+/** The journal entries that the story shows: a run's start, questions, waits, acts and end. */
+const shownFacts = new Set<Fact["is"]>([
   "started",
   "intent",
   "outcome",
@@ -25,22 +25,22 @@ const told = new Set<Fact["is"]>([
   "judged",
 ]);
 
-const mostAlike = 3;
+const mostRepeats = 3;
 
 export function createStory(now: () => number): Story {
   const lines: string[] = [];
   const before = new Map<string, number>();
   const tell: Story["tell"] = (who, what) => {
-    // What goes on for hours is told three times.
+    // Print a repeated line at most three times.
     const alike = what.replace(/[0-9a-f]{6,}|\d{4}-\S+Z/g, "");
     const times = (before.get(alike) ?? 0) + 1;
     before.set(alike, times);
-    if (times <= mostAlike) lines.push(`${when(now())}  ${who.padEnd(12)} ${what}${times === mostAlike ? "  (and so on)" : ""}`);
+    if (times <= mostRepeats) lines.push(`${when(now())}  ${who.padEnd(12)} ${what}${times === mostRepeats ? "  (and so on)" : ""}`);
   };
   return {
     tell,
     fact(process, { function: name, key, run }, fact) {
-      if (!told.has(fact.is)) return;
+      if (!shownFacts.has(fact.is)) return;
       tell(process, `${key} ${name} ${run.slice(0, 6)}: ${line({ ...fact, v: 1, id: "", by: "", at: 0 })}`);
     },
     note: (process, level, message) => tell(process, `(${level}) ${message}`),

@@ -1,9 +1,9 @@
 import { shrink } from "./shrink.ts";
 import { type History, type Result, simulate, type Violation } from "./simulation.ts";
 
-// One process of `npm run simulate`: it simulates the histories that it is sent, one after the other.
+// A child process of `npm run simulate`. It simulates the histories that it receives, one at a time.
 
-/** A history to go through, or, with `shorten`, to make as short as it gets while it still breaks the same. */
+/** A history to simulate. With `shorten`, it is shrunk to the shortest one that violates the same invariant. */
 export interface Asked {
   readonly history: History;
   readonly shorten?: Violation;
@@ -14,7 +14,7 @@ export interface Answered {
   readonly result: Result;
 }
 
-// A stack costs more than the rest of an error, and nobody reads those of simulated failures.
+// Stack traces are slow to capture, and nobody reads those of simulated failures.
 Error.stackTraceLimit = 0;
 
 process.on("message", async ({ history, shorten }: Asked) => {
