@@ -131,7 +131,7 @@ export const user = z.preprocess((input) => (input instanceof Secret ? input.rev
 export const flag = value(
   "true or false",
   (given) => {
-    // YAML also knows True and TRUE, and spreadsheets write nothing else.
+    // YAML also accepts True and TRUE, and spreadsheets always write booleans that way.
     const word = given.toLowerCase();
     return word === "true" || word === "false" ? word === "true" : new Refused("is neither true nor false", "Write true or false");
   },

@@ -90,7 +90,7 @@ const endingLogin = (name: string, end: number, now: number): NewEntry => ({
 /** Why the newest configuration is not in use. */
 export interface RefusedConfig {
   readonly why: string;
-  /** The id of its file with the machines, if a person can accept that it lacks many. */
+  /** The id of its machine file, if the file was refused for missing machines. A person can accept it by this id. */
   readonly accept?: string;
 }
 

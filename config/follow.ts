@@ -7,7 +7,7 @@ import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
 import { type LoadedConfig, loadConfig } from "./load.ts";
 
-/** A CSV file that lacks machines may be half written, until it has stayed the same for so many looks. */
+/** If machines are missing from a CSV file, it counts as half written until it is unchanged for this many checks. */
 const looksUntilWhole = 30;
 
 /**
@@ -29,7 +29,7 @@ export function followConfig(
   /** Timer that retries a configuration that could not be used yet. */
   let again: NodeJS.Timeout | undefined;
   let logged: string | undefined;
-  /** How the files looked last, and how many times in a row they have looked so. */
+  /** The last seen state of the files, and for how many checks it has been unchanged. */
   let seen = "";
   let looks = 0;
 
@@ -105,7 +105,7 @@ function versionOf(path: string): string | undefined {
   }
 }
 
-/** What changes whenever somebody writes a file or replaces it. */
+/** A value that changes whenever the file is written or replaced. */
 async function fileVersion(path: string): Promise<string> {
   const found = await stat(path).catch(() => undefined);
   return found ? [found.mtimeMs, found.ctimeMs, found.size, found.ino].join(" ") : "";

@@ -50,7 +50,7 @@ export const acceptCommand = (id: string): string => `lightsout config accept ${
 export const isAccepted = async (store: EventStore, id: string): Promise<boolean> =>
   (await createBus(store, builtinEvents).since(inventoryAccepted, id, 0)).length > 0;
 
-/** Where the machines are in the bucket. They are cut into parts, because a NATS server takes at most 1 MiB at once. */
+/** Where the machine list is stored in the bucket. It is split into parts, because NATS limits a message to 1 MiB. */
 interface Kept {
   readonly parts: readonly string[];
   readonly sha256: string;

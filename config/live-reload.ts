@@ -41,7 +41,7 @@ export interface Serving {
   close(): Promise<void>;
 }
 
-/** What to start with: another configuration than the newest if that cannot be used. */
+/** The configuration to start with. It differs from the newest one if that cannot be used. */
 export interface Start {
   readonly config: Config;
   /** The file with the machines of `config`. Absent for the machines of an earlier file. */

@@ -34,7 +34,7 @@ interface LoadOptions {
   readonly unset?: boolean;
   /** Called with each file that the configuration consists of, before it is read. */
   readonly onFile?: (file: string) => void;
-  /** Used in place of the machines in the file. Pools of the file win over these. */
+  /** Replaces the machines in the file. The file's own pools take precedence over the pools given here. */
   readonly instead?: WrittenInventory;
   /** The content of the CSV file with the machines; default: what is in the file. */
   readonly csv?: Uint8Array;

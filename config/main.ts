@@ -36,7 +36,7 @@ const cli = createCli({
   // Commands that need all of Lightsout load it on demand. The others only send HTTP requests to a running Lightsout, and should start
   // fast.
   async serve({ accept, config }) {
-    // Serving takes months, beside other programs.
+    // The server runs for months and shares its host with other programs.
     limitHeap();
     const { serve } = await import("./serve.ts");
     // A person at a terminal reads lines, a log collector reads JSON.

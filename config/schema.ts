@@ -86,12 +86,12 @@ export interface Config extends Policies {
 
 const login = ({ talosconfig, context }: TalosConfig) => present({ talosconfig, context });
 
-/** What depends on the single machine while the machines are merged. */
+/** The inputs of the merge that differ from machine to machine. */
 interface Merging {
   /** The keys of `defaults` or of a pool that have placeholders in them, filled in for one machine. */
   inherited(level: readonly string[], machine: number): unknown;
   onMerged(machine: MachineConfig, index: number): void;
-  /** Whether the machines are written elsewhere. Then they come and go, and a pool without machines is no mistake. */
+  /** Whether the machines are in a separate file. That file changes often, so an empty pool is no error then. */
   readonly elsewhere: boolean;
 }
 

@@ -30,8 +30,8 @@ export const recordsIn = (store: EventStore, clock: Clock, keepMs: number): Flee
 });
 
 /**
- * The store's records about the fleet, in memory. Whatever is shown, previewed or counted reads this, however many machines there are.
- * Whatever acts reads the store itself.
+ * An in-memory copy of the store's records about the fleet. Lists, previews and counts read this copy, so they stay fast with many
+ * machines. Acts always read the store itself.
  */
 export interface FleetPicture {
   /** The store, with all keys read from memory as they are now. They cannot be written. */

@@ -62,7 +62,7 @@ export async function noteRound(store: Pick<EventStore, "kv">, worker: string, b
   }));
 }
 
-/** When the power of all machines was last read, or later; ISO 8601. `undefined` if no round has ended yet. */
+/** A time since which the power of every machine has been read; ISO 8601. `undefined` if no round has ended yet. */
 export async function readSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
   return Object.values((await roundsIn(store).get(roundsKey))?.value ?? {}).toSorted()[0];
 }

@@ -37,8 +37,8 @@ const acts = (runtime: Pick<RuntimeContext, "specs">, run: RunSummary) =>
   runtime.specs.some((spec) => spec.id === run.function && spec.acts.length > 0);
 
 /**
- * Whether a run that another program's hint began waits for the run that holds its machine. Unlike a run that Lightsout began for a loss
- * that it saw, it cannot take the machine over, so it must not keep such a run from starting.
+ * Whether this run was started by another program's hint and waits for its machine. Such a run cannot take the machine over. So it must not
+ * block a recovery for a loss that Lightsout saw itself, which can.
  */
 const isHintThatWaits = (runtime: RuntimeContext, { behind, event, guard, status }: RunSummary): boolean =>
   status === "waiting" && behind !== undefined && guard === undefined && event.type === nodeLost.type && event.source !== sourceOf(runtime);

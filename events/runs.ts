@@ -29,7 +29,7 @@ export interface RunSummary {
   readonly entries?: number;
 }
 
-/** The clocks of two workers may differ by so much. Subtract it from the time of one worker that is compared with runs of others. */
+/** The largest expected difference between two workers' clocks. Subtract it when you compare one worker's time with runs of others. */
 export const maxClockSkewMs = 3_600_000;
 
 /** The index of runs. Runs that have finished are kept apart from the others, because there are months of them. */
@@ -96,7 +96,7 @@ export function createRuns(store: EventStore): Runs {
   const newest: Runs["newest"] = async function* (key) {
     const begun = (await open()).filter((run) => key === undefined || run.key === key).toSorted(newestFirst);
     yield* begun;
-    // For a moment while it finishes, a run is in both places.
+    // While a run finishes, it is briefly listed as both open and finished.
     const known = new Set(begun.map(({ run }) => run));
     for await (const summary of key === undefined ? finishedRuns(log) : finishedRunsOf(log, key))
       if (!known.has(summary.run)) yield summary;

@@ -28,7 +28,7 @@ export interface ChildRuns {
    * emitted by the given step of such a run, whatever its source claims.
    */
   agreed(event: { readonly source: string; readonly id: string }, given: Given): Promise<Json | undefined>;
-  /** Whether it is this run's turn. From then on, it is until the run has finished. */
+  /** Whether it is this run's turn. A run keeps its turn until it has finished. */
   isTurnOf(run: string, queue: Queue): Promise<boolean>;
 }
 

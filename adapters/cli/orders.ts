@@ -75,7 +75,7 @@ const plansAtOnce = 8;
 
 /** An order for one machine or several. */
 export interface MachineOrder {
-  /** How messages call it, such as `power cycle`. */
+  /** The order's name in messages, such as `power cycle`. */
   readonly what: string;
   /** The type of the event that orders it. */
   readonly type: string;
@@ -106,7 +106,7 @@ export async function sendToEach(shell: Shell, names: readonly string[], order: 
   return oneAfterTheOther(shell, machines, { ...choosing, type, what, post });
 }
 
-/** Sends an order for several machines, and follows each run until it has ended. After one that fails, no other begins. */
+/** Sends an order for several machines, and follows each run until it has ended. After a failure, it sends no more orders. */
 async function oneAfterTheOther(
   shell: Shell,
   machines: readonly string[],

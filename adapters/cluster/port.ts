@@ -65,7 +65,7 @@ export interface Cluster {
    * of date.
    */
   watch(onChange: (picture: Picture) => void): Promise<() => Promise<void>>;
-  /** What a watch last reported; `undefined` before that. For what is shown, and for judging the whole fleet. */
+  /** The last picture that a watch reported, if any. It is used for display and for checks of the whole fleet. */
   seen(): Picture | undefined;
 }
 

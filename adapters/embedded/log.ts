@@ -135,7 +135,7 @@ function follow(table: StreamTable, filter: Subject, after: number, onRecord: (r
   };
 }
 
-/** Whether the subjects that match lie together in the index. */
+/** Whether the matching subjects are adjacent in the index. */
 const startsExact = (filter: Subject): boolean => !/^[*>](\.|$)/.test(filter);
 
 function isExact(filter: Subject): boolean {

@@ -30,7 +30,7 @@ export interface MachineConfigs {
 
 export type KubernetesComponent = "kube-apiserver" | "kube-controller-manager" | "kube-scheduler" | "kube-proxy" | "kubelet";
 
-/** What a run installs, instead of what is declared by now. */
+/** The versions that a run installs. They override the current declaration. */
 export type Target = Partial<Pick<Declared, "version" | "schematic" | "kubernetes">>;
 
 export interface Rendered {

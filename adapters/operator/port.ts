@@ -239,7 +239,7 @@ export interface MachineFilter {
   readonly rack?: string | undefined;
   /** Asks the BMCs now, instead of showing what they last answered. */
   readonly live?: boolean | undefined;
-  /** At most so many, beginning after the machine `after`. */
+  /** The maximum number of machines to list, starting after the machine `after`. */
   readonly limit?: number | undefined;
   readonly after?: string | undefined;
 }

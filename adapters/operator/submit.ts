@@ -120,7 +120,7 @@ async function findQuestion(
   });
 }
 
-/** Throws `LO_INVENTORY_UNKNOWN` unless this worker or another one has refused the file with this id for the machines that it lacks. */
+/** Throws `LO_INVENTORY_UNKNOWN` unless a worker has refused the file with this id because too many machines are missing from it. */
 async function checkUnaccepted(operator: OperatorApi, id: string): Promise<void> {
   const waiting = operator.configs.unaccepted();
   if (waiting === id) return;

@@ -11,7 +11,7 @@ import type { Pins, ShownCertificate } from "./tls.ts";
 export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
   /** The protocol's name in messages. */
   readonly name: string;
-  /** What BMCs call it where it is turned on. Default: `name`. */
+  /** The protocol's name in the settings of a BMC. Default: `name`. */
   readonly service?: string;
   /** Products that speak it. People who write such a name as `bmc.kind` are told the right one. */
   readonly products?: readonly string[];
@@ -25,7 +25,7 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
   readonly keys: Keys;
   /** Finds values that are valid by themselves, but not for this protocol. */
   misfits?(bmc: Bmc<Keys>): readonly Misfit[];
-  /** What machines can do and prove at most. `Power.capabilities` reads what one of them can. */
+  /** All capabilities that the protocol supports. `Power.capabilities` reads those of one machine. */
   readonly can: readonly Capability[];
   /** Finds out whether a device speaks the protocol. Logs in nowhere and changes nothing. If it does not, returns `undefined` or rejects. */
   probe(at: ProbeTarget): Promise<Recognised | undefined>;

@@ -24,7 +24,7 @@ export const notDriven: Readonly<Record<string, { readonly name: string; readonl
 export const kindCalled = (word: string): BmcKind | undefined =>
   bmcKinds.find((kind) => kind === word) ?? bmcKinds.find((kind) => (drivers[kind] as PowerDriver).products?.includes(word));
 
-/** The port of this kind of BMC. Where no known kind is given, that of Redfish, the most frequent one. */
+/** The default port of this kind of BMC. An unknown kind gets the port of Redfish, the most common one. */
 function usualPort(kind: string, plain: boolean): number {
   const { plainPort, port }: PowerDriver = drivers[kindCalled(kind) ?? "redfish"];
   return plain && plainPort !== undefined ? plainPort : port;

@@ -1,6 +1,6 @@
 import type { Clock } from "#events";
 
-/** At most this much lost time is made up, so a process that was stopped does not ask all BMCs at once. */
+/** The most delay that is caught up, so that a process does not ask all BMCs at once after a pause. */
 const catchUpMs = 1000;
 /** Node reads 32 datagrams from a socket in one turn of its event loop, and a batch of BMCs sends about a hundred. */
 const turnsWhenLate = 6;

@@ -10,7 +10,7 @@ export function basicPower(own: Essentials & Partial<Power & Surveyed>): Power &
   const { machine } = own;
   return limitReads({
     ...unsupportedPower(machine, (capability) => new UnsupportedError(machine, capability, "its device cannot do this")),
-    // A recovery takes a failure of `activity` for a silent BMC. So it must fail only if the device does not answer.
+    // A recovery treats a failure of `activity` as a silent BMC, so it must fail only if the device does not answer.
     activity: async (signal) => ({ firmwareUpdate: false, raw: `power ${(await own.state(signal)).raw}` }),
     lastReset: async () => undefined,
     about: async () => ({ macs: [] }),

@@ -28,7 +28,7 @@ function aboutOf(name: string): { readonly site: string; readonly at: number } |
   return site === undefined || Number.isNaN(at) ? undefined : { site, at };
 }
 
-/** Whether a snapshot belongs to this site. One whose name says no site belongs to every site. */
+/** Whether a snapshot belongs to this site. A snapshot without a site in its name belongs to every site. */
 export const isOfSite = (name: string, site: string): boolean => (aboutOf(name)?.site ?? site) === site;
 
 /** Largest checksum file that is read, in bytes. */

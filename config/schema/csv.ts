@@ -1,4 +1,4 @@
-/** A line of a CSV file with something in it. */
+/** A line of a CSV file that is not empty. */
 export interface Row {
   /** Without quotes and surrounding spaces. */
   readonly cells: readonly string[];

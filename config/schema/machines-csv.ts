@@ -7,7 +7,7 @@ import { type Document, decode, type Raw } from "./document.ts";
 import { writtenMachine } from "./machine.ts";
 import type { Problem } from "./problem.ts";
 
-/** Nobody reads more, and a file of another kind has millions. */
+/** Limits the reported problems. A file in the wrong format could have millions. */
 const mostProblems = 200;
 const mostColumns = 1000;
 /** Enough for fifty thousand machines. */
@@ -58,7 +58,7 @@ export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
   };
 }
 
-/** The path of a key in messages. What cannot be a name is left out of it: the line says which machine is meant. */
+/** The path of a key in messages. An invalid machine name is left out, because the line number identifies the machine. */
 const pathOf = (name: unknown, ...keys: readonly (string | number)[]) =>
   ["machines", ...(typeof name === "string" && /^[\w.-]{1,63}$/.test(name) ? [name] : []), ...keys].join(".");
 
@@ -114,7 +114,7 @@ const nameOf = ({ kind, path }: Column) => `${path.join(".")}${kind === "map" ? 
 /** The column of each cell of a line: `undefined` for one without a name, and `null` for one whose name is refused. */
 type Columns = readonly (Column | undefined | null)[];
 
-/** Capital letters do not matter, since spreadsheets like to begin with one. */
+/** Ignores case, because spreadsheets often capitalise the first letter. */
 function readHeader({ cells, starts }: Row, refuse: Refuse): Columns | undefined {
   const names = cells.map((cell) => cell.toLowerCase());
   if (!names.includes("name")) return refuse(starts[0] ?? 0, "", "There is no column with the name `name`", firstLine);

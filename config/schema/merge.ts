@@ -58,7 +58,7 @@ export function mergeMachine(
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;
   const inherited: Readonly<Record<string, unknown>> = { ...present(defaults.bmc ?? {}), ...present(shared?.bmc ?? {}) };
-  // A machine that says nothing of a BMC has one if its pool or `defaults` know its address.
+  // A machine without a `bmc` key still has a BMC if its pool or `defaults` give the address.
   const hasBmc = written.bmc !== undefined || inherited.address !== undefined;
   const bmc = hasBmc ? completeBmc({ ...inherited, ...present(written.bmc ?? {}) }, report) : undefined;
   const role = written.role ?? shared?.role ?? defaults.role ?? "worker";

@@ -60,7 +60,7 @@ function ofBmc(bmc: AnyBmc, absolute: Absolute): AnyBmc {
   return "tls" in bmc && ca !== undefined ? { ...bmc, tls: { ...bmc.tls, verify: "ca", ca: absolute(ca) } } : bmc;
 }
 
-/** The file with the certificate authority that the BMC's certificate is held against, if one is configured. */
+/** The file with the certificate authority that verifies the BMC's certificate, if one is configured. */
 const authorityOf = (bmc: AnyBmc | undefined) => (bmc && "tls" in bmc && bmc.tls.verify === "ca" ? bmc.tls.ca : undefined);
 
 const ofTarget = (to: SnapshotsConfig["to"], absolute: Absolute) => ("folder" in to ? { folder: absolute(to.folder) } : to);

@@ -29,7 +29,7 @@ export class ConfigError extends LightsoutError {
   override readonly name = "ConfigError";
   readonly problems: readonly Problem[];
   constructor(file: string, problems: readonly Problem[]) {
-    // Those in the configuration come before those in its CSV file.
+    // Problems in the configuration are listed before problems in its CSV file.
     const order = (one: Problem) => (one.file === file ? 0 : 1);
     const sorted = [...problems].sort((a, b) => order(a) - order(b) || a.line - b.line || a.column - b.column);
     const where = sorted[0] && order(sorted[0]) === 1 ? sorted[0].file : file;

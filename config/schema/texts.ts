@@ -29,7 +29,7 @@ const placeholder = /<([^<>]*)>/g;
 const hasPlaceholder = (raw: Raw): boolean =>
   typeof raw === "string" ? raw.search(placeholder) >= 0 : raw !== undefined && Object.values(raw).some(hasPlaceholder);
 
-/** Stands in a text for a value that the machine does not have, until the text is known to be needed. Fits into host names and labels. */
+/** Marks a missing value in a text until it is known whether the machine uses that text. The marker is valid in host names and labels. */
 const absent = (key: Key) => `x0no0${key}0x`;
 const anyAbsent = /x0no0(name|rack|pool)0x/g;
 
@@ -127,7 +127,7 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
         const filled = fill(text, values[machine] ?? {});
         if (!isReference(filled)) return filled;
         const at = [...path];
-        // Read only if the machine needs it: there may be no such file for one with its own password.
+        // Read the secret only when it is needed. The file may not exist for a machine that has its own password.
         return new Secret(() => {
           const secret = refuseAbsent(filled, at) ? "?" : read(filled, at);
           return secret instanceof Secret ? secret.reveal() : secret;

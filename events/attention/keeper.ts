@@ -22,7 +22,7 @@ export type Source = () => Promise<readonly Found[]>;
 const everyMs = 120_000;
 /** Prefix of the source name of entries that only one worker knows about. */
 const ofWorker = "worker ";
-/** The records that entries follow from. */
+/** The records from which the entries are derived. */
 const causes: readonly Bucket[] = ["runs", "ledger", "incidents", "seen", "settings"];
 /** How long to wait after a change before the next update, because many changes come at once. */
 const gatherMs = 3000;

@@ -136,8 +136,8 @@ const marked = (site: SiteRecords): Found[] =>
   });
 
 /**
- * Machines that are half installed, while a run that only waits has taken their marks over. A restart does not help them, so people must
- * not be told of the wait alone.
+ * Half-installed machines whose marks a waiting run has inherited. Reporting only the wait would mislead people, because a restart does not
+ * help these machines.
  */
 const halfInstalled = (site: SiteRecords): Found[] =>
   site.runs.flatMap(({ guard, key: machine, obligations = [], status }) => {

@@ -55,8 +55,8 @@ function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, place
 }
 
 /**
- * Whether the entry of the root's cause is also about a run that waits for the root. A hold is about the machines that it covers: whoever
- * set it does not know that others stay lost because of it.
+ * Whether a run that waits for the root belongs to the root's entry. A hold's entry lists only the machines that it covers, because the
+ * person who set it does not know that it blocks the recovery of others.
  */
 function concerns(cause: string, { key }: RunSummary, { holds, placeOf }: SiteRecords): boolean {
   const hold = holds.find((one) => idOf(one) === cause);

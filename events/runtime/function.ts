@@ -90,7 +90,7 @@ export interface Approval {
   readonly within: Duration;
   /** Those kinds that apply to this plan. */
   readonly kinds?: readonly ApprovalKind[];
-  /** The event that makes the question pointless shows that the person has done what was asked. By default it ends the run. */
+  /** If true, the `overtakenBy` event proves that the person has done what was asked. By default that event ends the run. */
   readonly doneWhenOvertaken?: boolean;
   /** If false, nobody is asked unless the site requires a second person for one of the `kinds`. Default true. */
   readonly needed?: boolean;

@@ -38,7 +38,7 @@ interface Owner {
 
 interface Timer {
   at: number;
-  /** What its owner had missed when `at` was set. */
+  /** How long the timer's clock had been paused in total when `at` was set. */
   missed: number;
   readonly order: number;
   readonly owner: Owner;

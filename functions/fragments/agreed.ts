@@ -6,7 +6,7 @@ export interface Question<Facts extends Json> {
   readonly steps: { readonly read: string; readonly ask: string };
   read(signal: AbortSignal): Promise<Facts>;
   ask(facts: Facts, name: string): Promise<unknown>;
-  /** Whether a yes to `shown` is a yes to `now` too. */
+  /** Whether an approval of `shown` also covers `now`. */
   covers(shown: Facts, now: Facts): boolean;
 }
 

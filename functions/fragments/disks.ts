@@ -14,7 +14,7 @@ export type DiskPlan = {
   readonly declared: string;
   /** What is installed: the version of Talos, and the machine's role. */
   readonly installs: string;
-  /** What a run installs is settled when a person agrees: a version that is declared later is for the next run. */
+  /** The approval fixes the versions that a run installs. A version that is declared later applies to the next run. */
   readonly version?: string;
   readonly schematic?: string;
   readonly kubernetes?: string;
@@ -107,7 +107,7 @@ export async function demandAgreed(machine: string, agreed: DiskPlan, ports: Rea
 /** What is installed, as a plan says it. */
 export const installsOf = (version: string, role: Machine["role"]) => `Talos ${version} as a ${role}`;
 
-/** A machine by what its inventory says, and not by its name, which can move to another machine. */
+/** Identifies a machine by its uuid and serial in the inventory, because its name can move to another machine. */
 export const identityOf = ({ serial = "none", uuid = "none" }: Machine) => `the machine with uuid ${uuid}, serial ${serial}`;
 
 type DiskName = NonNullable<Declared["disk"]>;

@@ -126,8 +126,9 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
 }
 
 /**
- * Does work that has not changed the machine yet if a person says no, or if what they agreed to is no longer true. Then the cordon of this
- * run is removed, so that the machine serves again. A guard's refusal removes nothing: somebody holds the machine, or wants it off.
+ * Runs work that may stop before it changes the machine, because a person refuses or the approved facts have changed. In that case this
+ * run's cordon is removed, so that the machine serves again. After a guard's refusal the cordon stays: somebody holds the machine, or wants
+ * it off.
  */
 export async function orBackInService<Result>(machine: string, step: Step, ports: Serving, work: () => Promise<Result>): Promise<Result> {
   try {

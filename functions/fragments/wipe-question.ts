@@ -22,7 +22,7 @@ export type Found = {
   readonly newer?: string;
 } & { readonly [key: string]: Json | undefined };
 
-/** Has a person agree to a wipe, and returns what is on the machine then. */
+/** Asks a person to approve a wipe, and returns what is on the machine after the approval. */
 export const agreeToWipe = (machine: string, step: Step, ports: Looking): Promise<Found> =>
   agreedTo({ ...questionOf(machine, step, ports), steps: { read: "look at what would be wiped", ask: "wipe it" } }, step);
 
@@ -39,7 +39,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
   ask: (found, name) => askToWipe(machine, found, name, step, ports),
   covers: (shown, now) =>
     isAsShown(shown.disks, now.disks) &&
-    // Whoever agreed to wipe a dead machine has not agreed to stop what it runs by now.
+    // An approval to wipe a dead machine does not cover workloads that it has started since.
     (shown.serves || !now.serves) &&
     (now.member === null || now.member.id === shown.member?.id) &&
     (now.newer === undefined || now.newer === shown.newer),

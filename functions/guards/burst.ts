@@ -16,7 +16,7 @@ import { type Answer, allow, wait } from "./verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
 const begun = "recoveries";
-/** A recovery may begin so long before the incident that it is about: a person may order it first, and clocks differ. */
+/** How long before its incident a recovery may begin. A person may order it before the loss is detected, and clocks differ. */
 const beforeMs = 3_600_000;
 
 /** How the recovery of another machine of the same burst went. */

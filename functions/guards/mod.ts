@@ -88,7 +88,7 @@ export function createGuards(
       now,
     }),
     stormGuard({
-      // The watch knows them all. A list of thousands would take seconds.
+      // Use the Nodes that the watch has seen, because listing thousands of them would take seconds.
       nodes: async () => {
         const seen = ports.cluster.seen();
         return seen?.reachable ? seen.nodes : ports.cluster.nodes();

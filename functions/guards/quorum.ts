@@ -82,7 +82,7 @@ interface QuorumOptions {
 export function quorumGuard(options: QuorumOptions): Guard {
   const { inventory, runs } = options;
   const slot = createSlot("control-plane", options);
-  // Not the same slot: a run that had that one when etcd was lost keeps it until etcd is back.
+  // This is a separate slot, because a run that held the control-plane slot when etcd was lost keeps it until etcd is back.
   const starting = createSlot("etcd-start", options);
 
   const judged = async (intent: ActIntent): Promise<Answer> => {

@@ -75,7 +75,7 @@ async function candidates(program: Command, before: readonly string[], last: str
 
 const optionsOf = (command: Command): readonly Option[] => [...command.options, ...(command.parent ? optionsOf(command.parent) : [])];
 
-/** The names that an option or an argument takes, by what it is called. Returns none if the server does not answer. */
+/** Returns the names that an option or an argument accepts. Returns none if the server does not answer. */
 async function names(what: string, shell: Shell): Promise<readonly string[]> {
   const kinds = (["machine", "pool", "rack"] as const).filter((kind) => what.includes(kind));
   if (kinds.length === 0) return [];

@@ -50,7 +50,7 @@ const levels = { user: 2, operator: 3, administrator: 4 } as const;
 // No `last-reset`: not every BMC writes resets into its log, so an unchanged fingerprint proves nothing.
 const always = ["on", "off", "graceful-off", "prove-off", "reset", "boot-once", "identity", "identify", "reset-controller"] as const;
 
-/** What IPMI has commands for. */
+/** The capabilities that IPMI supports. */
 export const ipmiCan: readonly Capability[] = [...always, "event-log", "power-reading"];
 
 const powerEventDepth = 64;

@@ -85,5 +85,5 @@ const offers: Readonly<Record<Capability, (service: Service) => boolean>> = {
     at(shape, "BootProgress") !== undefined || (post !== undefined && at(shape, ...post.path) !== undefined),
 };
 
-/** What Redfish has a place for. */
+/** The capabilities that Redfish supports. */
 export const redfishCan = Object.keys(offers) as readonly Capability[];

@@ -177,7 +177,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
 interface AskedPlan {
   readonly about?: readonly string[];
   readonly because?: string;
-  /** By the guard that need not ask about them any more. */
+  /** The approved items, by the name of the guard that no longer needs to ask about them. */
   readonly settles?: Readonly<Record<string, readonly string[]>>;
 }
 

@@ -31,7 +31,7 @@ function mustBringBack(entries: readonly Entry[]): boolean {
   return tookAway(isPending ? entries.filter((entry) => entry.is !== "intent" || entry.verb !== "upgrade") : entries) !== undefined;
 }
 
-/** Ends a run that another run has ordered, if a person has cancelled that one. A run that has taken its machine down goes on. */
+/** Ends a child run if a person has cancelled its parent. A child run that has already taken its machine down continues. */
 async function orderEnded({ event, journal, runtime: { site, store } }: RunContext): Promise<End | undefined> {
   const by = runOfSource(site, event.source);
   if (by === undefined || mustBringBack(journal.entries)) return undefined;
