@@ -6,13 +6,13 @@ import {
   attestationEnded,
   type Clock,
   explain,
-  keepLooking,
+  forEachConcurrently,
   LightsoutError,
-  lookAtEach,
   type RuntimeContext,
   type Settings,
   type Stop,
   spread,
+  startPolling,
   UnsupportedError,
   type Worker,
 } from "#events";
@@ -49,7 +49,7 @@ export function watchAttested({
   const { clock, picture } = runtime;
   const round = async (signal: AbortSignal) => {
     const { attested } = activeSettings(await picture.records("settings"), clock.now());
-    await lookAtEach(
+    await forEachConcurrently(
       [...attested],
       atOnce,
       async (machine) => {
@@ -62,7 +62,7 @@ export function watchAttested({
       signal,
     );
   };
-  return keepLooking(clock, (signal) => round(signal).catch(() => undefined), spread(everyMs));
+  return startPolling(clock, (signal) => round(signal).catch(() => undefined), spread(everyMs));
 }
 
 /** How many attested machines are looked at side by side. */

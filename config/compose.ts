@@ -118,7 +118,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const refused = options.shared?.refused ?? (() => undefined);
     const tokenUses = opened(createTokenUses(store, systemClock, log));
     const operator = createOperatorApi({
-      ...{ version, door: ingressName("http"), worker, ports, arms, guardsOver, drills },
+      ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills },
       ...createDeclared({ config, ports, arms, refused }),
       stopFile: stopped,
       clusterHealth: cluster.health,

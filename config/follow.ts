@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import { explain, keepLooking, LightsoutError, type RuntimeLog, type Stop, systemClock } from "#events";
+import { explain, LightsoutError, type RuntimeLog, type Stop, startPolling, systemClock } from "#events";
 import { machinesMissing } from "./last-inventory.ts";
 import { type Serving, tooEarly } from "./live-reload.ts";
 import { type LoadedConfig, loadConfig } from "./load.ts";
@@ -74,12 +74,12 @@ export function followConfig(
   };
   const hangUp = () => void queue("SIGHUP");
   process.on("SIGHUP", hangUp);
-  const stopLooking = keepLooking(systemClock, look, () => everyMs);
+  const stopPolling = startPolling(systemClock, look, () => everyMs);
   return async () => {
     stopped = true;
     clearTimeout(again);
     process.off("SIGHUP", hangUp);
-    await stopLooking();
+    await stopPolling();
     await working;
   };
 }

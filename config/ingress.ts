@@ -26,7 +26,7 @@ export async function openNatsIngress(
         // The prefix separates a sender's source from Lightsout's own sources and from people's names, so senders can only repeat their own
         // ids.
         const about = origin === undefined ? { source: "nats" } : { source: `nats/${origin.source}`, id: origin.id };
-        const accepted = await worker.accept({ type, data: named(key, body), origin: "external", door: name, ...about });
+        const accepted = await worker.accept({ type, data: named(key, body), origin: "external", ingress: name, ...about });
         return { accepted: true, runs: [...accepted.runs] };
       } catch (error) {
         if (error instanceof LightsoutError && isRefusal(error.code)) return { accepted: false, why: explain(error) };

@@ -1,6 +1,6 @@
 import type { OpenDriver, PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, type BmcKind, drivers, portOf } from "#adapters/power/drivers.ts";
-import type { BmcAbout, Power, Powers, Surveyed } from "#adapters/power/port.ts";
+import type { BmcAbout, Power, Powers, SelfDescribing } from "#adapters/power/port.ts";
 import { createShownPower } from "#adapters/power/reads.ts";
 import type { Pins } from "#adapters/power/tls.ts";
 import { type Clock, type FunctionSpec, UnsupportedError } from "#events";
@@ -34,7 +34,7 @@ export function createPowers(options: { machines: readonly MachineConfig[]; cloc
     opened.set(kind, found);
     return found;
   };
-  const powers = new Map<string, Power & Surveyed>();
+  const powers = new Map<string, Power & SelfDescribing>();
   const shown = new Map<string, Power>();
   for (const { bmc, ...machine } of options.machines) {
     if (!bmc) continue;
@@ -42,7 +42,7 @@ export function createPowers(options: { machines: readonly MachineConfig[]; cloc
     powers.set(machine.name, power);
   }
 
-  const known = (machine: string): Power & Surveyed => {
+  const known = (machine: string): Power & SelfDescribing => {
     const power = powers.get(machine);
     if (power) return power;
     throw new UnsupportedError(machine, "power", "it has no BMC in the inventory", {

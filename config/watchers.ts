@@ -6,7 +6,17 @@ import { watchArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import { watchTalos } from "#adapters/os/watcher.ts";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { type Incident, keepAttention, keepLooking, milliseconds, type Source, type Stop, spread, startRounds, type Worker } from "#events";
+import {
+  type Incident,
+  keepAttention,
+  milliseconds,
+  type Source,
+  type Stop,
+  spread,
+  startPolling,
+  startRounds,
+  type Worker,
+} from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createStormKeeper } from "#functions/storms.ts";
 import { endingLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
@@ -82,7 +92,7 @@ function forgetRemoved({ runtime: { clock, incidents, log, picture } }: Worker, 
     }
   };
   // The next round tries again what the store did not accept.
-  return keepLooking(clock, () => round().catch(() => undefined), spread(5 * 60_000));
+  return startPolling(clock, () => round().catch(() => undefined), spread(5 * 60_000));
 }
 
 /** Returns the same cluster, but its `watch` also passes every picture to `others`. This way the cluster is only watched once. */

@@ -34,7 +34,7 @@ export interface EventAbout {
   readonly id: string;
   readonly source: string;
   readonly actor?: string | undefined;
-  readonly door?: string | undefined;
+  readonly ingress?: string | undefined;
   readonly cause?: string | undefined;
   readonly time?: string | undefined;
 }
@@ -77,7 +77,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         lsversion: definition.version,
         ...(about.time === undefined ? {} : { time: about.time }),
         ...(about.actor === undefined ? {} : { lsactor: about.actor }),
-        ...(about.door === undefined ? {} : { lsdoor: about.door }),
+        ...(about.ingress === undefined ? {} : { lsdoor: about.ingress }),
         ...(about.cause === undefined ? {} : { lscause: about.cause }),
         data: parsed.data,
       };

@@ -98,7 +98,7 @@ export interface Incoming {
   readonly origin: Exclude<Origin, "internal">;
   readonly source: string;
   /** The entry point and its host, such as `http@rack-a`. Shown next to the name of the person who decided. */
-  readonly door?: string;
+  readonly ingress?: string;
   /** The authenticated sender. Ignored for external events. */
   readonly actor?: string;
   /** The sender's id for the event. If an id is repeated, it is the same event. Default: a new id. */

@@ -35,7 +35,7 @@ export interface Obligation {
 
 export type ActResult = "done" | "already" | "not-done" | "cannot-tell";
 export type RunStatus = "ok" | "failed" | "refused" | "observed" | "denied" | "cancelled" | "superseded";
-export type Word = "happened" | "did-not-happen" | "abandon";
+export type ResumeDecision = "happened" | "did-not-happen" | "abandon";
 
 /** One guard's answer. `wait` holds the act back, `ask` needs a person, `observe` only reports what would be done. */
 export interface Verdict {
@@ -133,7 +133,7 @@ export type Fact =
       readonly undo: readonly string[];
       readonly position: number;
     }
-  | { readonly is: "word"; readonly step: string; readonly word: Word; readonly who: string; readonly door?: string }
+  | { readonly is: "word"; readonly step: string; readonly word: ResumeDecision; readonly who: string; readonly door?: string }
   /** `position` is the event position at that time; only recoveries record it. */
   | { readonly is: "finished"; readonly status: RunStatus; readonly reason?: string; readonly position?: number };
 

@@ -49,7 +49,7 @@ export {
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
 export { invalidEvent } from "./invalid.ts";
-export type { Entry, Fact, Obligation, RunStatus, Verdict, Word } from "./journal.ts";
+export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
 export {
   hasActed,
   isFinished,
@@ -66,16 +66,16 @@ export {
 } from "./journal.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical } from "./json.ts";
-export { createPause, filterAsync, keepLooking, lookAtEach, spread } from "./keep-looking.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, oldEtcdText, switchedOffBy } from "./ledger.ts";
+export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";
-export { emitRound, endLoss, nextRounds, startRounds, tellLosses } from "./rounds.ts";
+export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { createRuns, maxClockSkewMs, readNewest } from "./runs.ts";
 export type { RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";

@@ -2,7 +2,7 @@ import { nodeLost } from "./catalogue/node.ts";
 import { explain } from "./errors.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf, tookAway } from "./journal.ts";
-import { lookAtEach } from "./keep-looking.ts";
+import { forEachConcurrently } from "./loops.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
 import type { ActIntent } from "./runtime/function.ts";
@@ -54,7 +54,7 @@ export interface Loss {
  * recorded, the next round starts. No round starts while another recovery of the machine is in progress. Returns the machines whose current
  * round has been reported.
  */
-export async function tellLosses(runtime: RuntimeContext, runs: Runs, losses: readonly Loss[]): Promise<ReadonlySet<string>> {
+export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: readonly Loss[]): Promise<ReadonlySet<string>> {
   const again = new Map<string, boolean>();
   for (const { incident, returned } of losses) {
     again.set(incident.machine, returned && (await begun(runtime, incident)));
@@ -155,7 +155,7 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
     const next = present ? await runtime.incidents.nextRound(machine, incident.round) : incident;
     if (next) await emitRound(runtime, next);
   };
-  await lookAtEach(open, atOnce, begin);
+  await forEachConcurrently(open, atOnce, begin);
 }
 
 /** Whether a person, who could see that the machine is lost, has ordered to reinstall it instead. That run may wait for their yes. */

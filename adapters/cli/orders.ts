@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { listed, lookAtEach } from "#events";
+import { forEachConcurrently, listed } from "#events";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { chooseMachines, type GroupOptions } from "./scope.ts";
@@ -97,7 +97,7 @@ export async function sendToEach(shell: Shell, names: readonly string[], order: 
   const body = (machine: string) => ({ type, data: present({ machine, reason, ...data }) });
   if (plan) {
     const plans = new Map<string, readonly PlannedRun[]>();
-    await lookAtEach(machines, plansAtOnce, async (machine) => {
+    await forEachConcurrently(machines, plansAtOnce, async (machine) => {
       plans.set(machine, (await shell.client.post<{ plan: readonly PlannedRun[] }>("/v1/events?plan=true", body(machine))).plan);
     });
     return showPlan(shell, { plan: machines.flatMap((machine) => (plans.get(machine) ?? []).map((run) => ({ machine, ...run }))) }, type);
@@ -126,7 +126,7 @@ async function oneAfterTheOther(
     if (actsAtOnce(type)) return { machine, exit: "ok" as const, reason: "ok" };
     return { machine, exit: "failed" as const, reason: "no function listens to this" };
   };
-  await lookAtEach(
+  await forEachConcurrently(
     machines,
     atOnce,
     async (machine) => {

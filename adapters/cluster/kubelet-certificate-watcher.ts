@@ -1,4 +1,4 @@
-import { explain, keepLooking, type RuntimeContext, type Stop, servingRequested, stableId } from "#events";
+import { explain, type RuntimeContext, type Stop, servingRequested, stableId, startPolling } from "#events";
 import type { Cluster } from "./port.ts";
 
 /** Prefix of a kubelet's user name at the API server. */
@@ -40,5 +40,5 @@ export function watchServing(options: {
       if (!failing && !signal.aborted) log.note("warn", `cannot read the requests for serving certificates: ${explain(error)}`);
       failing = true;
     });
-  return keepLooking(clock, round, () => everyMs);
+  return startPolling(clock, round, () => everyMs);
 }

@@ -3,10 +3,10 @@ import {
   createSeenHealthy,
   endLoss,
   explain,
+  forEachConcurrently,
   type Incident,
   isRecovery,
   type Loss,
-  lookAtEach,
   nextRounds,
   nodeLostBefore,
   nodeReady,
@@ -14,9 +14,9 @@ import {
   type Runs,
   type RuntimeContext,
   readJournal,
+  reportLosses,
   type Stop,
   stableId,
-  tellLosses,
   tookAway,
   type Watch,
 } from "#events";
@@ -109,7 +109,7 @@ export function watchCluster(options: {
     guarded(keepHolds(next));
     if (!next.reachable) return;
     for (const node of next.changed) if (node.machine !== undefined) see(node.machine, node);
-    if (unpublished.size > 0) guarded(tellReturns());
+    if (unpublished.size > 0) guarded(reportReturns());
   };
 
   const reachability = (next: Picture) => {
@@ -178,10 +178,10 @@ export function watchCluster(options: {
       }
       if (unpublished.get(machine) === entry) unpublished.delete(machine);
     };
-    await lookAtEach(returned, atOnce, publish, stop.signal);
+    await forEachConcurrently(returned, atOnce, publish, stop.signal);
   };
   let publishing: Promise<void> | undefined;
-  const tellReturns = (): Promise<void> => {
+  const reportReturns = (): Promise<void> => {
     publishing ??= publishReturns().finally(() => {
       publishing = undefined;
     });
@@ -203,7 +203,7 @@ export function watchCluster(options: {
       if ((watched.get(machine)?.healthyAt ?? 0) >= since) await note(machine, number);
       fresh.delete(machine);
     };
-    await lookAtEach([...fresh], atOnce, noteOne, stop.signal);
+    await forEachConcurrently([...fresh], atOnce, noteOne, stop.signal);
   };
   const note = async (machine: string, watch: number) => {
     if (healthyIn.get(machine) !== watch) await seen.note(machine, watch);
@@ -215,11 +215,11 @@ export function watchCluster(options: {
     !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.lookAt;
 
   const judge = async () => {
-    await tellReturns();
+    await reportReturns();
     await remember();
     if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
     const losses: Loss[] = [];
-    await lookAtEach(
+    await forEachConcurrently(
       [...watched].filter(([, one]) => gone(one)),
       atOnce,
       async ([machine, one]) => {
@@ -230,10 +230,10 @@ export function watchCluster(options: {
     );
     // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
     if (losses.length > 0) {
-      const told = await tellLosses(runtime, options.runs, losses);
+      const reported = await reportLosses(runtime, options.runs, losses);
       for (const { incident } of losses) {
         const one = watched.get(incident.machine);
-        if (one && told.has(incident.machine)) Object.assign(one, { settled: true, loss: { incident: incident.id, returned: false } });
+        if (one && reported.has(incident.machine)) Object.assign(one, { settled: true, loss: { incident: incident.id, returned: false } });
       }
     }
     if (!baselined) {

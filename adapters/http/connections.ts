@@ -1,7 +1,7 @@
 import type { RequestListener, Server } from "node:http";
 import { isIPv6, type Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
-import { type Clock, keepLooking } from "#events";
+import { type Clock, startPolling } from "#events";
 import { rawAnswer } from "./broken.ts";
 import { ProblemError } from "./problem.ts";
 
@@ -100,7 +100,7 @@ export function answerWithin(limits: Limits, server: Server, listener: RequestLi
   });
 
   server.once("listening", () => {
-    const stop = keepLooking(clock, cutStalled, () => limits.stallMs / 4);
+    const stop = startPolling(clock, cutStalled, () => limits.stallMs / 4);
     server.once("close", () => void stop());
   });
 }

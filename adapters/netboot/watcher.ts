@@ -1,4 +1,4 @@
-import { bootRefused, explain, keepLooking, type Runs, type RuntimeContext, runFinished, type Stop, stableId } from "#events";
+import { bootRefused, explain, type Runs, type RuntimeContext, runFinished, type Stop, stableId, startPolling } from "#events";
 import type { Arms } from "./port.ts";
 
 /** A client that was refused to boot as an armed machine, and why. */
@@ -55,7 +55,7 @@ export async function watchArms(options: {
     if (machine !== undefined) void take(machine, run);
   });
   const look = () => lookAtAll().catch((error) => log.note("warn", `could not check which machines are armed: ${explain(error)}`));
-  const stop = keepLooking(clock, look, () => everyMs);
+  const stop = startPolling(clock, look, () => everyMs);
   return async () => {
     await Promise.all([stop(), unfollow()]);
   };

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { explain, keepLooking, lookAtEach, type RuntimeContext, type Stop, spread } from "#events";
+import { explain, forEachConcurrently, type RuntimeContext, type Stop, spread, startPolling } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
 
@@ -74,7 +74,7 @@ export function watchTalos(options: {
   };
 
   const round = (signal: AbortSignal) =>
-    lookAtEach(
+    forEachConcurrently(
       machines(),
       atOnce,
       (machine) =>
@@ -85,5 +85,5 @@ export function watchTalos(options: {
       signal,
     );
 
-  return keepLooking(clock, round, spread(everyMs));
+  return startPolling(clock, round, spread(everyMs));
 }

@@ -1,7 +1,7 @@
 import type { z } from "zod";
 import type { Clock } from "#events";
 import { duration, host, secret, user, whole } from "../values.ts";
-import type { Capability, Power, Surveyed } from "./port.ts";
+import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
 
 /**
@@ -38,7 +38,7 @@ export interface OpenDriver<Settings> {
    * Sends nothing before the first call to the returned `Power`. Wrap it in `limitReads` or `basicPower`, or its reads may never end. Its
    * `about` returns what `lightsout doctor` checks for this protocol alone. `port` is the usual one if none is configured.
    */
-  create(machine: DrivenMachine, bmc: Settings & { readonly port: number }): Power & Surveyed;
+  create(machine: DrivenMachine, bmc: Settings & { readonly port: number }): Power & SelfDescribing;
   /** Closes what the machines share, such as a socket, after the machines themselves are closed. */
   close?(): Promise<void>;
 }

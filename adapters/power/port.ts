@@ -127,7 +127,7 @@ export interface BmcCheck {
 }
 
 /** A BMC that reports details about itself. */
-export interface Surveyed {
+export interface SelfDescribing {
   /** Sends several requests, all of them reads. */
   about(signal?: AbortSignal): Promise<BmcAbout>;
 }

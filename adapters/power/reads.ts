@@ -1,6 +1,6 @@
 import { DeviceError } from "#events";
 import { givingWay } from "./governor.ts";
-import type { Power, Surveyed } from "./port.ts";
+import type { Power, SelfDescribing } from "./port.ts";
 
 /** Default timeout of one read, in real milliseconds. The first read from a slow BMC takes a dozen requests of several seconds each. */
 const defaultMs = 120_000;
@@ -11,7 +11,7 @@ const ownErrorMs = 100;
  * Limits how long reads take: each ends within `ms`, or soon after its signal aborts. The limit includes the time in the queue, slow
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
-export function limitReads(power: Power & Surveyed, ms = defaultMs): Power & Surveyed {
+export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
   const running = new Set<AbortController>();
 
   const read = <Result>(

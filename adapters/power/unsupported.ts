@@ -1,12 +1,12 @@
 import { UnsupportedError } from "#events";
-import type { Power, Surveyed } from "./port.ts";
+import type { Power, SelfDescribing } from "./port.ts";
 import { limitReads } from "./reads.ts";
 
 /** What every driver must implement itself. */
 type Essentials = Pick<Power, "machine" | "capabilities" | "state" | "identity" | "on" | "off">;
 
 /** Completes the `Power` of a device that can do little. Calls that `own` lacks are refused as unsupported, and reads get a time limit. */
-export function basicPower(own: Essentials & Partial<Power & Surveyed>): Power & Surveyed {
+export function basicPower(own: Essentials & Partial<Power & SelfDescribing>): Power & SelfDescribing {
   const { machine } = own;
   return limitReads({
     ...unsupportedPower(machine, (capability) => new UnsupportedError(machine, capability, "its device cannot do this")),

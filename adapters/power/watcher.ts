@@ -1,7 +1,6 @@
 import {
   explain,
   type Json,
-  keepLooking,
   machineFoundOff,
   noteRound,
   type PowerSeen,
@@ -11,6 +10,7 @@ import {
   type Stop,
   spread,
   stableId,
+  startPolling,
   switchedOffBy,
   watcherOf,
   workersOf,
@@ -193,7 +193,7 @@ export function watchPower(options: {
     if (known && !signal.aborted) await noteRound(store, runtime.worker(), began, workers).catch(trouble);
     storeUnreachable = failed;
   };
-  const stop = keepLooking(clock, round, spread(everyMs));
+  const stop = startPolling(clock, round, spread(everyMs));
   return async () => {
     await stop();
     await Promise.all(asking.values());

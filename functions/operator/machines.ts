@@ -33,8 +33,8 @@ const atOnce = 25;
 
 /** What `listMachines` needs. */
 export interface MachineListOptions extends FleetSources {
-  /** Creates guards that read from `sight`. */
-  readonly guardsOver: (sight: FleetSources) => readonly Guard[];
+  /** Creates guards that read from `sources`. */
+  readonly guardsOver: (sources: FleetSources) => readonly Guard[];
   /** Whether trust `auto` requires a passed drill. */
   readonly drills: boolean;
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */

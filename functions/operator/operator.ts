@@ -31,7 +31,7 @@ import { explainMachine } from "./why.ts";
 export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot" | "snapshots" | "tokens" | "attested"> {
   readonly version: string;
   /** The name of the entry point that events record, such as `http@rack-a`. */
-  readonly door: string;
+  readonly ingress: string;
   readonly worker: Worker;
   readonly ports: Ports;
   readonly stopFile: () => string | undefined;
@@ -48,10 +48,10 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
  * Creates the API for everything that people can read and request. HTTP, the command line and other interfaces for people are built on it.
  */
 export function createOperatorApi(options: OperatorOptions): OperatorApi {
-  const { configs, door, drills, guardsOver, limits, pinOf, ports, stopFile, version, worker } = options;
+  const { configs, ingress, drills, guardsOver, limits, pinOf, ports, stopFile, version, worker } = options;
   const { runtime, runs } = worker;
   const { store } = runtime;
-  const sight = { runtime, runs, ports };
+  const sources = { runtime, runs, ports };
 
   const frozen: OperatorApi["frozen"] = async () => {
     const file = stopFile();
@@ -71,7 +71,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     site: runtime.site,
     version,
     events: [...runtime.bus.known.values()],
-    accept: (incoming) => worker.accept({ ...incoming, door }),
+    accept: (incoming) => worker.accept({ ...incoming, ingress }),
     runs: runs.newest,
     async run(id) {
       const summary = await find(id);
@@ -94,10 +94,10 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
       // Read once, not for each machine.
       const stop = stopFile();
       const guardsNow = (look: FleetSources) => guardsOver({ ...look, stopFile: () => stop });
-      return listMachines({ ...sight, drills, guardsOver: guardsNow, pinOf }, wanted);
+      return listMachines({ ...sources, drills, guardsOver: guardsNow, pinOf }, wanted);
     },
-    outage: () => readLosses({ ...sight, limits }),
-    why: (machine) => explainMachine(machine, { ...sight, drills, frozen, arms: options.arms }),
+    outage: () => readLosses({ ...sources, limits }),
+    why: (machine) => explainMachine(machine, { ...sources, drills, frozen, arms: options.arms }),
     plan: (incoming) => planned(incoming),
     attested: options.attested,
     identify: identifyOver(runtime, ports),

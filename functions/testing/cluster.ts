@@ -42,7 +42,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     for (const tell of [...watchers]) tell(next);
   };
   let looking: { readonly stop: AbortController; readonly ended: Promise<void> } | undefined;
-  const keepLooking = async (signal: AbortSignal) => {
+  const poll = async (signal: AbortSignal) => {
     while (!signal.aborted) {
       await clock.sleep(api.watchMs - (clock.mono() % api.watchMs), signal).catch(() => undefined);
       if (!signal.aborted) look();
@@ -137,7 +137,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       tell(shown);
       if (!looking) {
         const stop = new AbortController();
-        looking = { stop, ended: keepLooking(stop.signal) };
+        looking = { stop, ended: poll(stop.signal) };
       }
       return async () => {
         watchers.delete(tell);

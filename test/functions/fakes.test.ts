@@ -99,8 +99,8 @@ test('a functions folder outside this project can import everything from "lights
     console.log(typeof testRun, typeof crashEverywhere, world.machine("nuc-1").power());
     export default defineFunction({ id: "mine", on: powerCycle, uses: [], timeout: "1m" }, async () => undefined);`,
   );
-  const door = new URL("../../config/functions.ts", import.meta.url).href;
-  const code = `const { loadFunctions } = await import(${JSON.stringify(door)});
+  const loader = new URL("../../config/functions.ts", import.meta.url).href;
+  const code = `const { loadFunctions } = await import(${JSON.stringify(loader)});
     console.log((await loadFunctions(${JSON.stringify(folder)})).map((spec) => spec.id).join());`;
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", code], { cwd: folder });
   expect(stdout.trim().split("\n")).toEqual(["function function on", expect.stringMatching(/^node-lost,.*mine$/)]);

@@ -95,7 +95,7 @@ describe.skipIf(!program)("existing streams", () => {
   });
 });
 
-describe.skipIf(!program)("the open door", () => {
+describe.skipIf(!program)("the ingress", () => {
   async function openTwo() {
     const { url } = await startServer();
     const taken: { type: string; key: string; body: Envelope["body"]; origin: Envelope["origin"] }[] = [];
@@ -106,7 +106,7 @@ describe.skipIf(!program)("the open door", () => {
       taken.push({ type, key, body, origin });
       return { accepted: true, runs: [`run-${taken.length}`] };
     };
-    const doors = await Promise.all(
+    const ingresses = await Promise.all(
       [1, 2].map(() =>
         openIngress({ servers: url, site: "lab", accept, reject: (subject, why, body) => refused.push({ subject, why, body }) }),
       ),
@@ -114,10 +114,10 @@ describe.skipIf(!program)("the open door", () => {
     const nc = await connect({ servers: url });
     onTestFinished(async () => {
       await nc.close();
-      await Promise.all(doors.map((door) => door.close()));
+      await Promise.all(ingresses.map((ingress) => ingress.close()));
     });
     const ask = async (subject: string, text: string) => (await nc.request(`lightsout.lab.${subject}`, text, { timeout: 5_000 })).json();
-    return { nc, ask, taken, refused, doors };
+    return { nc, ask, taken, refused, ingresses };
   }
 
   test("gives a request to one worker and answers it with its run", async () => {
@@ -142,10 +142,10 @@ describe.skipIf(!program)("the open door", () => {
   });
 
   test("accepts a plain publish too, and a request fails at once if no worker listens", async () => {
-    const { nc, ask, taken, doors } = await openTwo();
+    const { nc, ask, taken, ingresses } = await openTwo();
     nc.publish("lightsout.lab.in.node-lost.n3", "{}");
     await eventually(() => expect(taken.map(({ key }) => key)).toEqual(["n3"]));
-    await Promise.all(doors.map((door) => door.close()));
+    await Promise.all(ingresses.map((ingress) => ingress.close()));
     await expect(ask("in.node-lost.n1", "{}")).rejects.toThrow("no responders");
   });
 });

@@ -160,7 +160,7 @@ export async function startProcess(options: {
     const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
     await startWatchers(config, { worker, ports, ...watched, started, startedBefore: (stop) => void stops.push(stop) });
     const operator = createOperatorApi({
-      ...{ version: "simulated", door: `http@${name}`, worker, ports, arms: undefined, guardsOver, drills: true, stopFile: stopped },
+      ...{ version: "simulated", ingress: `http@${name}`, worker, ports, arms: undefined, guardsOver, drills: true, stopFile: stopped },
       ...createDeclared({ config, ports, arms: undefined, refused: () => undefined }),
       clusterHealth: () => ({ ok: true, detail: "simulated" }),
       limits: stormLimits(config),

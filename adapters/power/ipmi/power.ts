@@ -1,5 +1,5 @@
 import { admit, type Clock, LightsoutError, UnsupportedError } from "#events";
-import type { Capability, Power, Surveyed } from "../port.ts";
+import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { bootNext, resetBmc, resetOnce, switchPower } from "./acts.ts";
@@ -56,7 +56,7 @@ export const ipmiCan: readonly Capability[] = [...always, "event-log", "power-re
 const powerEventDepth = 64;
 
 /** Power over IPMI 2.0 (RMCP+), cipher suites 17 and 3 only. Throws `LO_IPMI_OPTIONS` when a name or secret is too long. */
-export function createIpmiPower(options: IpmiPowerOptions): Power & Surveyed {
+export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribing {
   const { machine, host, port = 623, clock, transport, expect } = options;
   const level = levels[options.privilege ?? "operator"];
   const efi = options.bootMode !== "legacy";
@@ -91,7 +91,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & Surveyed {
     });
   let found: ReadonlySet<Capability> | undefined;
 
-  const power: Power & Surveyed = {
+  const power: Power & SelfDescribing = {
     machine,
     async capabilities(signal) {
       found ??= await read("capabilities", signal, async (talk) => {

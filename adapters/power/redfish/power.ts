@@ -1,4 +1,4 @@
-import type { Capability, Power, Surveyed } from "../port.ts";
+import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
@@ -13,14 +13,14 @@ import { readActivity, readWatts, resetProof, statusOf } from "./readings.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 
 /** Out-of-band power of one machine over Redfish (DSP0266). Sends nothing before its first call. */
-export function createRedfishPower(options: RedfishOptions): Power & Surveyed {
+export function createRedfishPower(options: RedfishOptions): Power & SelfDescribing {
   const { machine, clock, expect } = options;
   const session = createSession(options);
   const { reads } = session;
   const acts = createActs({ machine, session, clock, expect });
   const light = createLight({ machine, client: reads, clock });
 
-  const power: Power & Surveyed = {
+  const power: Power & SelfDescribing = {
     machine,
     capabilities: async (signal) => {
       const service = await session.service(reads, signal);

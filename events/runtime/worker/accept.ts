@@ -59,7 +59,7 @@ export async function accept(
   const outside = incoming.origin === "external";
   if (outside) refuseConfirm(incoming.type, parsed.data);
 
-  const { id = how.freshId(), source, door, cause, time } = incoming;
+  const { id = how.freshId(), source, ingress, cause, time } = incoming;
   const actor = outside ? undefined : incoming.actor;
   const specs = runtime.specs.filter((spec) => spec.on.type === definition.type);
   for (const spec of specs) if (machineOf(spec, key) !== undefined) how.prepare?.(spec, key);
@@ -77,7 +77,7 @@ export async function accept(
   const data = asOf === undefined ? parsed.data : { asOf, ...(parsed.data as object) };
   await takeEffect(runtime, definition, key, data, { id, by: actor ?? source });
   const stored = await runtime.bus
-    .publish(definition, parsed.data, { id, source, actor, door, cause, time })
+    .publish(definition, parsed.data, { id, source, actor, ingress, cause, time })
     .catch(async (error: unknown) => {
       // The sender is told that the order failed, so it must not stay in the ledger. If this fails too, `sweepOrders` reverts it later.
       if (definition.intends) await takeBackUnstored(runtime, key, id).catch(() => undefined);

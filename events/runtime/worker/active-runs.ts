@@ -1,7 +1,7 @@
 import type { StoredEvent } from "../../bus.ts";
 import { type StoredCloudEvent, senderOf } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
-import { createJournal, type Entry, type Journal, RunLostError, type Word } from "../../journal.ts";
+import { createJournal, type Entry, type Journal, type ResumeDecision, RunLostError } from "../../journal.ts";
 import type { Runs } from "../../runs.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
@@ -14,7 +14,7 @@ import { createShow, type Show } from "./run-index.ts";
 export interface ActiveRun {
   readonly context: RunContext;
   /** People's decisions about the run's parked acts. */
-  readonly words: StoredEvent<{ readonly step: string; readonly word: Word }>[];
+  readonly words: StoredEvent<{ readonly step: string; readonly word: ResumeDecision }>[];
   executing: Promise<RunLeft> | undefined;
   readonly flushed: Show["flushed"];
   readonly listed: Show["listed"];

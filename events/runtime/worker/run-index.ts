@@ -1,6 +1,6 @@
 import { runFinished } from "../../catalogue/run.ts";
 import { openObligations, ownerOf, RunLostError, readJournal } from "../../journal.ts";
-import { lookAtEach } from "../../keep-looking.ts";
+import { forEachConcurrently } from "../../loops.ts";
 import type { RunSummary, Runs } from "../../runs.ts";
 import type { RunContext, RuntimeContext, Shown } from "../context.ts";
 
@@ -127,7 +127,7 @@ export async function rebuildIndex(runtime: RuntimeContext, runs: Runs): Promise
     if (summary) await (summary.status === "finished" ? runs.finish(summary) : runs.begin(summary));
   };
   const missing = (await log.subjects("journal", ">")).filter((subject) => !known.has(subject));
-  await lookAtEach(missing, atOnce, add);
+  await forEachConcurrently(missing, atOnce, add);
   await runs.complete();
 }
 

@@ -12,7 +12,7 @@ const about = { version: "1.2.3", events: builtinEvents };
 const documentOf = (events = builtinEvents) => JSON.parse(JSON.stringify(createDocument(routes, { ...about, events }))) as Document;
 
 /** The events that the OpenAPI document allows. */
-function door(document: Document, media = "application/json") {
+function bodyValidator(document: Document, media = "application/json") {
   const referee = createReferee(document);
   const body = referee.routes.find(({ operationId }) => operationId === "sendEvent")?.requestBody?.content[media]?.schema ?? {};
   return (value: unknown) => referee.fits(body, value);
@@ -41,14 +41,14 @@ it("lists every route with its role, and each operation name once", () => {
 });
 
 it("describes exactly the events that may be sent, with their data", () => {
-  const fits = door(documentOf());
+  const fits = bodyValidator(documentOf());
   expect(fits({ type: "power-cycle", data: { machine: "gpu-02", hard: true }, id: "mine" })).toBe(true);
   expect(fits({ type: "bootstrap-requested" })).toBe(true);
   expect(fits({ type: "power-cycle", data: { machine: "gpu-02", hard: "yes" } })).toBe(false);
   expect(fits({ type: "power-cycle" })).toBe(false);
   expect(fits({ type: "power-cycle", data: { machine: "gpu-02" }, id: "two\nlines" })).toBe(false);
   expect(fits({ type: "node-ready", data: { machine: "gpu-02", bootID: "x" } })).toBe(false);
-  const structured = door(documentOf(), "application/cloudevents+json");
+  const structured = bodyValidator(documentOf(), "application/cloudevents+json");
   expect(structured({ specversion: "1.0", id: "1", source: "monitor", type: "node-lost", data: { machine: "a" }, traceparent: "x" })).toBe(
     true,
   );
@@ -65,7 +65,7 @@ it("includes the events of the site's own functions, whatever their schemas use"
   });
   const document = documentOf([...builtinEvents, own]);
   expect(await new Validator().validate({ ...document })).toEqual({ valid: true });
-  const fits = door(document);
+  const fits = bodyValidator(document);
   const data = { tree: { name: "a", under: [{ name: "b", under: [] }] }, more: [1, { a: null }], slot: "7" };
   expect(fits({ type: "disk-swapped", data })).toBe(true);
   expect(fits({ type: "disk-swapped", data: { ...data, tree: { name: "a", under: [{}] } } })).toBe(false);

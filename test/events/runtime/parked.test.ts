@@ -10,8 +10,8 @@ const spec = toyFunction(async ({ step, ports }) => {
   await step.run("uncordon", () => 1, { clears: "cordon" });
 });
 
-type Word = "happened" | "did-not-happen" | "abandon";
-const say = (rig: Rig, id: string, word: Word, { step = "off", ...about }: { step?: string; id?: string } = {}) =>
+type ResumeDecision = "happened" | "did-not-happen" | "abandon";
+const say = (rig: Rig, id: string, word: ResumeDecision, { step = "off", ...about }: { step?: string; id?: string } = {}) =>
   rig.send(runResumeRequested, { run: rig.run(spec, id), step, word }, { actor: "ana", ...about });
 
 /** A rig whose run has parked: the box ignored both attempts. */

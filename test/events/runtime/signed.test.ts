@@ -54,7 +54,7 @@ test("an approval that another program writes into the store decides nothing, an
   await rig.clock.sleep(600_000);
   expect((await rig.lines(wiping, "one")).at(-1)).toBe('asked "wipe": Wipe sda?');
 
-  const decision = { type: approvalDecided.type, data: { ...asked, approve: true }, source: "test", actor: "ana", door: "http@rack-a" };
+  const decision = { type: approvalDecided.type, data: { ...asked, approve: true }, source: "test", actor: "ana", ingress: "http@rack-a" };
   await worker.accept({ ...decision, origin: "operator" });
   await rig.untilLine(wiping, "one", "finished ok");
   expect(await rig.entries(wiping, "one")).toContainEqual(expect.objectContaining({ is: "decided", who: "ana", door: "http@rack-a" }));

@@ -45,7 +45,7 @@ machines:
           ports,
           drills: false,
           pinOf: async () => undefined,
-          guardsOver: (sight) => guardsOf(runtime, sight),
+          guardsOver: (sources) => guardsOf(runtime, sources),
         },
         { live: true },
       );

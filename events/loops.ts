@@ -3,29 +3,29 @@ import type { Clock } from "./clock.ts";
 import type { Stop } from "./store.ts";
 
 /**
- * Calls `look` repeatedly, but never twice at the same time, until it is stopped. Stopping aborts the signal of the call in progress and
+ * Calls `poll` repeatedly, but never twice at the same time, until it is stopped. Stopping aborts the signal of the call in progress and
  * waits for that call to end.
  *
- * @param look must handle its own errors: if it rejects, it is not called again
+ * @param poll must handle its own errors: if it rejects, it is not called again
  * @param pauseMs returns how long to wait before the next call, given how long the last one took
  */
-export function keepLooking(clock: Clock, look: (signal: AbortSignal) => Promise<void>, pauseMs: (tookMs: number) => number): Stop {
+export function startPolling(clock: Clock, poll: (signal: AbortSignal) => Promise<void>, pauseMs: (tookMs: number) => number): Stop {
   const stop = new AbortController();
   const { signal } = stop;
-  const looking = (async () => {
+  const polling = (async () => {
     while (!signal.aborted) {
       const started = clock.mono();
-      await look(signal);
+      await poll(signal);
       await clock.sleep(pauseMs(clock.mono() - started), signal).catch(() => undefined);
     }
   })();
   return async () => {
     stop.abort();
-    await looking;
+    await polling;
   };
 }
 
-/** A `pauseMs` for `keepLooking`: one call about every `everyMs`, with a little jitter so that many workers do not ask at once. */
+/** A `pauseMs` for `startPolling`: one call about every `everyMs`, with a little jitter so that many workers do not ask at once. */
 export const spread = (everyMs: number) => (tookMs: number) => Math.max(1000, everyMs * (0.9 + 0.2 * Math.random()) - tookMs);
 
 /** Returns a function that a long loop awaits in each pass. It lets timers and sockets run when the loop has worked for 10 ms. */
@@ -44,11 +44,11 @@ export async function filterAsync<Item>(items: readonly Item[], test: (item: Ite
   return items.filter((_, index) => passed[index]);
 }
 
-/** Calls `look` for every item, at most `atOnce` at the same time, until all are done or the signal aborts. */
-export async function lookAtEach<Item>(
+/** Calls `work` for every item, at most `atOnce` at the same time, until all are done or the signal aborts. */
+export async function forEachConcurrently<Item>(
   items: readonly Item[],
   atOnce: number,
-  look: (item: Item) => Promise<void>,
+  work: (item: Item) => Promise<void>,
   signal?: AbortSignal,
 ): Promise<void> {
   if (items.length === 0) return;
@@ -56,7 +56,7 @@ export async function lookAtEach<Item>(
   const next = async () => {
     for (const item of waiting) {
       if (signal?.aborted) return;
-      await look(item);
+      await work(item);
     }
   };
   await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, next));

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { keepLooking, lookAtEach, spread } from "#events";
+import { forEachConcurrently, spread, startPolling } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 test("looks at once and again after each pause, never twice at the same time, and stopping waits for the current look", async () => {
   const clock = createFakeTime().clock();
   const began = clock.mono();
   const looks: string[] = [];
-  const stop = keepLooking(
+  const stop = startPolling(
     clock,
     async (signal) => {
       looks.push(`begins at ${clock.mono() - began}`);
@@ -43,7 +43,7 @@ test("a slow item does not delay the others, and the number of simultaneous look
     seen.push(item);
     if (seen.length === 4) slow.resolve();
   };
-  await lookAtEach([1, 2, 3, 4, 5], 2, look, new AbortController().signal);
+  await forEachConcurrently([1, 2, 3, 4, 5], 2, look, new AbortController().signal);
   expect(seen).toEqual([2, 3, 4, 5, 1]);
   expect(most).toBe(2);
 });
