@@ -5,7 +5,7 @@ import { checkOpen, createApp, createListeners, type Listeners } from "#adapters
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
-import { publishBootRefused, type RefusedBoot } from "#adapters/netboot/mod.ts";
+import { publishBootRefused } from "#adapters/netboot/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
@@ -96,8 +96,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const os = createOs(addressOf, clock);
     const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store) }));
     const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
-    const onRefused = (refused: RefusedBoot) => void publishBootRefused(worker.runtime, refused);
-    const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log, onRefused });
+    const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log });
     const drills = options.drills ?? false;
     const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
       ...{ store, clock, log, inventory, functions, drills, prepare: earlyLogin(powers) },
@@ -132,12 +131,11 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
     if (certificate) started(certificate.follow((pair) => http.renew(pair)));
-    const boot = await netboot.listen();
+    const boot = await netboot.listen((request) => void publishBootRefused(worker.runtime, request));
     if (boot) opened(boot);
-    const afterWorker: Stop[] = [];
-    started(() => closeAll(afterWorker, log));
     await worker.start();
-    started(() => worker.stop());
+    const stopWorker = () => worker.stop();
+    started(stopWorker);
     if (config.store.kind === "nats") started(await openNatsIngress(config.store, site, worker, log));
     const watchesTalos = (options.talosconfigText ?? config.talos?.talosconfig) !== undefined;
     await startWatchers(config, {
@@ -148,7 +146,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       watchesTalos,
       refused,
       started,
-      startedBefore: (stop) => void afterWorker.push(stop),
+      stopAfterWorker: (stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop),
     });
     const close = () => closeAll(stops, log);
     return {

@@ -18,13 +18,16 @@ import type { Arms, Netboot } from "#adapters/netboot/port.ts";
 import { type Clock, type EventStore, LightsoutError, type RuntimeLog } from "#events";
 import type { Config } from "./schema.ts";
 
+/** Called when a request to boot as an armed machine was refused. */
+type OnRefused = (refused: RefusedBoot) => void;
+
 /** Netboot for one configuration: the port for functions, and the boot server. */
 export interface OpenNetboot {
   readonly port: Netboot;
   /** Absent if no boot server is configured. */
   readonly arms?: Arms;
   /** Starts the boot server and returns its URL. Returns `undefined` if none is configured. Throws `LO_NETBOOT_URL`. */
-  listen(): Promise<{ readonly url: string; close(): Promise<void> } | undefined>;
+  listen(onRefused: OnRefused): Promise<{ readonly url: string; close(): Promise<void> } | undefined>;
 }
 
 /** Creates the boot server of a configuration. It serves nobody before `listen` is called. */
@@ -37,11 +40,9 @@ export function openNetboot(
     configs: Pick<MachineConfigs, "declared">;
     listeners: Listeners;
     log: Pick<RuntimeLog, "note">;
-    /** Called when a request to boot as an armed machine was refused. */
-    onRefused: (refused: RefusedBoot) => void;
   },
 ): OpenNetboot {
-  const { clock, configs, inventory, listeners, log, onRefused, store } = options;
+  const { clock, configs, inventory, listeners, log, store } = options;
   const { netboot } = config;
   if (!netboot) return { port: netbootless, listen: async () => undefined };
   const talos = new Map(config.machines.map((machine) => [machine.name, machine.talos]));
@@ -72,7 +73,7 @@ export function openNetboot(
       return false;
     }
   };
-  const serverAt = (at: string): BootServer =>
+  const serverAt = (at: string, onRefused: OnRefused): BootServer =>
     createNetboot({
       url: at,
       machines: inventory.machines,
@@ -94,8 +95,8 @@ export function openNetboot(
   return {
     port,
     arms,
-    async listen() {
-      let server: BootServer | undefined = url === undefined ? undefined : serverAt(url);
+    async listen(onRefused) {
+      let server: BootServer | undefined = url === undefined ? undefined : serverAt(url, onRefused);
       const early = () => new Response("Try again\n", { status: 503, headers: { "retry-after": "1" } });
       const served = await listeners.serve(
         "boot",
@@ -104,7 +105,7 @@ export function openNetboot(
         netboot.listen,
       );
       url ??= served.url;
-      server ??= serverAt(url);
+      server ??= serverAt(url, onRefused);
       return { url, close: () => served.close() };
     },
   };

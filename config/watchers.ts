@@ -40,10 +40,10 @@ export async function startWatchers(
     refused: () => RefusedConfig | undefined;
     started: (stop: Stop) => void;
     /** Like `started`, but for what is stopped after the worker. */
-    startedBefore: (stop: Stop) => void;
+    stopAfterWorker: (stop: Stop) => void;
   },
 ): Promise<void> {
-  const { arms, lookMs, ports, refused, started, startedBefore, watchesCluster, watchesTalos, worker } = options;
+  const { arms, lookMs, ports, refused, started, stopAfterWorker, watchesCluster, watchesTalos, worker } = options;
   const { runtime, runs } = worker;
   const placeOf = (name: string) => (ports.inventory.has(name) ? ports.inventory.machine(name) : undefined);
   const sources: Record<string, Source> = {
@@ -73,7 +73,7 @@ export async function startWatchers(
   if (arms) started(await watchArms({ arms, runtime, runs }));
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
-  startedBefore(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
+  stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));

@@ -20,7 +20,6 @@ async function booting(more: Record<string, unknown> = {}) {
     configs: createMachineConfigs(declarationsOf(config)),
     listeners: createListeners(),
     log: { note: (level, message) => notes.push(`${level} ${message}`) },
-    onRefused: (one) => refused.push(one),
   });
   return { ...netboot, notes, refused };
 }
@@ -28,7 +27,7 @@ async function booting(more: Record<string, unknown> = {}) {
 /** Lets the boot server listen until the test ends. */
 async function listening(more: Record<string, unknown> = {}) {
   const netboot = await booting(more);
-  const served = await netboot.listen();
+  const served = await netboot.listen((one) => netboot.refused.push(one));
   if (!served) throw new Error("a boot server is configured");
   onTestFinished(() => served.close());
   const get = async (path: string) => (await fetch(`${served.url}${path}`)).text();
@@ -89,7 +88,7 @@ it.each([
 
 it("without a boot server no machine can be armed, and the error says so", async () => {
   const { arms, listen, port } = await booting({ netboot: undefined });
-  expect([arms, await listen(), await port.arms.of("gpu-01")]).toEqual([undefined, undefined, undefined]);
+  expect([arms, await listen(() => undefined), await port.arms.of("gpu-01")]).toEqual([undefined, undefined, undefined]);
   await expect(port.prepare("gpu-01", { wipe: true })).rejects.toMatchObject({
     code: "LO_NOT_CONFIGURED",
     message: "gpu-01 cannot boot from the network: no boot server is configured",

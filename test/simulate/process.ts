@@ -158,7 +158,7 @@ export async function startProcess(options: {
     await worker.start();
     started(() => worker.stop());
     const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
-    await startWatchers(config, { worker, ports, ...watched, started, startedBefore: (stop) => void stops.push(stop) });
+    await startWatchers(config, { worker, ports, ...watched, started, stopAfterWorker: (stop) => void stops.push(stop) });
     const operator = createOperatorApi({
       ...{ version: "simulated", ingress: `http@${name}`, worker, ports, arms: undefined, guardsOver, drills: true, stopFile: stopped },
       ...createDeclared({ config, ports, arms: undefined, refused: () => undefined }),
