@@ -53,7 +53,7 @@ function promises(): Readonly<Record<string, string>> {
   const held = new Map<string, string[]>();
   for (const file of files.toSorted()) {
     for (const [, quote = "", numbers = "", name = ""] of readFileSync(new URL(`test/${file}`, root), "utf8").matchAll(
-      /(["`])promise ([\d and]+): (.+?)\1, /g,
+      /(["`])promise ([\d and]+): (.+?)\1[,:] /g,
     )) {
       const said = quote === "`" ? name.replaceAll(/\$\{\w+\}/g, "…") : name;
       for (const number of numbers.split(" and ")) held.set(number, [...(held.get(number) ?? []), `- ${said} (${code(`test/${file}`)})`]);
