@@ -1,7 +1,6 @@
 import type { DemoAsked } from "#adapters/cli/mod.ts";
-import type { Entry } from "#events";
+import { type Entry, type RunSummary, readJournal } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
-import { followed } from "./demo-follow.ts";
 import type { Lab } from "./lab.ts";
 
 /** A story that `lightsout demo` can run by name. Without a name, the demo recovers a machine that hangs. */
@@ -138,4 +137,23 @@ async function seenOf(machine: string, bootId: string | undefined, { rack, light
     schedulable: node !== undefined && !node.unschedulable,
     gpus: node?.gpus.allocatable ?? 0,
   };
+}
+
+/**
+ * Waits until a run has finished or is parked, and returns its journal. After `withinMs` of the lab's time, returns the journal as it is.
+ *
+ * @param options.look called with the journal every second of the lab's time, and at the end
+ */
+export async function followed(
+  { rack: { clock }, lightsout }: Lab,
+  find: () => Promise<RunSummary | undefined>,
+  options: { withinMs: number; look?: (entries: readonly Entry[]) => Promise<void> },
+): Promise<readonly Entry[]> {
+  for (const end = clock.mono() + options.withinMs; ; await clock.sleep(1000)) {
+    const run = await find();
+    const { entries } = run ? await readJournal(lightsout.store, run.subject) : { entries: [] };
+    await options.look?.(entries);
+    const last = entries.at(-1)?.is;
+    if (last === "finished" || last === "parked" || clock.mono() > end) return entries;
+  }
 }

@@ -2,8 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
-import { followed } from "./demo-follow.ts";
-import { blank, playStory, type StoryResult } from "./demo-stories.ts";
+import { blank, followed, playStory, type StoryResult } from "./demo-stories.ts";
 import { type Lab, startLab } from "./lab.ts";
 import { printAddress, stopSignal } from "./serve.ts";
 

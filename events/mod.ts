@@ -3,7 +3,7 @@ export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
 export { byPlace, type Found, listed, type Place, patienceMs } from "./attention/site.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
-export { createBus } from "./bus.ts";
+export { createBus, invalidEvent } from "./bus.ts";
 export { builtinEvents } from "./catalogue/all.ts";
 export * from "./catalogue/mod.ts";
 export { type Claim, createClaims } from "./claims.ts";
@@ -48,22 +48,9 @@ export {
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
-export { invalidEvent } from "./invalid.ts";
 export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
-export {
-  hasActed,
-  isFinished,
-  journalSubject,
-  lastAct,
-  openObligations,
-  outcomeOf,
-  readJournal,
-  runIdOf,
-  runOfSource,
-  sourceOfRun,
-  tookAway,
-  waitsFor,
-} from "./journal.ts";
+export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
+export { hasActed, lastAct, openObligations, outcomeOf, tookAway, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical } from "./json.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";

@@ -1,7 +1,8 @@
 import { nodeLost } from "./catalogue/node.ts";
 import { explain } from "./errors.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
-import { type Entry, journalSubject, readJournal, runIdOf, tookAway } from "./journal.ts";
+import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
+import { tookAway } from "./journal-queries.ts";
 import { forEachConcurrently } from "./loops.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";

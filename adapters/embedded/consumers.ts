@@ -1,8 +1,8 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Clock, LogRecord, Stop, Subject } from "#events";
 import type { Commits } from "./commit.ts";
-import type { StreamTable } from "./stream-table.ts";
-import { BATCH, coalesced } from "./stream-table.ts";
+import type { StreamTable } from "./records.ts";
+import { BATCH, coalesced } from "./records.ts";
 
 const RETRY_FIRST = 1_000;
 const RETRY_MOST = 30_000;

@@ -3,9 +3,8 @@ import type { Appended, Clock, Log, LogRecord, Stop, Stream, Subject } from "#ev
 import { checkName } from "#events";
 import type { Commits } from "./commit.ts";
 import { createConsumers } from "./consumers.ts";
-import { createRecords } from "./records.ts";
-import type { StreamTable } from "./stream-table.ts";
-import { BATCH, coalesced } from "./stream-table.ts";
+import type { StreamTable } from "./records.ts";
+import { BATCH, coalesced, createRecords } from "./records.ts";
 
 const STREAMS: readonly Stream[] = ["events", "journal", "dead", "runs"];
 /** The `Log` port requires at least two minutes. Older ids are deleted from time to time. */

@@ -1,6 +1,5 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import type { Json, LogRecord, Stream, Subject } from "#events";
-import { matches } from "#events";
+import { type Json, type LogRecord, matches, type Stream, type Subject } from "#events";
 
 /** The table of one stream. Reads are synchronous and only see committed data, because transactions are synchronous too. */
 export interface Records {
@@ -99,4 +98,27 @@ function optional(statement: StatementSync, key: number | string): LogRecord | u
 
 function recordOf(row: Record<string, unknown>): LogRecord {
   return { seq: Number(row.seq), subject: String(row.subject), time: Number(row.time), data: JSON.parse(String(row.data)) as Json };
+}
+
+/** A stream of an open database: its table, and the listeners for new records. */
+export interface StreamTable {
+  readonly stream: Stream;
+  readonly records: Records;
+  readonly listeners: Set<() => void>;
+}
+
+/** How many records are read in one turn of the event loop. */
+export const BATCH = 256;
+
+/** Returns a function that runs `work` in a later turn of the event loop. Calls before then have no further effect. */
+export function coalesced(work: () => void): () => void {
+  let asked = false;
+  return () => {
+    if (asked) return;
+    asked = true;
+    setImmediate(() => {
+      asked = false;
+      work();
+    });
+  };
 }

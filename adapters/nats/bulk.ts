@@ -1,6 +1,6 @@
 import { nuid } from "@nats-io/transport-node";
+import { readerConfig } from "./follow.ts";
 import type { Link } from "./link.ts";
-import { readerConfig } from "./reader.ts";
 
 const BATCH = 1_000;
 /**

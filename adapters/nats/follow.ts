@@ -1,8 +1,7 @@
-import type { ConsumerMessages, JsMsg } from "@nats-io/jetstream";
-import { nuid } from "@nats-io/transport-node";
+import { AckPolicy, type ConsumerConfig, type ConsumerMessages, DeliverPolicy, type JsMsg } from "@nats-io/jetstream";
+import { nanos, nuid } from "@nats-io/transport-node";
 import type { Stop } from "#events";
 import type { Link } from "./link.ts";
-import { readerConfig } from "./reader.ts";
 
 /** A lost connection is noticed after two missed heartbeats. */
 const PULL = { max_messages: 256, expires: 30_000, idle_heartbeat: 5_000 };
@@ -74,5 +73,20 @@ export async function followStream(
     forget();
     interrupt();
     if (link.connected() && !link.closing.aborted) await link.jsm.consumers.delete(stream, reader.name).catch(() => {});
+  };
+}
+
+const FORGOTTEN_AFTER = 90_000;
+
+/** A consumer that only reads. The server keeps it in memory, and deletes it if nobody pulls from it. */
+export function readerConfig(filter: string, after: number): Partial<ConsumerConfig> {
+  return {
+    ack_policy: AckPolicy.None,
+    deliver_policy: DeliverPolicy.StartSequence,
+    opt_start_seq: after + 1,
+    filter_subject: filter,
+    inactive_threshold: nanos(FORGOTTEN_AFTER),
+    mem_storage: true,
+    num_replicas: 1,
   };
 }

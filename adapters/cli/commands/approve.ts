@@ -4,7 +4,7 @@ import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
-import { jsonLines, paint } from "../text.ts";
+import { jsonLines, paint, table } from "../text.ts";
 
 interface Given {
   readonly refuse?: boolean;
@@ -77,4 +77,32 @@ async function agrees(shell: Shell): Promise<boolean> {
     });
   }
   return /^y(es)?$/i.test((await shell.terminal.ask("Approve exactly this? [y/N] ")).trim());
+}
+
+/** `questions`: lists what runs ask people. */
+export function questionsCommand(program: Command, shell: Shell): void {
+  program
+    .command("questions")
+    .description("list the open questions of runs; answer with `lightsout approve <run>`")
+    .action(
+      shell.action(async () => {
+        const answer = await shell.client.get<{ questions: Question[] }>("/v1/questions");
+        shell.show(answer, () =>
+          answer.questions.length === 0
+            ? ["No open questions"]
+            : table(
+                ["RUN", "FUNCTION", "MACHINE", "ASKS", "WHOM", "UNTIL"],
+                answer.questions.map(({ run, function: name, machine, ask, from, until }) => [
+                  run.slice(0, 12),
+                  name,
+                  machine,
+                  ask,
+                  from,
+                  until,
+                ]),
+              ),
+        );
+        return "ok";
+      }),
+    );
 }

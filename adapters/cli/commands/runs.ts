@@ -1,8 +1,12 @@
-import { type Command, InvalidArgumentError, Option } from "commander";
-import type { RunSummary } from "#events";
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { type RunSummary, waitsFor } from "#events";
+import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
+import { Failure } from "../failure.ts";
+import { entryLine, nextLines, summaryLine } from "../journal.ts";
 import type { Shell } from "../shell.ts";
-import { table } from "../text.ts";
+import { paint, table } from "../text.ts";
+import { readRun, watch } from "../watch.ts";
 
 const states = ["queued", "running", "waiting", "asking", "parked", "finished"];
 
@@ -46,3 +50,86 @@ const row = (run: RunSummary) => [
   `${run.startedAt.slice(0, 19)}Z`,
   run.reason === run.step ? "" : run.reason,
 ];
+
+/** `show`: prints a run's journal, and with `--follow` also new entries. */
+export function showCommand(program: Command, shell: Shell): void {
+  program
+    .command("show")
+    .description("show what a run did, step by step")
+    .argument("<run>", "its id, or the first characters of it")
+    .option("--follow", "follow it until it has finished")
+    .action(
+      shell.action(async (given: string, { follow }: { follow?: boolean }) => {
+        const { run } = await findRun(shell, given);
+        if (follow) {
+          const { exit, summary, journal } = await watch(shell, run, { untilPerson: false });
+          shell.show({ summary, journal }, () => []);
+          return exit;
+        }
+        const { summary, journal } = await readRun(shell, run);
+        const waiting = waitsFor(journal);
+        shell.show({ summary, journal }, () => [
+          summaryLine(summary),
+          ...journal.map((entry) => entryLine(entry, shell.clock.now())),
+          ...(waiting ? ["", ...nextLines(run, waiting)] : []),
+        ]);
+        return "ok";
+      }),
+    );
+}
+
+/** `cancel`: ends a run at its next step. */
+export function cancelCommand(program: Command, shell: Shell): void {
+  program
+    .command("cancel")
+    .description("end a run at its next step; an act that has begun is finished first")
+    .argument("<run>", "its id, or the first characters of it")
+    .option("--reason <text>", "why")
+    .option("--confirm <machine>", "the machine's name; needed if the run would leave it half installed")
+    .action(
+      shell.action(async (given: string, body: { reason?: string; confirm?: string }) => {
+        const { run } = await findRun(shell, given);
+        const accepted = await shell.client.post<Accepted & { off?: string }>(`/v1/runs/${segment(run)}/cancel`, body);
+        const { off } = accepted;
+        shell.show(accepted, () => [
+          `Run ${run} ends at its next step; see it with: lightsout show ${run}`,
+          ...(off === undefined
+            ? []
+            : [paint("yellow", `It has switched ${off} off, and ${off} stays off. To switch it on: lightsout power on ${off}`)]),
+        ]);
+        return "ok";
+      }),
+    );
+}
+
+/** `resume`: tells a parked run what became of its act, which the run cannot find out itself. */
+export function resumeCommand(program: Command, shell: Shell): void {
+  program
+    .command("resume")
+    .description("tell a parked run whether its act happened; look at the machine first")
+    .argument("<run>", "its id, or the first characters of it")
+    .addArgument(new Argument("<word>").choices(["happened", "did-not-happen", "abandon"]))
+    .option("--step <name>", "the step that you mean; refused if the run is parked at another")
+    .option("--confirm <machine>", "the machine's name; needed where `abandon` would leave it half installed")
+    .action(
+      shell.action(async (given: string, word: string, more: { step?: string; confirm?: string }) => {
+        const { run } = await findRun(shell, given);
+        const accepted = await shell.client.post<Accepted>(`/v1/runs/${segment(run)}/resume`, { word, ...more });
+        shell.show(accepted, () => [`Run ${run} goes on: ${word}. Follow it with: lightsout show ${run} --follow`]);
+        return "ok";
+      }),
+    );
+}
+
+/** Finds the one run whose id is, or begins with, `given`. */
+async function findRun(shell: Shell, given: string): Promise<RunSummary> {
+  if (given === "") throw new Failure("usage", "The run's id is empty", { hint: "`lightsout runs` lists them" });
+  try {
+    return (await shell.client.get<{ summary: RunSummary }>(`/v1/runs/${segment(given)}`)).summary;
+  } catch (error) {
+    const exit = { LO_UNKNOWN_RUN: "failed", LO_RUN_AMBIGUOUS: "usage" } as const;
+    if (!(error instanceof Failure) || !(error.code in exit)) throw error;
+    const { code, message } = error;
+    throw new Failure(exit[code as keyof typeof exit], message, { code, hint: "`lightsout runs` lists them" });
+  }
+}

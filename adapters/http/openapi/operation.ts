@@ -2,9 +2,20 @@ import { STATUS_CODES } from "node:http";
 import { z } from "zod";
 import type { EventDefinition } from "#events";
 import type { RouteSpec } from "../route.ts";
-import { problem } from "../schema/problem.ts";
 import { inlineSchema, type Schemas } from "./json-schema.ts";
 import { type Codes, codesOf, troubles } from "./troubles.ts";
+
+/** The body of an error response (RFC 9457), with a stable code and what to do next. */
+const problem = z
+  .strictObject({
+    type: z.string(),
+    title: z.string(),
+    status: z.int(),
+    code: z.string().regex(/^LO_[A-Z_]+$/),
+    detail: z.string().describe("what failed, on what, and the value seen"),
+    hint: z.string().optional().describe("the next thing to do"),
+  })
+  .describe("why it was not done");
 
 /** One operation of the document: its request and every possible response. */
 export function operationOf(spec: RouteSpec, events: readonly EventDefinition[], schemas: Schemas): object {

@@ -1,7 +1,9 @@
 import { z } from "zod";
+import { approvalDecided } from "#events";
 import { answer, type Route, route } from "../route.ts";
-import { attentionEntry } from "../schema/fleet.ts";
+import { accepted as acceptedSchema, attentionEntry, question } from "../schema/fleet.ts";
 import { moment } from "../schema/run.ts";
+import { accepted, sent, submit } from "../submit.ts";
 
 /** What needs a person. */
 export const attentionRoutes: readonly Route[] = [
@@ -15,5 +17,36 @@ export const attentionRoutes: readonly Route[] = [
     notes: "Urgent entries come first, and of these the oldest. An entry ends by itself when its cause does.",
     answers: { 200: z.strictObject({ now: moment.describe("by the server's clock"), attention: z.array(attentionEntry) }) },
     handle: async ({ operator, now }) => answer({ now: new Date(now()).toISOString(), attention: await operator.attention() }),
+  }),
+];
+
+const decision = z.strictObject({
+  step: z.string(),
+  nonce: z.string(),
+  digest: z.string(),
+  approve: z.boolean(),
+  note: z.string().max(2000).optional(),
+});
+
+/** The questions that runs ask, and people's answers. */
+export const questionRoutes: readonly Route[] = [
+  route({
+    id: "listQuestions",
+    tag: "runs",
+    method: "GET",
+    path: "/v1/questions",
+    needs: "viewer",
+    summary: "the open questions of runs",
+    answers: { 200: z.strictObject({ questions: z.array(question) }) },
+    handle: async ({ operator }) => answer({ questions: await operator.questions() }),
+  }),
+  route({
+    ...sent("decide", "runs", "unfinished", "run"),
+    method: "POST",
+    path: "/v1/runs/:id/decide",
+    summary: "answers a question; step, nonce and digest must be those of the question",
+    body: decision,
+    answers: { 202: acceptedSchema },
+    handle: async (ask) => accepted(await submit(ask, { type: approvalDecided.type, data: { run: ask.param("id"), ...ask.body } })),
   }),
 ];

@@ -1,7 +1,9 @@
 import { z } from "zod";
 import { eventBodies, readMessage } from "../cloudevent.ts";
-import { type Route, route } from "../route.ts";
-import { planOr, sent, submitOrPlan } from "../submit.ts";
+import { ProblemError } from "../problem.ts";
+import { answer, type Route, route } from "../route.ts";
+import { accepted as acceptedSchema, deadLetter } from "../schema/fleet.ts";
+import { accepted, planOr, sent, submit, submitOrPlan } from "../submit.ts";
 
 /** Accepts events. */
 export const eventRoutes: readonly Route[] = [
@@ -16,5 +18,43 @@ export const eventRoutes: readonly Route[] = [
     ...planOr(z.unknown()),
     bodies: eventBodies,
     handle: async (ask) => submitOrPlan(ask, readMessage(ask.headers, ask.body)),
+  }),
+];
+
+const seq = z.string().regex(/^[1-9]\d{0,14}$/);
+const page = z.strictObject({
+  limit: z.int().min(1).max(1000).default(100),
+  before: z.int().min(1).optional().describe("only those with a lower number"),
+});
+
+/** Dead letters: events that could not start a run, or whose run failed. */
+export const deadRoutes: readonly Route[] = [
+  route({
+    id: "listDeadLetters",
+    tag: "events",
+    method: "GET",
+    path: "/v1/dead",
+    needs: "viewer",
+    summary: "dead letters, the newest first",
+    query: page,
+    answers: { 200: z.strictObject({ dead: z.array(deadLetter), older: z.boolean().describe("whether there are older ones") }) },
+    handle: async ({ operator, query }) => answer(await operator.dead(query)),
+  }),
+  route({
+    ...sent("replayDeadLetter", "events", "letter", "unfinished", "run"),
+    method: "POST",
+    path: "/v1/dead/:seq/replay",
+    summary: "sends a dead letter's event again, as a new one",
+    params: z.strictObject({ seq }),
+    body: z.strictObject({}),
+    answers: { 202: acceptedSchema },
+    async handle(ask) {
+      const given = seq.safeParse(ask.param("seq"));
+      if (given.success)
+        return accepted(await submit(ask, { ...(await ask.operator.deadEvent(Number(given.data))), source: "lightsout/replay" }));
+      throw new ProblemError(404, "LO_DEAD_UNKNOWN", `"${ask.param("seq")}" is not the number of a dead letter`, {
+        hint: "GET /v1/dead lists them",
+      });
+    },
   }),
 ];

@@ -1,23 +1,19 @@
 import type { Route } from "../route.ts";
-import { attentionRoutes } from "./attention.ts";
+import { attentionRoutes, questionRoutes } from "./attention.ts";
 import { attestationRoutes } from "./attestation.ts";
 import { configRoutes } from "./config.ts";
-import { deadRoutes } from "./dead.ts";
-import { eventRoutes } from "./events.ts";
+import { deadRoutes, eventRoutes } from "./events.ts";
 import { freezeRoutes } from "./freeze.ts";
-import { healthRoutes } from "./health.ts";
+import { healthRoutes, openapiRoutes } from "./health.ts";
 import { holdRoutes } from "./holds.ts";
 import { identifyRoutes } from "./identify.ts";
 import { machineRoutes } from "./machines.ts";
 import { netbootRoutes } from "./netboot.ts";
-import { openapiRoutes } from "./openapi.ts";
-import { questionRoutes } from "./questions.ts";
 import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
-import { shadowRoutes } from "./shadow.ts";
 import { snapshotRoutes } from "./snapshots.ts";
 import { tokenRoutes } from "./tokens.ts";
-import { trustRoutes } from "./trust.ts";
+import { shadowRoutes, trustRoutes } from "./trust.ts";
 
 /** All routes of the API. */
 export const routes: readonly Route[] = [

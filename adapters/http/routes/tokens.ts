@@ -1,7 +1,25 @@
 import { z } from "zod";
+import type { TokenRow } from "../../operator/port.ts";
 import { answer, type Route, route } from "../route.ts";
+import { component } from "../schema/component.ts";
 import { moment } from "../schema/run.ts";
-import { role, tokenRow } from "../schema/token.ts";
+
+const role = z.enum(["viewer", "operator", "admin"]);
+
+const tokenRow = component<TokenRow>()(
+  "Token",
+  z
+    .strictObject({
+      name: z.string(),
+      role,
+      expires: moment.exactOptional(),
+      lastUse: z
+        .strictObject({ at: moment, from: z.string().describe("an address; behind a proxy, the proxy's") })
+        .exactOptional()
+        .describe("may be some minutes old if another worker was asked"),
+    })
+    .describe("who may use the API"),
+);
 
 /** Who may use the API. No response contains a token or its digest. */
 export const tokenRoutes: readonly Route[] = [

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { trustChanged } from "#events";
-import { type Route, route } from "../route.ts";
-import { accepted as acceptedSchema } from "../schema/fleet.ts";
+import { answer, type Route, route } from "../route.ts";
+import { accepted as acceptedSchema, scorecard } from "../schema/fleet.ts";
 import { accepted, sent, submit } from "../submit.ts";
 
 const trust = z.strictObject({ scope: z.enum(["machine", "pool"]), name: z.string().min(1), trust: z.enum(["observe", "ask", "auto"]) });
@@ -17,5 +17,20 @@ export const trustRoutes: readonly Route[] = [
     body: trust,
     answers: { 202: acceptedSchema },
     handle: async (ask) => accepted(await submit(ask, { type: trustChanged.type, data: ask.body })),
+  }),
+];
+
+/** What Lightsout would have done where it only observes, and what happened afterwards. */
+export const shadowRoutes: readonly Route[] = [
+  route({
+    id: "shadow",
+    tag: "fleet",
+    method: "GET",
+    path: "/v1/shadow",
+    needs: "viewer",
+    summary: "the scorecard: what Lightsout would have done in the last days where trust is observe, and what happened afterwards",
+    query: z.strictObject({ days: z.int().min(1).max(90).default(14) }),
+    answers: { 200: scorecard },
+    handle: async ({ operator, query }) => answer(await operator.shadow(query.days)),
   }),
 ];

@@ -1,11 +1,10 @@
-import type { ClientHttp2Session } from "node:http2";
+import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import type { DescService } from "@bufbuild/protobuf";
 import { type CallOptions, type Client as Calls, createClient as createCalls } from "@connectrpc/connect";
 import { createGrpcTransport } from "@connectrpc/connect-node";
 import { type ActVerb, admit, type Clock, GateClosedError, type Permit } from "#events";
 import { asTalosError, talosError } from "./failures.ts";
 import type { Session } from "./session.ts";
-import { wholeOrReset } from "./streams.ts";
 
 /** Largest message that is read. Configurations have some hundred kilobytes, and parsing a message blocks the event loop. */
 const readMaxBytes = 2 * 1024 * 1024;
@@ -204,4 +203,26 @@ function createCallState(clock: Clock, call: Call, defaultMs: number): CallState
       stop.abort(new Error("over"));
     },
   };
+}
+
+/**
+ * Makes a stream transfer its request and response completely, or fail.
+ *
+ * A request that is cancelled while it is being sent is only reset. Node itself (`Http2Stream.close`) ends the stream first and then resets
+ * it, so the machine would treat the part that it received as a complete request.
+ *
+ * A response that the machine has finished can be read to its end. Node marks such a stream as closed at once and refuses to read a closed
+ * stream ("Premature close"), which made some of many parallel calls fail. Once the response has been read, the stream counts as closed
+ * again: Node destroys only closed streams, and others stay in memory.
+ */
+export function wholeOrReset(stream: ClientHttp2Stream): ClientHttp2Stream {
+  const close = stream.close.bind(stream);
+  stream.close = (code, done) => {
+    if (stream.writableEnded) return close(code, done);
+    if (done) stream.once("close", done);
+    stream.destroy(new Error("cancelled before everything was sent"));
+  };
+  const isClosed = () => Reflect.get(Object.getPrototypeOf(stream), "closed", stream) === true;
+  Object.defineProperty(stream, "closed", { get: () => stream.destroyed || (stream.readableEnded && isClosed()) });
+  return stream;
 }

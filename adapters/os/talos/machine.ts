@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type Clock, type Identity, LightsoutError, readAll } from "#events";
+import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError, readAll } from "#events";
 import type { Talos } from "../port.ts";
 import { bootstrap, reboot, reset, rollback, shutdown } from "./acts.ts";
 import { whole } from "./answer.ts";
@@ -11,7 +11,6 @@ import { readBootId, readExtensions, readMembers, readNode, readSchematic, readS
 import { MachineService } from "./gen/machine_pb.ts";
 import type { TalosAddress } from "./handshake.ts";
 import { isNvidiaGpu, readDisks, readPciDevices } from "./hardware.ts";
-import { checkIdentity } from "./identity.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
@@ -144,4 +143,16 @@ async function readKubeconfig(client: Client, signal: AbortSignal | undefined): 
     if (found === undefined) throw new ConnectError("it is not an archive with a kubeconfig", Code.Internal);
     return found;
   });
+}
+
+/** Throws `LO_TALOS_IDENTITY` if the machine that answers reports another uuid or serial than the inventory. */
+function checkIdentity(machine: string, inventory: Identity, reported: Identity): void {
+  const { differs } = compareIdentity(inventory, reported);
+  if (differs === undefined) return;
+  throw new DeviceError(
+    "LO_TALOS_IDENTITY",
+    { target: machine, operation: "identity", effect: "none" },
+    `the machine that answers has ${differs}`,
+    { hint: "Check the address, uuid and serial of this machine in lightsout.yaml: another machine may have the address now" },
+  );
 }

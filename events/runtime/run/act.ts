@@ -1,6 +1,7 @@
 import { humanDuration, milliseconds } from "../../duration.ts";
 import { explain, LightsoutError } from "../../errors.ts";
-import { type Entry, type Fact, openObligations, type Verdict } from "../../journal.ts";
+import type { Entry, Fact, Verdict } from "../../journal.ts";
+import { openObligations } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";

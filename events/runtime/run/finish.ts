@@ -1,7 +1,8 @@
 import { machineQuarantined, runFinished } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { isRecovery } from "../../incidents.ts";
-import { type Entry, openObligations, outcomeOf, sourceOfRun, unresolvedIntent } from "../../journal.ts";
+import { type Entry, sourceOfRun } from "../../journal.ts";
+import { openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import { endRound } from "../../rounds.ts";
 import { encodeToken } from "../../store.ts";

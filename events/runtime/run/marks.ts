@@ -2,7 +2,8 @@ import { runCancelRequested } from "../../catalogue/operator.ts";
 import { powerCycle } from "../../catalogue/power.ts";
 import type { EventDefinition } from "../../define-event.ts";
 import { RefusedError } from "../../errors.ts";
-import { type Entry, isFinished, type Obligation, openObligations, type RunStatus, readJournal, unresolvedIntent } from "../../journal.ts";
+import { type Entry, isFinished, type Obligation, type RunStatus, readJournal } from "../../journal.ts";
+import { openObligations, unresolvedIntent } from "../../journal-queries.ts";
 import { createRuns } from "../../runs.ts";
 import type { RuntimeContext } from "../context.ts";
 

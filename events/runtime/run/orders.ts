@@ -1,4 +1,5 @@
-import { type Entry, hasActed, lastAct } from "../../journal.ts";
+import type { Entry } from "../../journal.ts";
+import { hasActed, lastAct } from "../../journal-queries.ts";
 import { confirmDesired, isRevocable, revertDesired } from "../../ledger.ts";
 import { createRuns } from "../../runs.ts";
 import type { RunName, RuntimeContext } from "../context.ts";

@@ -1,7 +1,8 @@
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
-import { inheritedMarks, inheritedRuns, type Obligation, openObligations, RunLostError, sourceOfRun, waitPosition } from "../../journal.ts";
+import { type Obligation, RunLostError, sourceOfRun } from "../../journal.ts";
+import { inheritedMarks, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
 import type { Step } from "../function.ts";

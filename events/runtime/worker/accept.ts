@@ -1,9 +1,10 @@
+import { invalidEvent } from "../../bus.ts";
 import { freezeReleased, holdReleased } from "../../catalogue/operator.ts";
 import { type EventDefinition, type Incoming, type Origin, type StoredCloudEvent, stableId } from "../../define-event.ts";
 import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
-import { invalidEvent } from "../../invalid.ts";
-import { isFinished, journalSubject, readJournal, runIdOf, unresolvedIntent, waitsFor } from "../../journal.ts";
+import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
+import { unresolvedIntent, waitsFor } from "../../journal-queries.ts";
 import { machineOf, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { givesWay } from "../run/claim.ts";

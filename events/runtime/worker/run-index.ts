@@ -1,5 +1,6 @@
 import { runFinished } from "../../catalogue/run.ts";
-import { openObligations, ownerOf, RunLostError, readJournal } from "../../journal.ts";
+import { RunLostError, readJournal } from "../../journal.ts";
+import { openObligations, ownerOf } from "../../journal-queries.ts";
 import { forEachConcurrently } from "../../loops.ts";
 import type { RunSummary, Runs } from "../../runs.ts";
 import type { RunContext, RuntimeContext, Shown } from "../context.ts";

@@ -1,6 +1,7 @@
 import { runCancelRequested, runResumeRequested } from "../../catalogue/operator.ts";
 import { runSuperseded } from "../../catalogue/run.ts";
-import { createJournal, type Fact, isFinished, ownerOf } from "../../journal.ts";
+import { createJournal, type Fact, isFinished } from "../../journal.ts";
+import { ownerOf } from "../../journal-queries.ts";
 import type { Runs } from "../../runs.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import { endOf } from "../run/endings.ts";

@@ -1,7 +1,8 @@
 import type { StoredEvent } from "../../bus.ts";
 import { runReleased } from "../../catalogue/run.ts";
 import { explain } from "../../errors.ts";
-import { isFinished, isReleased, journalFormat, journalSubject, ownerOf, RunLostError, readJournal } from "../../journal.ts";
+import { isFinished, journalFormat, journalSubject, RunLostError, readJournal } from "../../journal.ts";
+import { isReleased, ownerOf } from "../../journal-queries.ts";
 import { createLeaseWatch, type LeaseTimes } from "../../leases.ts";
 import type { Runs } from "../../runs.ts";
 import type { RuntimeContext } from "../context.ts";

@@ -3,7 +3,7 @@ import { connect, constants, createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { wholeOrReset } from "#adapters/os/talos/streams.ts";
+import { wholeOrReset } from "#adapters/os/talos/client.ts";
 
 test("a complete answer is read even if the machine has already closed the stream", async () => {
   const server = createServer().listen(0, "127.0.0.1");

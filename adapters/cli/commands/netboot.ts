@@ -45,3 +45,17 @@ const outcome = (machine: string, arm: ArmRow | null): string => {
   if (arm.state === "consumed") return `${machine} has already used its permission (run ${arm.run}): there is nothing to revoke`;
   return `${machine} is not armed: it boots from disk`;
 };
+
+/** `dnsmasq`: prints the configuration for the DHCP and TFTP server next to the boot server. */
+export function dnsmasqCommand(program: Command, shell: Shell): void {
+  program
+    .command("dnsmasq")
+    .description("print the dnsmasq configuration for the machines of the inventory")
+    .action(
+      shell.action(async () => {
+        const answer = await shell.client.get<{ text: string }>("/v1/dnsmasq");
+        shell.show(answer, () => answer.text.trimEnd().split("\n"));
+        return "ok";
+      }),
+    );
+}

@@ -1,0 +1,82 @@
+import type { Entry, Fact, Obligation } from "./journal.ts";
+import type { ActVerb } from "./runtime/permit.ts";
+
+type Intended = Extract<Entry, { is: "intent" }>;
+
+/** The worker that owns the run: the writer of the newest entry that claims it. */
+export const ownerOf = (entries: readonly Entry[]): string | undefined =>
+  entries.findLast((entry) => entry.is === "started" || entry.is === "fenced")?.by;
+
+/** Whether the owner has released the run and no worker has taken it since. */
+export const isReleased = (entries: readonly Entry[]): boolean =>
+  entries.findLast((entry) => entry.is === "started" || entry.is === "fenced" || entry.is === "released")?.is === "released";
+
+/** The marks that the run inherited from earlier runs, each with the run that set it. */
+const inheritedBy = (entries: readonly Entry[]): (Obligation & { readonly run: string })[] =>
+  entries.flatMap((entry) => (entry.is === "inherited" ? entry.obligations.map((item) => ({ ...item, run: item.run ?? entry.from })) : []));
+
+/** The earlier runs whose marks on the machine this run must remove. */
+export const inheritedRuns = (entries: readonly Entry[]): string[] => [...new Set(inheritedBy(entries).map(({ run }) => run))];
+
+/** The kinds of marks that the run inherited, including those that were removed since. */
+export const inheritedMarks = (entries: readonly Entry[]): Obligation["kind"][] => inheritedBy(entries).map(({ kind }) => kind);
+
+/** The marks that the run has set or inherited and not yet removed. An inherited mark names the run that set it. */
+export function openObligations(entries: readonly Entry[]): Obligation[] {
+  const open = new Map<string, Obligation>();
+  for (const entry of entries) {
+    if (entry.is === "obliged") open.set(entry.obligation.kind, entry.obligation);
+    if (entry.is === "inherited") for (const item of inheritedBy([entry])) open.set(item.kind, item);
+    if (entry.is === "cleared") open.delete(entry.kind);
+  }
+  return [...open.values()];
+}
+
+/** The last recorded outcome of an attempt; `undefined` if there is none yet. */
+export const outcomeOf = (entries: readonly Entry[], { attempt, step }: Pick<Intended, "attempt" | "step">) =>
+  entries.findLast(
+    (entry): entry is Extract<Entry, { is: "outcome" }> => entry.is === "outcome" && entry.step === step && entry.attempt === attempt,
+  );
+
+/** The run's last act of a kind that happened or may have happened. An act with the outcome `not-done` does not count. */
+export const lastAct = (entries: readonly Entry[], isOfKind: (verb: ActVerb) => boolean): Intended | undefined =>
+  entries.findLast(
+    (entry): entry is Intended => entry.is === "intent" && isOfKind(entry.verb) && outcomeOf(entries, entry)?.result !== "not-done",
+  );
+
+/** Whether the run has performed an act, or may have. With `verb`, only that kind of act counts. */
+export const hasActed = (entries: readonly Entry[], verb?: ActVerb): boolean =>
+  lastAct(entries, (one) => verb === undefined || one === verb) !== undefined;
+
+/** The entry about which the run waits for a person, if there is one: its newest question, or a parked act. */
+export function waitsFor(entries: readonly Entry[]): Extract<Entry, { is: "asked" | "parked" }> | undefined {
+  const last = entries.findLast((entry) => ["asked", "decided", "parked", "word", "finished"].includes(entry.is));
+  return last?.is === "asked" || last?.is === "parked" ? last : undefined;
+}
+
+/** The newest intent without a clear outcome: nobody knows yet whether the act happened. */
+export function unresolvedIntent(entries: readonly Entry[]): Extract<Fact, { is: "intent" }> | undefined {
+  const open = new Map<string, Extract<Fact, { is: "intent" }>>();
+  for (const entry of entries) {
+    if (entry.is === "intent") open.set(entry.step, entry);
+    if (entry.is === "outcome" && entry.result !== "cannot-tell") open.delete(entry.step);
+  }
+  return [...open.values()].at(-1);
+}
+
+/** Acts during which a machine keeps running as it is. */
+const nonDisruptive: readonly ActVerb[] = ["cordon", "approve-serving", "settle-node", "apply-config"];
+
+/** When the run's last disruptive act was over, one that stopped the machine or changed its system; `undefined` if there was none. */
+export function tookAway(entries: readonly Entry[]): { readonly until: number } | undefined {
+  const act = lastAct(entries, (verb) => !nonDisruptive.includes(verb));
+  return act && { until: outcomeOf(entries, act)?.at ?? Number.POSITIVE_INFINITY };
+}
+
+/** The event position from which a wait counts: the trigger, the last act or the last match, whichever is latest. */
+export function waitPosition(entries: readonly Entry[]): number {
+  return entries.reduce((latest, entry) => {
+    const here = entry.is === "started" || entry.is === "outcome" || entry.is === "done" ? (entry.position ?? 0) : 0;
+    return Math.max(latest, here);
+  }, 0);
+}
