@@ -48,6 +48,8 @@ export interface Verdict {
   readonly about?: readonly string[];
   /** With `wait`: the run that must end first. */
   readonly behind?: string;
+  /** The guard cannot decide, because the cluster's API does not answer. */
+  readonly outage?: true;
 }
 
 /** The content of a journal entry. Steps are identified by name. */
@@ -78,6 +80,8 @@ export type Fact =
       /** Milliseconds that were left of the wait when its countdown was paused. */
       readonly left?: number;
       readonly paused?: boolean;
+      /** The run waits because the cluster's API does not answer. */
+      readonly outage?: true;
     }
   | { readonly is: "obliged"; readonly obligation: Obligation }
   | { readonly is: "cleared"; readonly kind: Obligation["kind"] }

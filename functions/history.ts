@@ -19,8 +19,8 @@ export interface History {
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
   cutAgo(machine: string): Promise<number | undefined>;
-  /** How long ago this was, in milliseconds, for a time in ISO 8601. */
-  ago(at: string): number;
+  /** The time on the runtime's clock. Use it only inside a step, so that a resumed run sees the same value. */
+  now(): number;
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
   loss(machine: string): Promise<{ readonly incident: string; readonly openedAt: string } | undefined>;
   /**
@@ -49,7 +49,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       const { cut } = await ledger.of(machine);
       return cut && now() - Date.parse(cut.at);
     },
-    ago: (at) => now() - Date.parse(at),
+    now,
     async loss(machine) {
       const known = await incidents.of(machine);
       return known?.state === "open" ? { incident: known.id, openedAt: new Date(known.openedAt).toISOString() } : undefined;

@@ -48,8 +48,9 @@ export const precedence: Precedence = (by, holder) => {
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
   if (!isOrder(by)) return false;
-  // An order that cuts the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
-  if ((holder.function in answered || strength(by) > 0) && waitsForCluster(holder.entries)) return true;
+  // Switching the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
+  const switches = strength(by) > 0 || (by.function === "power-on" && tookAway(holder.entries) === undefined);
+  if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
   const waits = waitsFor(holder.entries) !== undefined;
   if (strength(by) === 0) return waits && (answered[by.function]?.includes(holder.function) ?? false);
   if (waits) return true;
@@ -88,7 +89,7 @@ function onlyWaits(entries: readonly Entry[]): boolean {
  */
 function waitsForCluster(entries: readonly Entry[]): boolean {
   const last = entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
-  return last?.is === "waiting" && last.left !== undefined;
+  return last?.is === "waiting" && (last.outage === true || last.left !== undefined);
 }
 
 /** Whether a run waits for a person, a guard or the cluster. */

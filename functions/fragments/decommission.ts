@@ -122,7 +122,7 @@ async function leaveSoonAfter(snapshot: Taken | undefined, name: string, leave: 
       ...leave,
       async before(signal) {
         // Snapshots of earlier versions do not say when they were taken.
-        if (at !== undefined && ports.history.ago(at) > oldMs) return { is: "done", seen: old };
+        if (at !== undefined && ports.history.now() - Date.parse(at) > oldMs) return { is: "done", seen: old };
         return (leave.before ?? leave.observe)(signal);
       },
     });

@@ -2,7 +2,7 @@ import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
 
-type Copying = Pick<Ports, "inventory" | "talos" | "snapshots">;
+type Copying = Pick<Ports, "inventory" | "talos" | "snapshots" | "history">;
 
 /** A snapshot of etcd that was stored and read back completely. */
 export interface Taken {
@@ -59,7 +59,7 @@ async function healthOf(machine: string, ports: Copying, signal: AbortSignal): P
 
 async function copy(from: string, ports: Copying, signal: AbortSignal) {
   // The time only makes the name readable. If the step is repeated, the new snapshot gets a new name.
-  const at = new Date().toISOString().slice(0, 19).replaceAll(":", "-");
+  const at = new Date(ports.history.now()).toISOString().slice(0, 19).replaceAll(":", "-");
   const name = `${ports.inventory.site}-${at}Z-${from}.db`;
   const { at: taken, bytes, sha256, where } = await ports.snapshots.store(name, ports.talos.of(from).etcd.snapshot(signal), signal);
   return { name, from, bytes, sha256, where, at: new Date(taken).toISOString() };

@@ -32,8 +32,9 @@ export function oldEtcdGuard(
     const { event, function: spec, machine, verb } = intent;
     const { oldEtcd } = await ledger.of(machine);
     if (!oldEtcd) return allow("it was not off during a restore of etcd");
+    // It waits before its first act too. Later it would hold the slot for control planes, and block the rebuild of the other machine.
     if (event.type === rebuildRequested.type || event.type === installRequested.type)
-      return verb === "power-on" ? undefined : allow("it is being rebuilt");
+      return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
     if (event.type === powerOnRequested.type && isNamedAgain(intent)) return allow("a person has confirmed that it may start");
     if (!spec.acts.includes("power-on")) return allow("it is not switched on");
     return refuse(

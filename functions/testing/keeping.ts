@@ -174,7 +174,7 @@ export function createFakeHistory(clock: Clock): FakeHistory {
     started: async (machine) => starts.get(machine),
     cutAgo: async () => undefined,
     repairs: async () => ({ done: 0, isSettled: true }),
-    ago: (at) => clock.now() - Date.parse(at),
+    now: () => clock.now(),
     rolledBack: async (machine) => rollbacks.filter((one) => one.machine === machine),
     drift: async (machine) => drifts.get(machine) ?? [],
   };

@@ -1,4 +1,7 @@
 import { expect, test } from "vitest";
+import powerOff from "#functions/power-off.ts";
+import powerOn from "#functions/power-on.ts";
+import rebuild from "#functions/rebuild.ts";
 import { cluster, endOf, inService, rebuilt } from "./clusters.ts";
 
 test("a drained machine that somebody uncordons during a freeze is not wiped under its new pods", async () => {
@@ -36,4 +39,26 @@ test("a machine that is no longer declared disposable is not wiped without a que
   expect(await endOf(rig, run)).toMatchObject({ status: "refused", reason: expect.stringContaining("no longer declared disposable") });
   expect(rig.box.did.wipe).toBe(0);
   await inService(rig);
+});
+
+test("power on does not wait for a rebuild that waits for the cluster, because the cluster may need that machine", async () => {
+  const rig = await cluster({ functions: [rebuild, powerOn, powerOff] });
+  await endOf(rig, await rig.say("power-off-requested", { machine: "cp-03" }));
+  rig.world.machine("cp-02").hang();
+  const run = await rig.say("rebuild-requested", { machine: "cp-03" });
+  await rig.clock.sleep(600_000);
+  expect(await endOf(rig, await rig.say("power-on-requested", { machine: "cp-03" }))).toMatchObject({ status: "ok" });
+  expect(await endOf(rig, run)).toMatchObject({ status: "superseded" });
+});
+
+test("power on does not wait for a rebuild that was agreed to, and that lost the cluster before its cordon", async () => {
+  const rig = await cluster({ functions: [rebuild, powerOn] });
+  const run = await rig.say("rebuild-requested", { machine: "cp-03" });
+  await rig.say("freeze-requested", { reason: "wait" });
+  await rig.answer(run, true);
+  await rig.clock.sleep(60_000);
+  for (const name of ["cp-02", "cp-03"]) rig.world.machine(name).press("off");
+  await rig.say("freeze-released", {});
+  await rig.clock.sleep(600_000);
+  expect(await endOf(rig, await rig.say("power-on-requested", { machine: "cp-03" }))).toMatchObject({ status: "ok" });
 });

@@ -50,7 +50,7 @@ test("neither a release nor a plain power on starts a member of the old cluster;
   expect((await rig.runtime.ledger.of("cp-02")).oldEtcd).toBeUndefined();
 });
 
-test("a rebuild does not start a member of the old cluster while another one is on", async () => {
+test("a rebuild does not start a member of the old cluster while another one is on, and lets that one be rebuilt first", async () => {
   const { rig, run } = await twoOldMembersOff();
   await rig.answer(run, true);
   await endOf(rig, run);
@@ -59,6 +59,8 @@ test("a rebuild does not start a member of the old cluster while another one is 
   await rig.answer(rebuilding, true);
   await rig.until("it waits", async () => (await rig.summary(rebuilding))?.reason?.includes("cp-03 is on, and has old etcd data too"));
   expect(rig.world.machine("cp-02").power()).toBe("off");
+  expect(await rebuilt(rig, "cp-03")).toMatchObject({ status: "ok" });
+  expect(await endOf(rig, rebuilding)).toMatchObject({ status: "ok" });
 });
 
 test("a confirmed power on that is cancelled before it acts leaves the machine marked", async () => {

@@ -207,6 +207,9 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
       const since = Math.max(last?.at ?? 0, excusedAt, listedAt, listedAt > (last?.at ?? 0) ? unseenAt : 0);
       if (!last || !["node-lost", "recover", "power-cycle"].includes(last.function) || observed.now() - since < 20 * minuteMs) continue;
       if ((observed.lastFaultAt.get(machine) ?? 0) > last.at || observed.wanted.get(machine)?.is === "off") continue;
+      // A person who has switched it off since knows that it is off.
+      const orders = [...observed.runs.values()].filter((run) => run.machine === machine && run.function === "power-off");
+      if (orders.some(({ ended = 0, failed }) => !failed && ended > last.at)) continue;
       if (askedAbout(machine, shown, last.at) === undefined)
         return `${machine} was cut by ${last.function} ${ago(observed.now() - last.at)} ago and is still off: nobody was asked`;
     }

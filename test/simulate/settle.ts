@@ -7,6 +7,7 @@ import {
   freezeReleased,
   holdReleased,
   powerCycle,
+  powerOffRequested,
   powerOnRequested,
   rebuildRequested,
   runCancelRequested,
@@ -69,6 +70,8 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   for (const run of runs) {
     if (run.status === "asking") await answer(scene, run, true);
     if (run.status === "parked") await reportOutcome(scene, run);
+    const [, other] = /Switch it off: lightsout power off (\S+)/.exec(run.reason ?? "") ?? [];
+    if (other && tenMinutes % 6 === 5) send(powerOffRequested.type, { machine: other, hard: true, confirm: other });
   }
   if (await createSettings(store).freeze()) send(freezeReleased.type, {});
   for (const { machine, quarantine } of await createLedger(store).all()) {
@@ -92,7 +95,9 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     if (id.startsWith("left/") && action && world.machine(machine).up())
       send(action === "on" ? powerOnRequested.type : powerCycle.type, { machine });
   }
-  const still = world.machines().filter(({ node, up }) => !up() || node.unschedulable || !node.exists);
+  const still = world
+    .machines()
+    .filter(({ name, node, up }) => !world.etcd.replaced.has(name) && (!up() || node.unschedulable || !node.exists));
   for (const { facts, press, up } of still) {
     if (facts.bmc || up()) continue;
     press("off");
@@ -100,8 +105,10 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   }
   const off = still.filter(({ facts, power }) => facts.bmc && power() === "off");
   for (const { name } of off) send(powerOnRequested.type, { machine: name });
-  const next = still[Math.floor(tenMinutes / 6) % Math.max(1, still.length)];
-  if (off.length > 0 || !next) return;
+  // Without the API, only a control plane is worth restarting.
+  const first = still.filter(({ facts, up }) => world.api.reachable || (facts.role === "control-plane" && !up()));
+  const next = first[Math.floor(tenMinutes / 6) % Math.max(1, first.length)];
+  if (!next || off.some((machine) => first.includes(machine))) return;
   for (const { run } of runs.filter(({ key }) => key === next.name)) send(runCancelRequested.type, { run });
   later(5, () => {
     // If the machine runs and is only cordoned, `power on` removes the cordon without a restart.

@@ -52,6 +52,7 @@ export const entry = component<Entry>()(
         until: z.number().exactOptional(),
         left: z.number().exactOptional().describe("milliseconds left of a paused wait"),
         paused: z.boolean().exactOptional(),
+        outage: z.literal(true).exactOptional().describe("it waits for the cluster's API"),
       }),
       fact("obliged", { obligation }),
       fact("cleared", { kind: obligation.shape.kind }),

@@ -42,6 +42,7 @@ export const verdict = component<Verdict>()(
       quarantine: z.boolean().exactOptional(),
       about: z.array(z.string()).exactOptional().describe("with `ask`: each thing that an approval covers; default the reason"),
       behind: z.string().exactOptional().describe("with `wait`: the run whose end is waited for"),
+      outage: z.literal(true).exactOptional().describe("with `wait`: the guard needs the cluster's API, which does not answer"),
     })
     .describe("one guard's answer, asked before an act"),
 );

@@ -7,7 +7,7 @@ import type { Act, ActOutcome, Observation } from "../function.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { RunEnd } from "./control.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
-import { deadline, limited, pauseOf } from "./waits.ts";
+import { deadline, isOutage, limited, pauseOf } from "./waits.ts";
 
 interface Times {
   readonly settleMs: number;
@@ -263,7 +263,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
     if (act.within !== undefined) {
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;
-    } else if (act.patient) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`);
+    } else if (act.patient) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`, seen.outage);
     else if (clock.mono() >= end && looks >= fewestLooks)
       return park(
         context,
@@ -278,16 +278,17 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
 }
 
 /** Records once what the run waits for. This time does not count as working time. */
-async function noteWait(context: RunContext, step: string, reason: string): Promise<void> {
+async function noteWait(context: RunContext, step: string, reason: string, outage?: true): Promise<void> {
   const last = context.journal.entries.at(-1);
-  if (last?.is !== "waiting" || last.step !== step) await context.journal.append({ is: "waiting", step, reason, paused: true });
+  if (last?.is === "waiting" && last.step === step && last.outage === outage) return;
+  await context.journal.append({ is: "waiting", step, reason, paused: true, ...(outage && { outage }) });
 }
 
-async function observe(context: RunContext, look: Act["observe"], times: Times): Promise<Observation> {
+async function observe(context: RunContext, look: Act["observe"], times: Times): Promise<Observation & { readonly outage?: true }> {
   try {
     return await context.runtime.slots.with(context.spec.on.lane, () => limited(context, times.timeoutMs, look));
   } catch (error) {
-    return { is: "cannot-tell", seen: explain(error) };
+    return { is: "cannot-tell", seen: explain(error), ...(isOutage(error) && { outage: true }) };
   }
 }
 

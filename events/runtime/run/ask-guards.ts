@@ -4,7 +4,7 @@ import type { RunContext } from "../context.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
 import { decide, overtaken } from "./approve.ts";
 import { RunEnd } from "./control.ts";
-import { pauseOf } from "./waits.ts";
+import { isOutage, pauseOf } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */
 const asks = "ask: ";
@@ -37,7 +37,7 @@ export function verdictOfError(guard: string, error: unknown): Verdict {
   if (error instanceof LightsoutError && error.code === "LO_UNKNOWN_MACHINE") return { guard, says: "refuse", quarantine: true, reason };
   // Waiting does not give a machine a capability that it lacks.
   if (error instanceof UnsupportedError) return { guard, says: "refuse", reason };
-  return { guard, says: "wait", reason: `it cannot be checked: ${reason}` };
+  return { guard, says: "wait", reason: `it cannot be checked: ${reason}`, ...(isOutage(error) && { outage: true }) };
 }
 
 /** Asks every guard. If a guard throws, its verdict is that of `verdictOfError`. */
@@ -116,7 +116,8 @@ export async function judge(
     return undefined;
   }
   const last = journal.entries.at(-1);
-  if (last?.is !== "waiting" || last.reason !== reason) await journal.append({ is: "waiting", step, reason, paused: true });
+  if (last?.is !== "waiting" || last.reason !== reason)
+    await journal.append({ is: "waiting", step, reason, paused: true, ...(held.outage && { outage: true }) });
   const before = journal.entries.findLastIndex((entry) => entry.is !== "waiting" || entry.step !== step);
   const pause = pauseOf(context, journal.entries[before + 1]?.at ?? runtime.clock.now(), recheckMs);
   const { behind, guard } = held;

@@ -237,7 +237,8 @@ async function waitsForCluster(context: RunContext, step: string, error: unknown
   const away = outage(context, error);
   if (away === undefined) return false;
   const last = context.journal.entries.at(-1);
-  if (last?.is !== "waiting" || last.step !== step) await context.journal.append({ is: "waiting", step, reason: away, paused: true });
+  if (last?.is !== "waiting" || last.step !== step)
+    await context.journal.append({ is: "waiting", step, reason: away, paused: true, outage: true });
   else if (context.runtime.clock.now() - last.at > outageMs) throw error;
   return true;
 }

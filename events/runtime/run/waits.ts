@@ -81,12 +81,15 @@ export async function probeOnce<Result>(
   }
 }
 
+/** Whether an error says that the cluster's API does not answer. */
+export const isOutage = (error: unknown): boolean => error instanceof DeviceError && error.code === "LO_CLUSTER_UNREACHABLE";
+
 /**
  * Why the cluster is unreachable, if that is what the error says and the run has already acted. The run's waits are then paused, because a
  * machine that cannot be seen to return may well have returned. A run that has not acted yet may simply fail.
  */
 export function outage({ journal }: RunContext, error: unknown): string | undefined {
-  if (!(error instanceof DeviceError) || error.code !== "LO_CLUSTER_UNREACHABLE") return undefined;
+  if (!isOutage(error)) return undefined;
   return journal.entries.some(({ is }) => is === "intent" || is === "obliged" || is === "inherited") ? explain(error) : undefined;
 }
 
