@@ -3,7 +3,7 @@ import type { Clock } from "#events";
 /** At most this much lost time is made up, so a process that was stopped does not ask all BMCs at once. */
 const catchUpMs = 1000;
 /** Node reads 32 datagrams from a socket in one turn of its event loop, and a batch of BMCs sends about a hundred. */
-const turnsWhenLate = 6;
+const turnsWhenLate = 4;
 
 /**
  * Returns a function that waits until the next batch of BMCs may be asked: one batch in `everyMs` on average, also if timers fire late. A

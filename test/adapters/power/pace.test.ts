@@ -28,5 +28,5 @@ test("a process that was stopped asks at most twice as fast, and returns to its 
 });
 
 test("an overloaded process lets its event loop turn several times between two batches", async () => {
-  expect((await paced(() => 200)).turns).toBeGreaterThan(500);
+  expect((await paced(() => 200)).turns).toBeGreaterThan(300);
 });
