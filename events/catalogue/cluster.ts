@@ -13,7 +13,12 @@ export const bootstrapRequested = defineEvent("bootstrap-requested", {
 
 /** Start etcd on its first member: once in the life of a cluster, or again from a snapshot. */
 export const etcdBootstrapRequested = defineEvent("etcd-bootstrap-requested", {
-  schema: z.strictObject({ machine, snapshot: z.string().optional() }),
+  schema: z.strictObject({
+    machine,
+    snapshot: z.string().optional(),
+    /** The snapshot's checksum, the machine's uuid and serial, and the control planes that are off, as a person has agreed to them. */
+    agreed: z.strictObject({ sha256: z.string(), identity: z.string(), off: z.array(machine).optional() }).optional(),
+  }),
   key: (data) => data.machine,
 });
 

@@ -77,14 +77,14 @@ export async function takeOutOfService(
   step: Step,
   ports: Switching,
   hard: boolean,
-): Promise<{ readonly power: PowerStatus["state"]; readonly undone?: string }> {
+): Promise<{ readonly power: PowerStatus["state"]; readonly undone?: string; readonly isCordoned?: true }> {
   const power = await step.read("see that its BMC answers", async (signal) => (await ports.power.of(machine).state(signal)).state);
   const node = await step.read("find its Node", (signal) => nodeNow(machine, hard || power === "off", ports, signal));
   if (node === null) return { power };
   if (typeof node !== "string") return { power, undone: node.undone };
   await cordon(machine, step, ports, { unlessAway: hard });
   if (!hard) await drain(machine, step, ports);
-  return { power };
+  return { power, isCordoned: true };
 }
 
 async function nodeNow(
@@ -121,12 +121,20 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
   });
   if (report.left.length === 0) return;
   const ask = `${machine} still runs: ${report.left.join("; ")}. Stop them and continue?`;
+  const plan = { machine, left: report.left, ...(report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } }) };
+  await orBackInService(machine, step, ports, () => step.approve("go on with these pods", { ask, plan, within: "4h" }));
+}
+
+/**
+ * Does work that has not changed the machine yet if a person says no, or if what they agreed to is no longer true. Then the cordon of this
+ * run is removed, so that the machine serves again. A guard's refusal removes nothing: somebody holds the machine, or wants it off.
+ */
+export async function orBackInService<Result>(machine: string, step: Step, ports: Serving, work: () => Promise<Result>): Promise<Result> {
   try {
-    const plan = { machine, left: report.left, ...(report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } }) };
-    await step.approve("go on with these pods", { ask, plan, within: "4h" });
+    return await work();
   } catch (error) {
-    // The machine stays on, so it may serve again.
-    if (error instanceof DeniedError && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
+    const isCalledOff = error instanceof DeniedError || (error instanceof RefusedError && error.code !== "LO_GUARD");
+    if (isCalledOff && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
     throw error;
   }
 }
@@ -226,7 +234,7 @@ export async function untaint(machine: string, step: Step, ports: Serving): Prom
 }
 
 /** Clears what earlier runs left on a machine that came back by itself, once it serves. What remains is reported to people. */
-export async function welcomeBack(machine: string, step: Step, ports: Switching & Pick<Ports, "netboot">): Promise<void> {
+export async function returnToService(machine: string, step: Step, ports: Switching & Pick<Ports, "netboot">): Promise<void> {
   if (step.self.marks.length === 0 || !(await untilItServes(machine, step, ports, "5s"))) return;
   await clearNextStart(machine, step, ports);
   await untaint(machine, step, ports);

@@ -3,7 +3,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { EtcdMember, TalosMachines } from "#adapters/os/port.ts";
 import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs } from "#events";
 import { controlPlanesOf, type EtcdPicture, memberNameOf, pictureOf } from "../etcd-picture.ts";
-import { byOperator, isHardOrder, mayStopWork } from "../rules/acts.ts";
+import { byOperator, isHardOrder, isNamedAgain, mayStopWork } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
@@ -82,6 +82,8 @@ interface QuorumOptions {
 export function quorumGuard(options: QuorumOptions): Guard {
   const { inventory, runs } = options;
   const slot = createSlot("control-plane", options);
+  // Not the same slot: a run that had that one when etcd was lost keeps it until etcd is back.
+  const starting = createSlot("etcd-start", options);
 
   const judged = async (intent: ActIntent): Promise<Answer> => {
     const consent = isNamedAgain(intent);
@@ -101,7 +103,7 @@ export function quorumGuard(options: QuorumOptions): Guard {
     preview: async (intent) => (await exemption(intent, options)) ?? (await judged(intent)),
     async check(intent) {
       // Before its bootstrap etcd has no quorum to check. The slot keeps two runs from bootstrapping etcd at the same time.
-      if (intent.verb === "bootstrap") return (await oneAtATime(await slot.take(intent.run))) ?? allow("no other run is starting etcd");
+      if (intent.verb === "bootstrap") return (await oneAtATime(await starting.take(intent.run))) ?? allow("no other run is starting etcd");
       const exempt = await exemption(intent, options);
       if (exempt) return exempt;
       const holder = await slot.take(intent.run);
@@ -134,9 +136,6 @@ export function quorumGuard(options: QuorumOptions): Guard {
     );
   }
 }
-
-const isNamedAgain = (intent: ActIntent): boolean =>
-  byOperator(intent) !== undefined && (intent.event.data as { confirm?: string }).confirm === intent.machine;
 
 /**
  * The command with which a person can cut the power of a control plane although quorum is lost or unknown. Often that is what brings the

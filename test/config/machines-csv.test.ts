@@ -8,7 +8,7 @@ import { editorErrors } from "./editor.ts";
 
 const env = { PW: "hunter2" };
 
-/** A folder with a configuration whose machines stand in `machines.csv`. */
+/** A folder with a configuration whose machines are in `machines.csv`. */
 function site(yaml = "machines: ./machines.csv\n") {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-csv-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
@@ -95,7 +95,7 @@ a;2;TRUE;switch:1 pdu:2;redfish;a.bmc;op;\${env:PW};yes;siderolabs/intel-ucode s
         schematic: { extensions: ["siderolabs/i915", "siderolabs/intel-ucode"] },
       },
     });
-    expect(machine?.bmc?.password.reveal()).toBe("hunter2");
+    expect(machine?.bmc && "password" in machine.bmc && machine.bmc.password.reveal()).toBe("hunter2");
   });
 
   it("are refused all at once, each with line, column, value and what to do", () => {

@@ -88,7 +88,11 @@ async function everywhere({ spec, data, prepare }: Story, how: "crash" | "stop")
     spec,
     {
       world(clock, store) {
-        const controlPlanes = ["cp-01", machine, "cp-03"].map((name) => ({ name, role: "control-plane" as const, address: "10.0.0.2" }));
+        const controlPlanes = ["cp-01", machine, "cp-03"].map((name, index) => ({
+          name,
+          role: "control-plane" as const,
+          address: `10.0.0.${index + 1}`,
+        }));
         const world = createFakeWorld(clock, { machines: [...controlPlanes, "gpu-01"] });
         prepare(world);
         return { world, store };
@@ -111,7 +115,7 @@ async function check(story: Story, { world: scene, hit, reason, status }: Histor
     const { approve, apply, settle } = world.machine(name).did;
     expect(approve + apply + settle, where).toBe(0);
   }
-  // The wrong word would be to say that nobody knows: what was done can be read back.
+  // The outcome must not be unknown, because the change can be read back.
   expect(status, where).toBe("ok");
   expect(await story.done(scene), where).toBe(true);
   const ledger = await createLedger(store).of(machine);

@@ -2,8 +2,8 @@ import { expect, onTestFinished, test } from "vitest";
 import { openPlace } from "#test/chaos/site.ts";
 import { soak } from "./soak.ts";
 
-/** A moment of what `npm run soak` does for hours: too short to judge what grows, but not what is left over. */
-test("after a busy time, mended and answered, nothing is left in the world", { timeout: 600_000 }, async () => {
+/** A short run of `npm run soak`. It can find leftovers, but is too short to find growth. */
+test("nothing is left over after a busy time, when faults are removed and questions are answered", { timeout: 600_000 }, async () => {
   const place = await openPlace("embedded", { nats: "", newNats: "" });
   onTestFinished(() => place.close());
   const said: string[] = [];
