@@ -14,7 +14,10 @@ import { readSilentDisks } from "./silent-disks.ts";
 import { type Taken, takeSnapshot } from "./snapshot.ts";
 import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
 
-type Wiping = Pick<Ports, "inventory" | "power" | "cluster" | "os" | "talos" | "configs" | "history" | "netboot" | "snapshots" | "storage">;
+type Wiping = Pick<
+  Ports,
+  "inventory" | "power" | "cluster" | "os" | "talos" | "configs" | "history" | "netboot" | "snapshots" | "storage" | "restrictions"
+>;
 
 /**
  * Checks that the cluster can do without the machine. Storage must be healthy. If its pods do not fit elsewhere, a person may decide to go
@@ -56,6 +59,7 @@ export async function decommission(
   };
   const mayTakeDown = async (signal: AbortSignal) => {
     await demandAgreed(machine, disks, ports, signal);
+    await demandNoErrors(machine, ports);
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable)) return;
     const why = isDrained ? "is not cordoned, and may have new pods" : "was dead when a person agreed to wipe it, and serves again";

@@ -70,6 +70,7 @@ export async function installMachine(machine: string, found: Idle, agreed: DiskP
   const way = ports.netboot.way(machine);
   const condition = async (signal: AbortSignal) => {
     await demandAgreed(machine, agreed, ports, signal);
+    await demandNoErrors(machine, ports);
     if (found.is === "off" && found.profile.wipe === true) await demandNoMember(machine, ports, signal);
   };
   if (found.is === "off" && way.by !== "media") {

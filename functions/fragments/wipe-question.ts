@@ -6,7 +6,7 @@ import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
 import { findMember, type Member } from "./etcd.ts";
 
-type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs">;
+type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions">;
 
 /** What was found on a machine that is to be wiped. */
 export type Found = {
@@ -20,6 +20,8 @@ export type Found = {
   readonly member: Member;
   /** The version of Talos that it runs, if that is newer than the one to be installed. */
   readonly newer?: string;
+  /** It was off during a restore of etcd. */
+  readonly oldEtcd?: true;
 } & { readonly [key: string]: Json | undefined };
 
 /** Asks a person to approve a wipe, and returns what is on the machine after the approval. */
@@ -42,6 +44,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
     // An approval to wipe a dead machine does not cover workloads that it has started since.
     (shown.serves || !now.serves) &&
     (now.member === null || now.member.id === shown.member?.id) &&
+    (shown.oldEtcd === true || !now.oldEtcd) &&
     (now.newer === undefined || now.newer === shown.newer),
 });
 
@@ -64,6 +67,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     pods: pods.filter((pod) => !pod.daemonSet && !pod.mirror).map(podLine),
     member: await findMember(machine, ports, signal),
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
+    ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
   };
 }
 
@@ -86,20 +90,22 @@ const podsNamed = 8;
 
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person or the machine would get an older Talos.
+ * person, the machine would get an older Talos, or it has old etcd data.
  */
 async function askToWipe(machine: string, found: Found, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
-  const { disks, member, newer, pods } = found;
+  const { disks, member, newer, oldEtcd, pods } = found;
   const more = pods.length > podsNamed ? ` and ${pods.length - podsNamed} more` : "";
   const sentences = [
     `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`,
     newer !== undefined && `This version is older than ${newer}, which it runs now.`,
     disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
+    oldEtcd && "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/restore.md.",
     member && `Its etcd member ${member.id} will be removed.`,
     pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
   ];
   const ask = sentences.filter(Boolean).join(" ");
   const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }) };
-  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed: !disposable || newer !== undefined });
+  const needed = !disposable || newer !== undefined || oldEtcd === true;
+  await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
 }

@@ -62,3 +62,13 @@ test("power on does not wait for a rebuild that was agreed to, and that lost the
   await rig.clock.sleep(600_000);
   expect(await endOf(rig, await rig.say("power-on-requested", { machine: "cp-03" }))).toMatchObject({ status: "ok" });
 });
+
+test("a configuration that gets an error while the machine is off ends the rebuild before the wipe", async () => {
+  const rig = await cluster();
+  const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
+  await rig.answer(run, true);
+  await rig.until("it is off", () => rig.box.power() === "off");
+  rig.world.configs.wrong.set("gpu-02", [{ level: "error", path: "machine.network", message: "no address", fix: "Add one" }]);
+  expect(await endOf(rig, run)).toMatchObject({ status: "refused", reason: expect.stringContaining("no address") });
+  expect(rig.box.did.wipe).toBe(0);
+});
