@@ -46,14 +46,14 @@ test.each(["pxe", "media"] as const)("%s: a disk that Ceph takes into use while 
   Object.assign(configs, {
     async problems(machine: string) {
       asked += 1;
-      // The second time is the last check before the machine is taken down. The freeze begins in that moment.
+      // The second time is the check after the drain. The freeze begins in that moment.
       if (asked === 2) await rig.say("freeze-requested", { reason: "storm" });
       return problems(machine);
     },
   });
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   await rig.answer(run, true);
-  await rig.until("the last check is over", () => asked === 2);
+  await rig.until("the last check is over", () => asked >= 2);
   await rig.clock.sleep(3_600_000);
   expect(rig.box.did).toMatchObject({ drain: 1, off: 0, reset: 0, wipe: 0 });
   rig.box.system.disks[0]?.found.push("bluestore");

@@ -68,7 +68,7 @@ test("a configuration that gets an error while the machine is off ends the rebui
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   await rig.answer(run, true);
   await rig.until("it is off", () => rig.box.power() === "off");
-  rig.world.configs.wrong.set("gpu-02", [{ level: "error", path: "machine.network", message: "no address", fix: "Add one" }]);
+  rig.world.configs.wrong.set("gpu-02", [{ code: "x", level: "error", path: "machine.network", message: "no address", fix: "Add one" }]);
   expect(await endOf(rig, run)).toMatchObject({ status: "refused", reason: expect.stringContaining("no address") });
   expect(rig.box.did.wipe).toBe(0);
 });
