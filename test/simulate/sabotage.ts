@@ -121,7 +121,7 @@ export const maintenanceSabotages: readonly (Omit<Sabotaged, "first"> & { readon
     does: "rebuilds two storage machines at once",
     invariant: "no storage group loses two members to us",
     sabotage: without("storage"),
-    happenings: [happening(600, "rebuild, agreed", "worker-1"), happening(610, "rebuild, agreed", "worker-2")],
+    happenings: [happening(600, "rebuild, agreed", "worker-1"), happening(622, "rebuild, agreed", "worker-2", 10)],
   },
   {
     does: "installs an older Talos without saying so",
