@@ -91,6 +91,8 @@ export async function fleetStorm(options: { rounds: number; seed: number; say: (
   await worker.start();
   try {
     const names = [...fleet.hosts.keys()];
+    // At a first login, a damaged datagram cannot be told from a wrong password, and no second login is tried.
+    await Promise.allSettled(names.map((name) => fleet.powers.of(name).state()));
     const runs = new Set<string>();
     let events = 0;
     for (let round = 1; round <= rounds; round += 1) {

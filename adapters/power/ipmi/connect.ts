@@ -40,6 +40,8 @@ export interface ConnectOptions {
 export function createConnect(options: ConnectOptions): Connect {
   const { machine, host, port, login, role, timeouts, transport } = options;
   let known: CipherSuite | undefined = options.cipherSuite;
+  /** Whether the last login that the BMC answered was accepted. */
+  let wasAccepted = false;
 
   const fail = (operation: string, code: DeviceErrorCode, message: string, hint: string, cause?: unknown) =>
     new DeviceError(code, { target: machine, operation, effect: "none" }, `${host}:${port}: ${message}`, { hint, cause });
@@ -82,6 +84,11 @@ export function createConnect(options: ConnectOptions): Connect {
   const refuse = (operation: string, refused: SetupFailure): DeviceError | undefined => {
     switch (refused.failed) {
       case "auth":
+        // A damaged datagram looks like a wrong password. So credentials that have worked get a second try before all logins stop.
+        if (wasAccepted) {
+          wasAccepted = false;
+          return undefined;
+        }
         options.rejected();
         return fail(operation, "LO_BMC_AUTH", refused.why, refused.hint);
       case "privilege":
@@ -117,6 +124,7 @@ export function createConnect(options: ConnectOptions): Connect {
         const line = await transport.open(address, round > 0);
         const result = await attempt(line, suite, Math.max(role, privilege), waitMs, signal);
         if (!("failed" in result)) {
+          wasAccepted = true;
           if (await raise(operation, result, privilege, signal)) {
             known = suite;
             return result;

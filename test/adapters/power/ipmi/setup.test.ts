@@ -157,6 +157,20 @@ describe("credentials", () => {
     expect((await power.identity()).uuids.length).toBeGreaterThan(0);
   });
 
+  it.each([
+    [1, "on"],
+    [2, "LO_BMC_AUTH"],
+  ])("tries credentials that have worked a second time, and no third: %i damaged logins", async (times, expected) => {
+    let left = 0;
+    const pass: Pass = (datagram) => [isRakp2(datagram) && left-- > 0 ? damaged(datagram, 60) : datagram];
+    const { bmc, power } = await rigWith({ pass, power: { timeouts: { ...timeouts, setupTries: 3, idleMs: 20 } } });
+    await power.state();
+    await vi.waitFor(() => expect(bmc.sessions()).toBe(0), 10_000);
+    left = times;
+    expect(times === 1 ? (await power.state()).state : (await failure(power.state())).code).toBe(expected);
+    expect(left).toBeLessThanOrEqual(0);
+  });
+
   it("shows no secrets in errors or to an inspector", async () => {
     const { power } = await rigWith({ power: { password: "hunter2-wrong", kg: "kg-secret" } });
     const shown = inspect([await failure(power.state()), power], { depth: 20, showHidden: true });
