@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { HttpMethod, KubeConfig, RequestContext } from "@kubernetes/client-node";
 import type { Dispatcher } from "undici";
 import { LightsoutError } from "#events";
+import { HttpMethod, KubeConfig, RequestContext } from "./client-node.ts";
 
 /** Where the kubeconfig is: a file, or its text. `context` picks one of its contexts; default is its current one. */
 export interface KubeconfigSource {
