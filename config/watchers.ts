@@ -4,7 +4,7 @@ import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { watchArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
-import { watchTalos } from "#adapters/os/watcher.ts";
+import { watchPendingUpgrades, watchTalos } from "#adapters/os/watcher.ts";
 import { watchPower } from "#adapters/power/watcher.ts";
 import {
   type Incident,
@@ -69,6 +69,7 @@ export async function startWatchers(
     const { configs, inventory, talos } = ports;
     const names = () => inventory.machines().map(({ name }) => name);
     started(watchTalos({ talos, machines: names, runtime, configs, ...(lookMs && { everyMs: lookMs.talos }) }));
+    started(watchPendingUpgrades(talos, runtime));
   }
   if (arms) started(await watchArms({ arms, runtime, runs }));
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this

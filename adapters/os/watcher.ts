@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { explain, forEachConcurrently, type RuntimeContext, type Stop, spread, startPolling } from "#events";
+import { explain, forEachConcurrently, forgetMarks, type LedgerEntry, type RuntimeContext, type Stop, spread, startPolling } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
 
@@ -86,4 +86,25 @@ export function watchTalos(options: {
     );
 
   return startPolling(clock, round, spread(everyMs));
+}
+
+/**
+ * Deletes the mark `pending-upgrade` from the ledger when Talos has no upgrade pending any more: somebody has restarted the machine, or has
+ * rolled the upgrade back. On a machine without a BMC, no run would remove the mark.
+ */
+export function watchPendingUpgrades(talos: TalosMachines, runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture">): Stop {
+  const round = async (signal: AbortSignal) => {
+    const check = async ({ left, machine }: LedgerEntry) => {
+      if (left && !(await talos.of(machine).upgradePending(signal))) await forgetMarks(runtime, machine, ["pending-upgrade"], left.run);
+    };
+    const entries = [...(await runtime.picture.records<LedgerEntry>("ledger")).values()].map(({ value }) => value);
+    const marked = entries.filter(({ left }) => left?.obligations.some(({ kind }) => kind === "pending-upgrade"));
+    // The next round asks again where a machine or the store did not answer.
+    await forEachConcurrently(marked, atOnce, (entry) => check(entry).catch(() => undefined), signal);
+  };
+  return startPolling(
+    runtime.clock,
+    (signal) => round(signal).catch(() => undefined),
+    () => 600_000,
+  );
 }

@@ -121,17 +121,15 @@ const marked = (site: SiteRecords): Found[] =>
     const { obligations, run } = left;
     const half = obligations.find(({ kind }) => kind === "half-installed");
     // Only a restart shows which version the machine starts.
-    const action = obligations.some(({ kind }) => kind === "pending-upgrade") ? "cycle" : "on";
+    const restart = site.placeOf(machine)?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`;
+    const remedy = obligations.some(({ kind }) => kind === "pending-upgrade") ? restart : `lightsout power on ${machine}`;
     return {
       id: `left/${machine}`,
       severity: half ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} left it like this`,
       machines: [machine],
-      commands: [
-        ...(half ? [half.undo] : [`lightsout power ${action} ${machine}`, ...obligations.map(({ undo }) => undo)]),
-        `lightsout show ${run}`,
-      ],
+      commands: [...(half ? [half.undo] : [remedy, ...obligations.map(({ undo }) => undo)]), `lightsout show ${run}`],
     };
   });
 

@@ -1,4 +1,5 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import { watchPendingUpgrades } from "#adapters/os/watcher.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerOn from "#functions/power-on.ts";
 import rebuild from "#functions/rebuild.ts";
@@ -22,7 +23,7 @@ async function leaveUpgradePending(rig: Rig) {
   return box;
 }
 
-test("the command that the list names for a pending upgrade does not hide that upgrade", async () => {
+test("power on does not hide a pending upgrade", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
   const box = await leaveUpgradePending(rig);
   await rig.clock.sleep(60_000);
@@ -40,4 +41,17 @@ test("a pending upgrade that a person has started with a restart is no longer li
   await rig.clock.sleep(6 * 3_600_000);
   expect([box.system.running?.version, box.system.upgradePending]).toEqual(["v1.14.0", false]);
   expect((await rig.runtime.ledger.of("gpu-01")).left?.obligations.map(({ kind }) => kind) ?? []).not.toContain("pending-upgrade");
+});
+
+test("the mark stays while the upgrade is pending, and goes without any run when Talos has none pending", async () => {
+  const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
+  onTestFinished(watchPendingUpgrades(rig.world.ports.talos, rig.runtime));
+  const box = await leaveUpgradePending(rig);
+  const marks = async () => (await rig.runtime.ledger.of("gpu-01")).left?.obligations.map(({ kind }) => kind) ?? [];
+  await rig.clock.sleep(3_600_000);
+  expect(await marks()).toContain("pending-upgrade");
+  box.press("off");
+  box.press("on", 15_000);
+  await rig.clock.sleep(3_600_000);
+  expect(await marks()).not.toContain("pending-upgrade");
 });

@@ -98,8 +98,8 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   const still = world
     .machines()
     .filter(({ name, node, up }) => !world.etcd.replaced.has(name) && (!up() || node.unschedulable || !node.exists));
-  for (const { facts, press, up } of still) {
-    if (facts.bmc || up()) continue;
+  for (const { facts, name, press, up } of world.machines()) {
+    if (facts.bmc || (up() && !advised.includes(`talosctl -n ${name} reboot`))) continue;
     press("off");
     press("on", 3000);
   }
