@@ -52,7 +52,7 @@ export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, lastAct, openObligations, outcomeOf, tookAway, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
-export { canonical } from "./json.ts";
+export { canonical, isSameJson } from "./json.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, oldEtcdText, switchedOffBy } from "./ledger.ts";

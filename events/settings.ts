@@ -1,4 +1,4 @@
-import { canonical } from "./json.ts";
+import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import { decodeToken, type EventStore, encodeToken } from "./store.ts";
 
@@ -158,7 +158,7 @@ export function createSettings(store: EventStore): Settings {
       const known = new Map((await records.all()).filter(({ key }) => key.startsWith(nodeHolds)).map(({ key, value }) => [key, value]));
       for (const key of known.keys()) if (!wanted.has(key)) await records.change(key, () => null);
       for (const [key, hold] of wanted) {
-        if (canonical(known.get(key) ?? null) !== canonical(hold)) await records.change(key, () => hold);
+        if (!isSameJson(known.get(key) ?? null, hold)) await records.change(key, () => hold);
       }
     },
     async dropNodeHold(machine) {

@@ -78,9 +78,12 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
  */
 const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
 
+/** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
+const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+
 /** Whether a run waits for a person or for a timer. */
 function onlyWaits(entries: readonly Entry[]): boolean {
-  const last = entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+  const last = lastProgress(entries);
   return waitsFor(entries) !== undefined || (last?.is === "waiting" && !last.paused);
 }
 
@@ -88,13 +91,13 @@ function onlyWaits(entries: readonly Entry[]): boolean {
  * Whether a run waits until the cluster answers again, which may take up to a day. Meanwhile somebody may have switched its machine off.
  */
 function waitsForCluster(entries: readonly Entry[]): boolean {
-  const last = entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+  const last = lastProgress(entries);
   return last?.is === "waiting" && (last.outage === true || last.left !== undefined);
 }
 
 /** Whether a run waits for a person, a guard or the cluster. */
 function isHeldUp(entries: readonly Entry[]): boolean {
-  const last = entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+  const last = lastProgress(entries);
   return waitsFor(entries) !== undefined || waitsForCluster(entries) || (last?.is === "waiting" && last.paused === true);
 }
 

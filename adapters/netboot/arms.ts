@@ -1,6 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import { type Clock, canonical, encodeToken, type Json, type Kv, type KvEntry, LightsoutError, milliseconds, RefusedError } from "#events";
-import { type Arm, type Arms, type BootProfile, type Evidence, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
+import { type Clock, encodeToken, isSameJson, type Json, type Kv, type KvEntry, LightsoutError, milliseconds, RefusedError } from "#events";
+import { type Arm, type Arms, type Evidence, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
 import { checkProfile } from "./profile.ts";
 
 /** An arm as it is stored. */
@@ -57,7 +57,7 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
         if (now?.run !== run && isOpen(now)) throw armedByAnother(now);
         if (now?.run === run && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw spent(now);
-          if (isOpen(now) && !sameProfile(now.profile, profile)) throw armedByAnother(now);
+          if (isOpen(now) && !isSameJson(now.profile, profile)) throw armedByAnother(now);
           if (isOpen(now)) return { answer: undefined };
         }
         const expires = clock.now() + milliseconds(within);
@@ -139,8 +139,6 @@ const machineOf = (token: string) => Buffer.from(token.split(".")[0] ?? "", "bas
 const digestOf = (token: string) => createHash("sha256").update(token).digest("hex");
 const opens = ({ digest }: Stored, token: string): boolean =>
   digest !== undefined && timingSafeEqual(Buffer.from(digest), Buffer.from(digestOf(token)));
-
-const sameProfile = (a: BootProfile, b: BootProfile) => canonical(a) === canonical(b);
 
 function armedByAnother(now: Stored): RefusedError {
   const until = new Date(now.expires).toISOString();

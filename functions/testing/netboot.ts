@@ -7,7 +7,7 @@ import {
   type Stage,
   wipesAfterReading,
 } from "#adapters/netboot/port.ts";
-import { canonical, LightsoutError, milliseconds, RefusedError } from "#events";
+import { isSameJson, LightsoutError, milliseconds, RefusedError } from "#events";
 import type { FakeConfigs } from "./configs.ts";
 import type { Timeline } from "./timeline.ts";
 
@@ -63,7 +63,7 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
         if (now?.run !== run && isOpen(now)) throw refused("LO_ARMED", `it is armed already, by run ${now.run}`);
         if (now?.run === run && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw refused("LO_ARM_SPENT", `the arm of run ${run} is used up: it is ${now.state}`);
-          if (isOpen(now) && canonical(now.profile) === canonical(profile)) return;
+          if (isOpen(now) && isSameJson(now.profile, profile)) return;
           if (isOpen(now)) throw refused("LO_ARMED", `run ${run} has armed it for ${now.profile.kernel}`);
         }
         const expires = timeline.date() + milliseconds(within);
