@@ -47,7 +47,7 @@ const readOnly = async (bucket: Bucket, key: string): Promise<never> => {
   throw new TypeError(`${bucket}/${key} cannot be written through the picture of the fleet, which is read-only`);
 };
 
-const buckets: readonly Bucket[] = ["claims", "ledger", "incidents", "reservations", "runs", "settings", "seen", "attention"];
+const buckets: readonly Bucket[] = ["claims", "ledger", "incidents", "reservations", "runs", "settings", "seen", "attention", "capacity"];
 
 export function createFleetPicture(store: EventStore, clock: Clock): FleetPicture {
   const listeners = new Set<Parameters<FleetPicture["onChange"]>[0]>();

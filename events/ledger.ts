@@ -73,6 +73,8 @@ export function createLedger(store: EventStore): Ledger {
 export interface DesiredPower {
   /** Absent if nobody has ordered either. */
   readonly want?: "on" | "off";
+  /** Set with `want: "off"` if the machine only sleeps, so that whoever needs it may wake it. It stays set until a wake is proven. */
+  readonly asleep?: true;
   readonly why?: string;
   readonly by?: string;
   readonly since?: string;
@@ -113,8 +115,8 @@ export const isRevocable = (power: DesiredPower, event: string): boolean =>
   power.before !== undefined && (power.event === event || isRevocable(power.before, event));
 
 function split(entry: LedgerEntry): [Omit<LedgerEntry, keyof DesiredPower>, DesiredPower] {
-  const { want, why, by, since, event, partly, emitted, before, ...rest } = entry;
-  const power = { want, why, by, since, event, partly, emitted, before };
+  const { want, asleep, why, by, since, event, partly, emitted, before, ...rest } = entry;
+  const power = { want, asleep, why, by, since, event, partly, emitted, before };
   return [rest, Object.fromEntries(Object.entries(power).filter(([, value]) => value !== undefined))];
 }
 

@@ -59,6 +59,7 @@ export { createLedger, oldEtcdText, switchedOffBy } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
+export { createRecords } from "./records.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";

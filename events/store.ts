@@ -109,6 +109,7 @@ export type Bucket =
   | "arms"
   | "seen"
   | "attention"
+  | "capacity"
   | "inventory";
 
 export interface KvEntry {

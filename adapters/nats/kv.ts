@@ -23,6 +23,7 @@ export const BUCKETS: readonly Bucket[] = [
   "arms",
   "seen",
   "attention",
+  "capacity",
   "inventory",
 ];
 /** How long the marker of a deleted key is kept for watchers, in milliseconds. */

@@ -51,6 +51,7 @@ export {
   powerOnRequested,
 } from "./power.ts";
 export { machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
+export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
 export {
   componentUpgradeRequested,
   kubernetesUpgradeRequested,

@@ -1,0 +1,105 @@
+import type { Json, Stop } from "#events";
+
+/** What the cluster's scheduler sees: the pods that wait for a Node, and the room that each Node has. Failures are those of `Cluster`. */
+export interface Scheduling {
+  /** Watches pods, Nodes and devices. Calls `onChange` soon after `seen` has changed. Renewed leases are no change. */
+  watch(onChange: () => void): Promise<Stop>;
+  /** What the watch knows. `undefined` before it has read everything, and while the API does not answer. The same object until it changes. */
+  seen(): Load | undefined;
+  /** Reads one pod, `namespace/name`, from the API. Returns a sentence if it does not wait for a Node, and `undefined` if it does not exist. */
+  pod(name: string, signal?: AbortSignal): Promise<PendingPod | string | undefined>;
+  /** Whether a device matches a CEL selector. A selector that cannot be evaluated matches no device. */
+  selects(selector: string, device: Device): boolean;
+  /** Reads what must outlive the machine's Node object: labels, annotations, taints and provider id. `undefined` if there is no Node. */
+  saveNode(machine: string, signal?: AbortSignal): Promise<SavedNode | undefined>;
+  /** Deletes the Node if it is still the one that was saved. Idempotent. */
+  deleteNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
+  /**
+   * Creates the Node as it was saved, with its cordon and the cordon's owner. If a kubelet has registered a new Node meanwhile, adds the
+   * labels, annotations and taints that it lacks, and does not cordon it. Removes the taints of cluster-autoscaler, also from a Node that
+   * was never deleted. Idempotent.
+   */
+  restoreNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
+}
+
+/** A Node object without its status, and without what controllers assign anew. */
+export type SavedNode = { readonly uid: string; readonly object: Json };
+
+export interface Load {
+  /** Pods that the scheduler has found unschedulable. Without gated, expendable and nominated pods, and without those of DaemonSets. */
+  readonly pending: readonly PendingPod[];
+  /** By the name of the Node. An entry is the same object until it changes, and so is its template. */
+  readonly nodes: ReadonlyMap<string, NodeLoad>;
+}
+
+export interface NodeLoad {
+  readonly template: Template;
+  /** What is left of the template's room beside `pods`. */
+  readonly free: Room;
+  /** The pods that keep it awake: all but finished, expendable and mirror pods, and those of DaemonSets. */
+  readonly pods: readonly BoundPod[];
+  readonly ready: boolean;
+  readonly cordoned: boolean;
+  /** Set by the annotation `cluster-autoscaler.kubernetes.io/scale-down-disabled`. */
+  readonly staysAwake?: true;
+}
+
+/** What an empty Node offers. It is remembered while the machine sleeps. */
+export type Template = {
+  /** The name of the Node. */
+  readonly node: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** Without those that come and go with the Node's state, such as `node.kubernetes.io/*` and those of cluster-autoscaler. */
+  readonly taints: readonly Taint[];
+  readonly allocatable: Amounts;
+  /** `allocatable` without the share of DaemonSets and mirror pods, and the devices of its ResourceSlices. */
+  readonly room: Room;
+};
+
+/** By the name of the resource: cores, bytes or pieces. `pods` counts pods. */
+export type Amounts = Readonly<Record<string, number>>;
+export type Room = { readonly amounts: Amounts; readonly devices: readonly Device[] };
+export type Taint = { readonly key: string; readonly value: string; readonly effect: string };
+
+/** A device of a ResourceSlice (dynamic resource allocation). Attributes and capacity are as the API has them. */
+export type Device = { readonly driver: string; readonly name: string; readonly attributes: Json; readonly capacity: Json };
+
+export interface Pod {
+  /** `namespace/name`. */
+  readonly name: string;
+  /** `namespace/Kind/name`. The pods of a Deployment or a CronJob name that, and not their ReplicaSet or Job. */
+  readonly workload: string;
+  readonly shape: Shape;
+}
+
+export interface PendingPod extends Pod {
+  /** How long it must wait before it wakes a machine, if `cluster-autoscaler.kubernetes.io/pod-scale-up-delay` says so. */
+  readonly delayMs?: number;
+}
+
+export interface BoundPod extends Pod {
+  /** Why it may not be evicted to let its machine sleep. */
+  readonly unmovable?: string;
+}
+
+/** What a pod demands of a Node. */
+export interface Shape {
+  /** A digest of the rest. Pods with the same demands have the same id. */
+  readonly id: string;
+  /** With `pods: 1`. */
+  readonly requests: Amounts;
+  /** From its node selector, its required node affinity and its volumes. A Node must meet one term of each list. */
+  readonly selectors: readonly (readonly Term[])[];
+  readonly tolerations: readonly Toleration[];
+  /** From its ResourceClaims. A Node must have the devices for one request of each list. */
+  readonly devices: readonly (readonly DeviceRequest[])[];
+  /** Two such pods cannot share a Node, because of a host port or a required anti-affinity to each other. */
+  readonly onePerNode?: true;
+}
+
+/** A Node must meet all requirements of a term. The key `metadata.name` stands for its name. No Node meets an empty term. */
+export type Term = readonly { readonly key: string; readonly operator: string; readonly values: readonly string[] }[];
+/** An empty key or effect matches every one. Without a value, it matches every value. */
+export type Toleration = { readonly key: string; readonly value?: string; readonly effect: string };
+/** `selectors` are those of the DeviceClass and of the request. */
+export type DeviceRequest = { readonly deviceClass: string; readonly selectors: readonly string[]; readonly count: number | "all" };

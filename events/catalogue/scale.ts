@@ -1,0 +1,50 @@
+import { z } from "zod";
+import { defineEvent } from "../define-event.ts";
+import { type Duration, durationPattern, isDuration, milliseconds } from "../duration.ts";
+
+const awakeFor = z
+  .string()
+  .regex(durationPattern, "write a duration such as 30m or 2h")
+  .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<Duration>;
+
+/**
+ * Wake sleeping machines: one `machine`, `add` more of a `pool`, or as many as it takes `to` have that number awake. They stay awake `for`
+ * that long, by default an hour. A request replaces the earlier one with the same `cause`. Without a machine or a pool, it wakes what pending
+ * pods and the minimums of pools need.
+ */
+export const scaleUpRequested = defineEvent("scale-up-requested", {
+  origin: "external",
+  schema: z
+    .strictObject({
+      machine: z.string().min(1).optional(),
+      pool: z.string().min(1).optional(),
+      add: z.int().min(1).max(100_000).optional(),
+      to: z.int().min(0).max(100_000).optional(),
+      for: awakeFor.optional(),
+      cause: z.string().min(1).max(100).optional(),
+      reason: z.string().max(500).optional(),
+    })
+    .refine(({ machine, pool }) => machine === undefined || pool === undefined, "name a machine or a pool, not both")
+    .refine(
+      ({ add, pool, to }) => [add, to].filter((count) => count !== undefined).length === (pool === undefined ? 0 : 1),
+      "a pool needs either add or to, and these need a pool",
+    ),
+  key: () => "capacity",
+});
+
+/** Wake a sleeping machine and bring it into service. It stays awake `for` at least that long. A machine that a person wants off stays off. */
+export const wakeRequested = defineEvent("wake-requested", {
+  origin: "operator",
+  // Hundreds of wakes must not delay a person's order.
+  lane: "std",
+  schema: z.strictObject({ machine: z.string().min(1), for: awakeFor.optional(), reason: z.string().optional() }),
+  key: (data) => data.machine,
+});
+
+/** Put an empty machine to sleep. With `drain`, its pods are evicted first. Whoever needs the machine may wake it again. */
+export const sleepRequested = defineEvent("sleep-requested", {
+  origin: "operator",
+  lane: "std",
+  schema: z.strictObject({ machine: z.string().min(1), drain: z.boolean().default(false), reason: z.string().optional() }),
+  key: (data) => data.machine,
+});
