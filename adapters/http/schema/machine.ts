@@ -88,6 +88,7 @@ const desiredPower = component<DesiredPower>()(
   z
     .strictObject({
       want: want.exactOptional(),
+      asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
       why: text,
       by: text,
       since: text,
