@@ -23,7 +23,10 @@ import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
 import recoverEach from "#functions/recover-each.ts";
 import rollout from "#functions/rollout.ts";
+import scaleUp from "#functions/scale-up.ts";
+import sleep from "#functions/sleep.ts";
 import upgrade from "#functions/upgrade.ts";
+import wake from "#functions/wake.ts";
 import type { Config } from "./schema.ts";
 
 const builtinFunctions: readonly FunctionSpec[] = [
@@ -35,6 +38,9 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerCycle,
   drill,
   coldStart,
+  scaleUp,
+  wake,
+  sleep,
   rebuild,
   install,
   bootstrap,

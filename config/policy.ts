@@ -1,15 +1,31 @@
 import { milliseconds } from "#events";
 import type { StormLimits } from "#functions/guards/mod.ts";
-import type { Policy } from "#functions/policy.ts";
+import type { Policy, Scale } from "#functions/policy.ts";
+import { readCron } from "./cron.ts";
+import type { ScaleConfig } from "./schema/scale.ts";
 import type { Config } from "./schema.ts";
 
 /** The configured settings for functions that work on many machines. */
-export const policyOf = ({ upgrade, coldStart, drift, serving }: Config): Policy => ({
+export const policyOf = ({ upgrade, coldStart, drift, serving, scale, timezone }: Config): Policy => ({
   upgrade,
   coldStart,
   drift: { repair: drift.repair },
   serving,
+  scale: new Map(Object.entries(scale).map(([pool, written]) => [pool, scaleOf(written, timezone)])),
 });
+
+function scaleOf({ min, schedule, ...rest }: ScaleConfig, timezone: string): Scale {
+  const minimums = schedule.map((one) => {
+    const times = readCron(one.at, timezone);
+    // Finding these takes a millisecond, and the scaler asks many times a second.
+    let [last, next] = [0, 0];
+    return (now: number) => {
+      if (now < last || now >= next) [last, next] = [times?.last(now) ?? 0, times?.next(now) ?? Number.POSITIVE_INFINITY];
+      return now - last < milliseconds(one.for) ? one.min : 0;
+    };
+  });
+  return { ...rest, by: "lightsout", minAt: (now) => Math.max(min, ...minimums.map((at) => at(now))) };
+}
 
 /** The limits above which the network is the likely cause of lost machines. */
 export const stormLimits = ({ guards: { storm } }: Pick<Config, "guards">): StormLimits => ({

@@ -9,6 +9,7 @@ import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/ma
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
 import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
+import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
 import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
 import { present, type StoreConfig, store } from "./schema/store.ts";
@@ -70,6 +71,8 @@ export interface Config extends Policies {
   readonly grace: Duration;
   readonly guards: z.output<typeof guards>;
   readonly machines: readonly MachineConfig[];
+  /** The pools that scale, by name. */
+  readonly scale: Readonly<Record<string, ScaleConfig>>;
   /** How to log in to the Talos API. The other settings in `talos` are merged into the machines. */
   readonly talos?: { readonly talosconfig?: string; readonly context?: string };
   readonly netboot?: NetbootConfig;
@@ -151,6 +154,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
     return {
       ...rest,
       machines,
+      scale: Object.fromEntries(Object.entries(shared).flatMap(([name, { scale }]) => (scale ? [[name, scale]] : []))),
       ...present({ talos: site && login(site), netboot, snapshots, cni, functions, cluster: cluster && present(cluster) }),
     };
   });

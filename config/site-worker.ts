@@ -22,6 +22,7 @@ import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import { precedence } from "#functions/precedence.ts";
 import { createRestrictions } from "#functions/restrictions.ts";
+import { createCapacity } from "#functions/scaling/capacity.ts";
 import { withAttestations } from "./attested.ts";
 import { workerOn } from "./functions.ts";
 import { policyOf, stormLimits } from "./policy.ts";
@@ -29,7 +30,7 @@ import type { Config } from "./schema.ts";
 import { stopFile } from "./stop-file.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
-type WorldPorts = Omit<Ports, "inventory" | "childRuns" | "drills" | "restrictions" | "history" | "policy">;
+type WorldPorts = Omit<Ports, "inventory" | "childRuns" | "drills" | "restrictions" | "history" | "capacity" | "policy">;
 
 export interface SiteWorker {
   readonly worker: Worker;
@@ -68,6 +69,7 @@ export function createSiteWorker(
     drills: createDrills(settings, clock),
     restrictions: createRestrictions({ store, inventory, now: () => clock.now() }),
     history: createHistory(store, () => clock.now()),
+    capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: stopped }), { store, clock, needsDrills: drills }),
     policy: policyOf(config),
   };
   const stopped = stopFile(config);

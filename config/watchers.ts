@@ -18,6 +18,8 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
+import { findInCapacity } from "#functions/scaling/attention.ts";
+import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
 import { endingLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { watchAttested } from "./attested.ts";
@@ -61,6 +63,11 @@ export async function startWatchers(
     const graceMs = milliseconds(config.grace);
     started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
     started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
+    const stopScaler = await startScaler(runtime, ports);
+    if (stopScaler) {
+      started(stopScaler);
+      sources.capacity = async () => findInCapacity(await ports.capacity.fleet());
+    }
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
   started(watchPower({ power: ports.power, machines, runtime, ...(lookMs && { everyMs: lookMs.power }) }));

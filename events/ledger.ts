@@ -98,6 +98,25 @@ export function setDesired(entry: LedgerEntry, next: DesiredPower & { readonly e
   return { ...rest, ...next, ...(revocable ? { before: without(now, next.event, now.before ?? {}) } : {}) };
 }
 
+/** Replaces the desired power, whoever set it. */
+export const replaceDesired = (entry: LedgerEntry, next: DesiredPower): LedgerEntry => ({ ...split(entry)[0], ...next });
+
+/**
+ * Changes *asleep* to *on*, also where it is kept behind a later order that may be reverted. Any other desired power stays.
+ *
+ * @param sleep only if this run has set it
+ */
+export function endAsleep(entry: LedgerEntry, about: Pick<DesiredPower, "why" | "by" | "since" | "event">, sleep?: string): LedgerEntry {
+  const ended = (power: DesiredPower): DesiredPower => {
+    if (power.asleep && (sleep === undefined || power.event === sleep)) return { want: "on", emitted: true, ...about };
+    const before = power.before && ended(power.before);
+    return before && before !== power.before ? { ...power, before } : power;
+  };
+  const [rest, now] = split(entry);
+  const next = ended(now);
+  return next === now ? entry : { ...rest, ...next };
+}
+
 /** Reverts what the event has set: restores the previous value, unless a later event has set another one. */
 export function revertDesired(entry: LedgerEntry, event: string): LedgerEntry {
   const [rest, now] = split(entry);

@@ -55,7 +55,7 @@ export type { Json, StepResult } from "./json.ts";
 export { canonical, isSameJson } from "./json.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
-export { createLedger, oldEtcdText, switchedOffBy } from "./ledger.ts";
+export { createLedger, endAsleep, oldEtcdText, replaceDesired, switchedOffBy } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
@@ -85,6 +85,7 @@ export type {
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit } from "./runtime/permit.ts";
 export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
+export { createControl } from "./runtime/run/control.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export type { Accepted } from "./runtime/worker/accept.ts";

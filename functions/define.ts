@@ -13,6 +13,7 @@ import type { Drills } from "./drills.ts";
 import type { History } from "./history.ts";
 import type { Policy } from "./policy.ts";
 import type { MachineRestrictions } from "./restrictions.ts";
+import type { Capacity } from "./scaling/capacity.ts";
 
 /** What functions may use. A function gets only the ports that its `uses` names. */
 export interface Ports {
@@ -31,6 +32,7 @@ export interface Ports {
   readonly drills: Drills;
   readonly restrictions: MachineRestrictions;
   readonly history: History;
+  readonly capacity: Capacity;
   readonly policy: Policy;
 }
 

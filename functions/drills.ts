@@ -1,6 +1,6 @@
-import type { Inventory } from "#adapters/inventory/port.ts";
+import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
-import type { Clock, Drill, Settings } from "#events";
+import type { BmcIdentity, Clock, Drill, Settings } from "#events";
 
 /** Records the drills that machines have passed, and gives the time to measure them. */
 export interface Drills {
@@ -20,8 +20,11 @@ export async function hardwareOf(
   ports: { readonly inventory: Inventory; readonly power: Powers },
   signal?: AbortSignal,
 ): Promise<Readonly<Record<string, string>>> {
-  const { uuids, serial, firmware } = await ports.power.of(machine).identity(signal);
-  const { bmc } = ports.inventory.machine(machine);
+  return describeHardware(await ports.power.of(machine).identity(signal), ports.inventory.machine(machine).bmc);
+}
+
+/** Like `hardwareOf`, for an identity that was read before. */
+export function describeHardware({ uuids, serial, firmware }: BmcIdentity, bmc: Machine["bmc"]): Readonly<Record<string, string>> {
   const address = bmc && `${bmc.address}${bmc.port === undefined ? "" : `:${bmc.port}`}`;
   const parts = { uuid: uuids[0], serial, firmware, address };
   return Object.fromEntries(Object.entries(parts).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])));

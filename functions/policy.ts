@@ -20,4 +20,18 @@ export interface Policy {
   };
   /** Whether certificate requests of kubelets are approved if their machine confirms them, or only reported. */
   readonly serving: "approve" | "report";
+  /** The pools whose machines sleep when nobody needs them, by name. */
+  readonly scale: ReadonlyMap<string, Scale>;
+}
+
+/** How a pool scales. The keys are those of `scale:` in `lightsout.yaml`. */
+export interface Scale {
+  /** How many machines must be awake at this time, by `min` and the schedule. */
+  minAt(now: number): number;
+  readonly idle: Duration;
+  readonly airing: Duration;
+  readonly drain: boolean;
+  readonly node: "delete" | "keep";
+  /** Who decides when its machines wake and sleep. */
+  readonly by: "lightsout" | "autoscaler";
 }

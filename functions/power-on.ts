@@ -4,13 +4,14 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { stayOffSince, switchOn } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { restoreIfAsleep } from "./fragments/waking.ts";
 
 /** Switch a machine on and bring it back into service, and check that it serves. */
 export default defineFunction(
   {
     id: "power-on",
     on: powerOnRequested,
-    uses: ["inventory", "power", "cluster", "talos", "netboot", "history", "restrictions"],
+    uses: ["inventory", "power", "cluster", "talos", "netboot", "history", "restrictions", "policy", "capacity", "scheduling"],
     acts: ["power-on", "boot-once"],
     aim: "on",
     timeout: "3h",
@@ -18,6 +19,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { confirm, machine } = event.data;
     const before = await noteBefore(machine, step, ports, { unlessAway: true });
+    await restoreIfAsleep(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
     const result = await switchOn(machine, step, ports);

@@ -12,9 +12,9 @@ const clusterOnly = ["csr-approver", "drift-repair"];
  * based on newer facts.
  */
 const always: Readonly<Record<string, readonly string[]>> = {
-  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "drill", ...clusterOnly],
-  "power-on": ["power-off", "node-lost", "recover", ...clusterOnly],
-  "power-cycle": ["power-off", ...clusterOnly],
+  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "drill", "wake", "sleep", ...clusterOnly],
+  "power-on": ["power-off", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
+  "power-cycle": ["power-off", "wake", "sleep", ...clusterOnly],
   "node-lost": clusterOnly,
   recover: clusterOnly,
   rebuild: ["node-lost", "recover", ...clusterOnly],
@@ -22,6 +22,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
+  wake: clusterOnly,
   "etcd-bootstrap": ["power-on", ...clusterOnly],
   "csr-approver": ["drift-repair"],
 };
@@ -44,6 +45,8 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
+  if (holder.function === "sleep" && by.function === "wake") return tookAway(holder.entries) === undefined;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);

@@ -29,20 +29,24 @@ export interface MachineRestrictions {
 }
 
 /** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */
-export function leftAlone({
-  annotated,
-  entry,
-  hold,
-}: {
-  readonly hold: Hold | undefined;
-  readonly annotated: string | undefined;
-  readonly entry: LedgerEntry | undefined;
-}): string | undefined {
+export function leftAlone(
+  {
+    annotated,
+    entry,
+    hold,
+  }: {
+    readonly hold: Hold | undefined;
+    readonly annotated: string | undefined;
+    readonly entry: LedgerEntry | undefined;
+  },
+  sleeper?: "may be woken",
+): string | undefined {
   if (hold) return holdText(hold);
   if (annotated !== undefined) return `its Node is annotated ${annotated}`;
   const { by = "somebody", oldEtcd, quarantine, want, why = "no reason given" } = entry ?? {};
   if (quarantine) return `quarantined since ${quarantine.since}: ${quarantine.reason}`;
   if (oldEtcd) return oldEtcdText(oldEtcd);
+  if (entry?.asleep) return sleeper ? undefined : "it is asleep";
   return want === "off" ? `${by} wants it off (${why})` : undefined;
 }
 

@@ -31,10 +31,12 @@ function createMarkCleanup(
     lookedAt = now;
     const missing = new Map<string, number>();
     const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
-    for (const { left, machine } of await ledger.all()) {
+    for (const { left, machine, want } of await ledger.all()) {
       // The Node of a machine that is not in the inventory is unknown.
       if (!left || !placeOf(machine)) continue;
       const node = nodeOf.get(machine);
+      // The Node of a sleeper comes back with its cordon.
+      if (!node && want === "off") continue;
       const present = { cordon: node && cordonedByUs(node, site) !== undefined, "out-of-service-taint": node?.outOfService };
       const gone = (["cordon", "out-of-service-taint"] as const).filter((kind) => {
         if (present[kind] || !left.obligations.some((mark) => mark.kind === kind)) return false;

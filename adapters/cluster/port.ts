@@ -159,6 +159,8 @@ export interface PodView {
   readonly daemonSet: boolean;
   readonly mirror: boolean;
   readonly phase: string;
+  /** Its priority is below -10, so it keeps no machine awake. */
+  readonly expendable?: true;
   /** Why the pod cannot be replaced elsewhere: no controller, node-local volumes, or labelled/annotated `lightsout.dev/pet=true`. */
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
   /** Why the pod could take its machine down: it uses GPUs, has access to the host, or is bound to this machine by name. */

@@ -3,6 +3,7 @@ import { choice, duration, flag, host, like, named, Refused, section, text, valu
 import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid } from "#events";
 import { mac } from "./address.ts";
 import { writtenBmc } from "./bmc.ts";
+import { scale } from "./scale.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
 
 const dns = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
@@ -69,7 +70,11 @@ export const machineDefaults = section({
 });
 
 /** One of `pools`: the values that its machines share. */
-export const pool = section({ ...kindOfMachine, ...ofMachineOrPool });
+export const pool = section({
+  ...kindOfMachine,
+  ...ofMachineOrPool,
+  scale: scale.optional().describe("Its machines sleep when nobody needs them, and wake for pending pods."),
+});
 
 /** `pools`, by name. */
 export const pools = named(dns, pool.prefault({}));

@@ -7,10 +7,13 @@ const awakeFor = z
   .regex(durationPattern, "write a duration such as 30m or 2h")
   .refine((text) => !isDuration(text) || milliseconds(text) <= milliseconds("7d"), "at most 7d") as unknown as z.ZodType<Duration>;
 
+/** Set if Lightsout has decided this itself. The run then checks that the reason still holds. */
+const planned = z.literal(true).optional();
+
 /**
  * Wake sleeping machines: one `machine`, `add` more of a `pool`, or as many as it takes `to` have that number awake. They stay awake `for`
  * that long, by default an hour. A request replaces the earlier one with the same `cause`. Without a machine or a pool, it wakes what pending
- * pods and the minimums of pools need.
+ * pods and the minimums of pools need; an operator may then name a `cause` that was stopped, to try it again.
  */
 export const scaleUpRequested = defineEvent("scale-up-requested", {
   origin: "external",
@@ -21,7 +24,7 @@ export const scaleUpRequested = defineEvent("scale-up-requested", {
       add: z.int().min(1).max(100_000).optional(),
       to: z.int().min(0).max(100_000).optional(),
       for: awakeFor.optional(),
-      cause: z.string().min(1).max(100).optional(),
+      cause: z.string().min(1).max(400).optional(),
       reason: z.string().max(500).optional(),
     })
     .refine(({ machine, pool }) => machine === undefined || pool === undefined, "name a machine or a pool, not both")
@@ -37,7 +40,7 @@ export const wakeRequested = defineEvent("wake-requested", {
   origin: "operator",
   // Hundreds of wakes must not delay a person's order.
   lane: "std",
-  schema: z.strictObject({ machine: z.string().min(1), for: awakeFor.optional(), reason: z.string().optional() }),
+  schema: z.strictObject({ machine: z.string().min(1), for: awakeFor.optional(), reason: z.string().optional(), planned }),
   key: (data) => data.machine,
 });
 
@@ -45,6 +48,6 @@ export const wakeRequested = defineEvent("wake-requested", {
 export const sleepRequested = defineEvent("sleep-requested", {
   origin: "operator",
   lane: "std",
-  schema: z.strictObject({ machine: z.string().min(1), drain: z.boolean().default(false), reason: z.string().optional() }),
+  schema: z.strictObject({ machine: z.string().min(1), drain: z.boolean().default(false), reason: z.string().optional(), planned }),
   key: (data) => data.machine,
 });

@@ -1,5 +1,6 @@
 import { type Act, type ActOutcome, LightsoutError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { type Condition, onlyIf } from "./agreed.ts";
 import { forfeitLeadership } from "./leadership.ts";
 import { forceOff, gracefulOff } from "./power.ts";
 import type { StartedSince } from "./restarted.ts";
@@ -18,8 +19,17 @@ export async function switchOff(machine: string, hard: boolean, step: Step, port
   await forfeitLeadership(machine, step, ports);
   const off = (act: Act) => step.act("power off", since ? unlessStarted(act, since) : act);
   if (hard) return await off(forceOff(machine, ports));
+  return await off(await shutdown(machine, step, ports));
+}
+
+/** Asks the operating system of a worker to shut down, if the condition still holds at that moment. */
+export async function shutDownIf(machine: string, step: Step, ports: Switching, condition: Condition): Promise<ActOutcome> {
+  return await step.act("power off", { ...onlyIf(condition, await shutdown(machine, step, ports)), patient: true });
+}
+
+async function shutdown(machine: string, step: Step, ports: Switching): Promise<Act> {
   const asked = await step.read("who can ask it to shut down", (signal) => channelOf(machine, ports, signal));
-  return await off(asked === "Talos" ? shutdownOs(machine, ports) : gracefulOff(machine, ports));
+  return asked === "Talos" ? shutdownOs(machine, ports) : gracefulOff(machine, ports);
 }
 
 const unlessStarted = (act: Act, since: StartedSince): Act => ({
@@ -34,7 +44,8 @@ const unlessStarted = (act: Act, since: StartedSince): Act => ({
 /** The Talos roles that may shut a machine down. */
 const roles = ["os:admin", "os:operator"];
 
-async function channelOf(machine: string, { talos }: Switching, signal: AbortSignal): Promise<"Talos" | "BMC"> {
+/** Whether Talos answers and would obey a request to shut down. */
+export async function channelOf(machine: string, { talos }: Switching, signal: AbortSignal): Promise<"Talos" | "BMC"> {
   try {
     if (!talos.credential().roles.some((role) => roles.includes(role))) return "BMC";
     return (await talos.of(machine).presence(signal)).is === "ours" ? "Talos" : "BMC";

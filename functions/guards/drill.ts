@@ -1,32 +1,36 @@
-import { DeviceError, type Settings, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
-import { hardwareOf } from "../drills.ts";
+import type { Inventory, Machine } from "#adapters/inventory/port.ts";
+import type { Powers } from "#adapters/power/port.ts";
+import { type BmcIdentity, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
+import { describeHardware } from "../drills.ts";
 
 /** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
 export async function drillLapsed(
   machine: string,
   settings: Settings,
-  ports: Pick<Ports, "inventory" | "power">,
+  ports: { readonly inventory: Inventory; readonly power: Powers },
 ): Promise<string | undefined> {
   const drill = await settings.drill(machine);
-  if (!drill && !ports.inventory.machine(machine).bmc) return "it has no BMC, so it can pass no drill";
-  if (!drill) return `it has not passed a drill: lightsout drill ${machine}`;
-  const { gpus } = ports.inventory.machine(machine);
-  if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${machine}`;
-  const now = await present(machine, ports);
-  const changed = Object.keys({ ...drill.hardware, ...now }).find((key) => now !== undefined && drill.hardware[key] !== now[key]);
-  if (changed === undefined) return undefined;
-  const was = drill.hardware[changed] ?? "unknown";
-  return `its ${changed} was ${was} at its drill, but is ${now?.[changed] ?? "unknown"} now: lightsout drill ${machine}`;
+  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)));
 }
 
 /**
- * The hardware as the BMC reports it now. `undefined` if the BMC does not answer, which does not prove a change: other guards decide what
- * may be done without a BMC.
+ * Like `drillLapsed`, for facts that are known.
+ *
+ * @param identity `undefined` if the BMC does not answer. That proves no change: other guards decide what may be done without a BMC
  */
-async function present(machine: string, ports: Pick<Ports, "inventory" | "power">): Promise<Readonly<Record<string, string>> | undefined> {
+export function whyLapsed({ bmc, gpus, name }: Machine, drill: Drill | undefined, identity: BmcIdentity | undefined): string | undefined {
+  if (!drill) return bmc ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
+  if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;
+  if (!identity) return undefined;
+  const now = describeHardware(identity, bmc);
+  const changed = Object.keys({ ...drill.hardware, ...now }).find((key) => drill.hardware[key] !== now[key]);
+  if (changed === undefined) return undefined;
+  return `its ${changed} was ${drill.hardware[changed] ?? "unknown"} at its drill, but is ${now[changed] ?? "unknown"} now: lightsout drill ${name}`;
+}
+
+async function identityNow(machine: string, power: Powers): Promise<BmcIdentity | undefined> {
   try {
-    return await hardwareOf(machine, ports);
+    return await power.of(machine).identity();
   } catch (error) {
     if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
     throw error;

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
-import { disrupts, isHardOrder } from "../rules/acts.ts";
+import { disrupts, isHardOrder, sleeps, wakes } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 import { allow, held, refuse, wait } from "./verdict.ts";
 
@@ -75,6 +75,10 @@ export function judgeLedger(
   if (quarantine && quarantine.run !== intent.run) {
     return refuse(`quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`);
   }
+  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
+  if (sleeps(intent) || (wakes(intent) && entry.asleep)) return allow("no person has ordered it on or off");
+  if (entry.asleep && want === "off" && intent.function.aim === "on")
+    return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`);
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
     return refuse(
       `${by ?? "somebody"} wants it ${want} (${why ?? "no reason given"}), but ${intent.function.id} would leave it ${intent.function.aim}`,

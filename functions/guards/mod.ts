@@ -5,6 +5,7 @@ import { againGuard } from "./again.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { cached } from "./cached.ts";
+import { capacityGuard } from "./capacity.ts";
 import { drillLapsed } from "./drill.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
@@ -103,6 +104,7 @@ export function createGuards(
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
     budgetGuard({ reservations, now }),
     burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
+    capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ inventory: ports.inventory, talos: ports.talos, node, reservations, runs, now }),

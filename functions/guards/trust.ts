@@ -1,6 +1,6 @@
 import type { Inventory, Trust } from "#adapters/inventory/port.ts";
 import type { Guard, Settings } from "#events";
-import { byOperator, disrupts } from "../rules/acts.ts";
+import { byOperator, disrupts, sleeps, wakes } from "../rules/acts.ts";
 import { allow, ask } from "./verdict.ts";
 
 /** The trust that was set: by an operator for the machine, else by an operator for its pool, else in the configuration. */
@@ -44,6 +44,7 @@ export function trustGuard(options: { settings: Settings; inventory: Inventory; 
       if (inForce === "auto") return allow(why);
       const person = byOperator(intent);
       if (person !== undefined) return allow(`${why}, and ${person} asked for it`);
+      if (sleeps(intent) || wakes(intent)) return allow(`${why}, and scale: in its pool is the order`);
       // A run that was allowed to power the machine off may power it on again.
       if (!intent.first && !disrupts(intent)) return allow(`${why}, and its run is under way`);
       return ask(`For ${machine}, ${why}`);

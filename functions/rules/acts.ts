@@ -1,4 +1,4 @@
-import { type ActIntent, isRecovery } from "#events";
+import { type ActIntent, isRecovery, sleepRequested, wakeRequested } from "#events";
 
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
@@ -6,6 +6,13 @@ export const byOperator = (intent: Pick<ActIntent, "event" | "function">): strin
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isRecovery(on.type);
+
+/** Whether the function puts a machine to sleep, or wakes one. */
+export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === sleepRequested.type;
+export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === wakeRequested.type;
+
+/** Whether Lightsout has decided on this wake or sleep by itself. */
+export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;
 
 /** Whether a person requested a hard power cut (`--hard`). Guards still ask the cluster's API, but do not need its answer. */
 export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): boolean =>

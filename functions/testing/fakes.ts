@@ -23,6 +23,7 @@ import {
   type FakeRestrictions,
   type FakeSnapshots,
   type FakeStorage,
+  noCapacity,
   noChildRuns,
 } from "./keeping.ts";
 import type { FakeMachine } from "./machine.ts";
@@ -195,6 +196,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       snapshots,
       storage,
       childRuns: noChildRuns,
+      capacity: noCapacity(clock),
       drills,
       restrictions,
       history,

@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import type { SnapshotRecord, Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import { type Clock, DeviceError, type Drill, LightsoutError } from "#events";
+import { type Clock, createMemoryStore, DeviceError, type Drill, LightsoutError } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
 import type { Drills } from "../drills.ts";
 import type { Drift, History } from "../history.ts";
 import type { Policy } from "../policy.ts";
 import type { MachineRestrictions } from "../restrictions.ts";
+import { type Capacity, createCapacity } from "../scaling/capacity.ts";
 import { isWholeSnapshot } from "./talos-etcd.ts";
 
 /** The store for snapshots of etcd in the fake world. Everything may be changed at any time. */
@@ -100,6 +101,7 @@ export const createFakePolicy = (): FakePolicy => ({
   coldStart: { pools: [], stagger: "10s" },
   drift: { repair: ["labels", "taints"] },
   serving: "approve",
+  scale: new Map(),
 });
 
 /** The passed drills, kept in memory. */
@@ -150,6 +152,17 @@ export const noChildRuns: ChildRuns = {
   isTurnOf: async () => true,
   idOf: () => "no run",
 };
+
+/** Scaling needs a worker too. */
+export const noCapacity = (clock: Clock): Capacity =>
+  createCapacity(
+    () => {
+      throw new LightsoutError("LO_CAPACITY_UNKNOWN", "nothing can be planned: the fake world has no worker", {
+        hint: "Give the worker's ports `capacity: createCapacity(…)`",
+      });
+    },
+    { store: createMemoryStore({ clock }), clock, needsDrills: false },
+  );
 
 /** What happened to the fake machines before. */
 export interface FakeHistory extends History {

@@ -1,4 +1,5 @@
 import { onTestFinished } from "vitest";
+import { findInCluster } from "#adapters/cluster/attention.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
 import {
   type Approvals,
@@ -24,11 +25,15 @@ import { createDrills } from "#functions/drills.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import nodeLost from "#functions/node-lost.ts";
+import type { Policy } from "#functions/policy.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
 import { precedence } from "#functions/precedence.ts";
 import { createRestrictions } from "#functions/restrictions.ts";
+import { findInCapacity } from "#functions/scaling/attention.ts";
+import { createCapacity } from "#functions/scaling/capacity.ts";
+import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
 import {
   createFakeTime,
@@ -64,6 +69,7 @@ export interface Rig {
   readonly world: FakeWorld;
   readonly clock: FakeClock;
   readonly worker: Worker;
+  readonly ports: Ports;
   readonly runtime: RuntimeContext;
   /** Set to a path to have a STOP file. */
   stopFile: string | undefined;
@@ -85,12 +91,19 @@ export interface Rig {
 
 /** A Lightsout with fake ports and fake time. It has every guard, and by default `node-lost` and the power functions. */
 export async function startRig(
-  options: FakeWorldOptions & { watch?: boolean; drills?: boolean; functions?: readonly FunctionSpec[]; approvals?: Approvals },
+  options: FakeWorldOptions & {
+    watch?: boolean;
+    drills?: boolean;
+    functions?: readonly FunctionSpec[];
+    approvals?: Approvals;
+    policy?: Partial<Policy>;
+  },
 ): Promise<Rig> {
   const time = createFakeTime();
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   const world = createFakeWorld(clock, options);
+  Object.assign(world.policy, options.policy);
   const { functions = builtin } = options;
   const functionOf = ({ type }: EventDefinition): string => {
     const found = functions.find((spec) => spec.on.type === type);
@@ -105,9 +118,14 @@ export async function startRig(
     drills,
     restrictions,
     history: createHistory(store, () => clock.now()),
+    capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: () => rig.stopFile }), {
+      store,
+      clock,
+      needsDrills: options.drills ?? false,
+    }),
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };
-  const worker = createWorker({
+  const worker: Worker = createWorker({
     site: "test",
     store,
     clock,
@@ -125,7 +143,12 @@ export async function startRig(
     stops.push(await watchCluster({ cluster, runtime, runs, graceMs: 40_000 }));
     stops.push(await cluster.watch(createStormKeeper({ runtime, inventory, limits: storm })));
     const placeOf = (machine: string) => (inventory.has(machine) ? inventory.machine(machine) : undefined);
-    stops.push(keepAttention({ runtime, placeOf, sources: {}, own: () => [] }));
+    const stopScaler = await startScaler(runtime, ports);
+    if (stopScaler) stops.push(stopScaler);
+    const capacity = async () => findInCapacity(await ports.capacity.fleet());
+    const inCluster = findInCluster({ runtime, placeOf });
+    if (stopScaler) stops.push(await cluster.watch(inCluster.saw));
+    stops.push(keepAttention({ runtime, placeOf, sources: stopScaler ? { capacity, cluster: inCluster.find } : {}, own: () => [] }));
   }
   stops.push(
     () => worker.stop(),
@@ -141,6 +164,7 @@ export async function startRig(
     world,
     clock,
     worker,
+    ports,
     runtime,
     stopFile: undefined,
     async say(type, data, { actor = "alice", id, origin = "operator" } = {}) {

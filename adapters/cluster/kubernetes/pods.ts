@@ -73,6 +73,7 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     daemonSet,
     mirror,
     phase,
+    ...(Number(field(pod, "spec", "priority")) < -10 && { expendable: true }),
     ...(irreplaceable === undefined ? {} : { irreplaceable }),
     ...(risk === undefined ? {} : { risk }),
     toleratesOutOfService: items(field(pod, "spec", "tolerations")).some(coversOutOfService),

@@ -1,0 +1,37 @@
+import { z } from "zod";
+import { choice, duration, flag, section, whole } from "#adapters/values.ts";
+import { type Duration, milliseconds } from "#events";
+import { cron } from "./schedule.ts";
+
+const count = whole(0, 100_000);
+
+const between = (least: Duration, most: Duration) =>
+  duration(most).refine((given) => milliseconds(given) >= milliseconds(least), {
+    message: `This is shorter than ${least}`,
+    params: { fix: `Write ${least} or more: every start wears the hardware` },
+  });
+
+/** `scale` of a pool. */
+export const scale = section({
+  min: count.prefault("0").describe("So many machines stay awake."),
+  idle: between("10m", "7d")
+    .prefault("10m")
+    .describe("How long a machine must be empty before it sleeps; never less than three of its boots."),
+  drain: flag.default(false).describe("Also puts a machine to sleep whose pods have room on other awake machines."),
+  node: choice(["delete", "keep"]).prefault("delete").describe("What becomes of the Node object while its machine sleeps."),
+  airing: between("1d", "300d")
+    .prefault("30d")
+    .describe("A machine that has slept so long is woken for an hour, to renew its certificates."),
+  schedule: z
+    .array(
+      section({
+        at: cron.describe("When it begins."),
+        for: duration("7d").describe("How long it lasts."),
+        min: count.describe("So many machines are awake meanwhile."),
+      }),
+    )
+    .default([])
+    .describe("Times with a higher minimum."),
+});
+
+export type ScaleConfig = z.output<typeof scale>;

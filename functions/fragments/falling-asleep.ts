@@ -1,0 +1,163 @@
+import type { SavedNode } from "#adapters/scheduling/port.ts";
+import { explain, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { whyNot } from "../rules/fit.ts";
+import { neverSleeps } from "../scaling/fleet.ts";
+import { placeOnServing } from "../scaling/up.ts";
+import { stillAttached } from "./detached.ts";
+import { isServing, uncordon } from "./service.ts";
+import { channelOf } from "./switch-off.ts";
+import { runningNow } from "./talos.ts";
+import { disturbancesOf, lineOf } from "./waking.ts";
+
+type Sleeping = Pick<Ports, "inventory" | "power" | "cluster" | "scheduling" | "talos" | "storage" | "policy" | "history" | "capacity">;
+
+/** `planned`: the scaler has asked for it, not a person. */
+type Order = { readonly machine: string; readonly drain: boolean; readonly planned?: true | undefined };
+
+/** The time at which a sleep began, and the boot that it ends. */
+type Began = { readonly at: number; readonly bootId: string };
+
+export const staysAwake = (machine: string, why: string, hint?: string) =>
+  new RefusedError(`${machine} stays awake: ${why}`, { ...(hint && { hint }) });
+
+/** Refuses a machine that must not sleep, or that could not be woken. */
+export async function demandMaySleep(
+  order: Order,
+  marks: readonly Obligation["kind"][],
+  ports: Sleeping,
+  signal: AbortSignal,
+): Promise<Began> {
+  const { machine, drain, planned } = order;
+  const facts = ports.inventory.machine(machine);
+  const mark = marks.find((kind) => kind !== "cordon");
+  const why =
+    neverSleeps(facts, ports.policy.scale.get(facts.pool)) ??
+    (mark && `an earlier run has left it with the mark ${mark}`) ??
+    (await ports.storage.nodes(signal)).get(facts.node) ??
+    (await ports.capacity.lacksDrill(machine));
+  if (why !== undefined) throw staysAwake(machine, why);
+  const node = await servingNode(machine, ports, signal);
+  if (node.unschedulable && !marks.includes("cordon")) {
+    throw staysAwake(machine, "somebody has cordoned it, so it could take no pods after a wake", `kubectl uncordon ${facts.node}`);
+  }
+  if (planned) {
+    // The event may have waited while the machine slept and woke again.
+    const { bootMs = 0, lately } = (await ports.capacity.of(machine)).learned;
+    if (ports.history.now() - (lately?.at(-1)?.at ?? 0) < 3 * bootMs) throw staysAwake(machine, "it was woken a moment ago");
+  }
+  if (!drain) await demandEmpty(machine, ports, signal);
+  return { at: ports.history.now(), bootId: node.bootID };
+}
+
+/** A machine that is on but does not serve is never switched off: somebody may be in its BIOS. */
+async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal) {
+  const [node, loss] = await Promise.all([ports.cluster.node(machine, signal), ports.history.loss(machine)]);
+  if (node && isServing(machine, node, ports) && !loss) return node;
+  throw new RefusedError(`${machine} is left as it is: its Node is not Ready with all its GPUs`, { hint: `lightsout why ${machine}` });
+}
+
+async function demandEmpty(machine: string, { cluster }: Sleeping, signal: AbortSignal): Promise<void> {
+  const pods = (await cluster.pods(machine, signal))
+    .filter(
+      ({ daemonSet, expendable, mirror, phase }) => !daemonSet && !mirror && !expendable && phase !== "Succeeded" && phase !== "Failed",
+    )
+    .map(({ name, namespace }) => `${namespace}/${name}`);
+  if (pods.length > 0) throw staysAwake(machine, `it runs ${listed(pods)}`, `To evict its pods: lightsout sleep ${machine} --drain`);
+}
+
+/** Refuses if the machine has a pod, has restarted, or if a cause has come for it since its sleep began. */
+export async function demandUnneeded({ machine, planned }: Order, began: Began, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const [node] = await Promise.all([servingNode(machine, ports, signal), demandEmpty(machine, ports, signal)]);
+  if (!node.unschedulable) throw staysAwake(machine, "somebody has uncordoned it");
+  if (node.bootID !== began.bootId) throw staysAwake(machine, "somebody has restarted it");
+  const [{ learned, planned: wake }, { demands, load, now, members }] = await Promise.all([
+    ports.capacity.of(machine),
+    ports.capacity.fleet(),
+  ]);
+  const never = neverSleeps(ports.inventory.machine(machine), members.get(machine)?.scale);
+  if (never !== undefined) throw staysAwake(machine, never);
+  if (wake && wake.servesSince === undefined) throw staysAwake(machine, `${listed(wake.causes)} needs it`);
+  const request = demands.values().find(({ request }) => request?.machine === machine && request.until > now);
+  if (request) throw staysAwake(machine, `${request.cause} needs it`);
+  if (!planned) return;
+  if (learned.keptAwake && learned.keptAwake.until > now) throw staysAwake(machine, learned.keptAwake.why);
+  const template = load?.nodes.get(node.name)?.template;
+  if (!load || !template) throw staysAwake(machine, "it is unknown whether pods wait for it");
+  // The scheduler could have put older pods there while the machine was idle.
+  const fresh = load.pending.filter(({ workload }) => (demands.get(workload)?.since ?? now) >= began.at);
+  const pod = fresh.find(({ shape }) => whyNot(shape, template, template.room, ports.scheduling.selects) === undefined);
+  if (pod) throw staysAwake(machine, `${pod.name} is pending, and fits on it`);
+}
+
+export async function demandDetached(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const attached = await stillAttached(machine, ports, signal);
+  if (attached !== undefined) throw staysAwake(machine, attached);
+}
+
+/** Evicts the machine's pods. Nobody is asked about a pod that stays: the machine stays awake instead. */
+export async function evict({ machine, planned }: Order, step: Step, ports: Sleeping): Promise<void> {
+  const drain = async (signal: AbortSignal) => {
+    if (planned) demandRoom(machine, ports);
+    const { evicted, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000 }, signal);
+    if (left.length > 0) throw staysAwake(machine, `it still runs ${listed(left.map(({ pod, why }) => `${pod} (${why})`))}`);
+    return evicted;
+  };
+  await step.run("drain", drain, { timeout: "11m", attempts: 2, guarded: true, planned: [] });
+}
+
+/** The machine may have got other pods since the scaler chose it. */
+function demandRoom(machine: string, { inventory, scheduling }: Sleeping): void {
+  const { node } = inventory.machine(machine);
+  const load = scheduling.seen();
+  if (!load) throw staysAwake(machine, "it is unknown whether other machines have room for its pods");
+  const pods = load.nodes.get(node)?.pods ?? [];
+  const placed = placeOnServing(pods, load, new Set([node]), scheduling.selects);
+  const pod = pods.find(({ name, unmovable }) => unmovable !== undefined || !placed.has(name));
+  if (pod) throw staysAwake(machine, `${pod.name} cannot move: ${pod.unmovable ?? "no other machine has room"}`);
+}
+
+/** Runs the work up to the shutdown. If it cannot go on, the machine serves again: nothing is wrong with it, so it is not quarantined. */
+export async function orStayAwake<Result>(machine: string, step: Step, ports: Sleeping, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    if (!(error instanceof LightsoutError)) throw error;
+    await uncordon(machine, step, ports);
+    throw error instanceof RefusedError ? error : staysAwake(machine, explain(error));
+  }
+}
+
+/** Saves what a wake needs, and writes *asleep*. Returns the saved Node. */
+export async function save(
+  machine: string,
+  about: Record<"run" | "why" | "by", string>,
+  ports: Sleeping,
+  signal: AbortSignal,
+): Promise<SavedNode> {
+  const [{ bootID, osImage }, node, channel, watts] = await Promise.all([
+    servingNode(machine, ports, signal),
+    ports.scheduling.saveNode(machine, signal),
+    channelOf(machine, ports, signal),
+    ports.power
+      .of(machine)
+      .powerReading(signal)
+      .catch(() => undefined),
+  ]);
+  if (!node) throw staysAwake(machine, "somebody has deleted its Node");
+  const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
+  if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
+  const system = running ? { version: running.version, schematic: running.schematic } : null;
+  await ports.capacity.fallAsleep(
+    machine,
+    { run: about.run, node, bootId: bootID, osImage, system },
+    { ...about, idleWatts: watts || undefined },
+  );
+  return node;
+}
+
+/** Notes what the BMC has logged until now, so that a wake can tell what has happened since. */
+export async function noteOff(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const log = await disturbancesOf(machine, ports, signal).catch(() => undefined);
+  await ports.capacity.noteOff(machine, log?.map(lineOf) ?? null);
+}

@@ -1,0 +1,164 @@
+import type { LogEntry } from "#adapters/power/port.ts";
+import { DeviceError, type EventDefinition, listed, nodeReady, RefusedError, type Step, TerminalError, UnsupportedError } from "#events";
+import type { Ports } from "../define.ts";
+import { bootPatience } from "../lost.ts";
+import type { Sleep } from "../scaling/records.ts";
+import type { Condition } from "./agreed.ts";
+import { isServing } from "./service.ts";
+import { runningNow } from "./talos.ts";
+
+type Waking = Pick<Ports, "inventory" | "power" | "cluster" | "scheduling" | "talos" | "capacity" | "history">;
+
+/** What was saved when the machine fell asleep; `null` if it is awake. Refuses a machine that is away for another reason. */
+export async function sleepOf(machine: string, ports: Waking, signal: AbortSignal): Promise<Sleep | null> {
+  const { entry, learned } = await ports.capacity.of(machine);
+  const hint = `To switch it on: lightsout power on ${machine}`;
+  if (entry.quarantine) {
+    throw new RefusedError(`${machine} is quarantined: ${entry.quarantine.reason}`, {
+      hint: `When it is safe: lightsout release ${machine}`,
+    });
+  }
+  if (entry.asleep && learned.sleep) return learned.sleep;
+  if (entry.want === "off") throw new RefusedError(`${machine} does not sleep: ${entry.by} wants it off (${entry.why})`, { hint });
+  if (isServing(machine, await ports.cluster.node(machine, signal), ports)) return null;
+  throw new RefusedError(`${machine} does not sleep, but it does not serve either`, { hint: `lightsout why ${machine}` });
+}
+
+/** The entries of the BMC's log about mains, starts, the button and the case. Empty for a BMC without a log. */
+export async function disturbancesOf(machine: string, { power }: Pick<Ports, "power">, signal: AbortSignal): Promise<LogEntry[]> {
+  try {
+    const log = await power.of(machine).eventLog({}, signal);
+    return log.filter(({ opened, power }) => opened || (power !== undefined && power !== "turned-off"));
+  } catch (error) {
+    if (error instanceof UnsupportedError) return [];
+    throw error;
+  }
+}
+
+export const lineOf = ({ at, message }: LogEntry): string => (at === undefined ? message : `${at} ${message}`);
+
+/** What has happened to the machine since it fell asleep. Empty if it is on, because then nothing is switched. */
+async function happenedTo(machine: string, ports: Waking, signal: AbortSignal): Promise<string[]> {
+  const { sleep } = (await ports.capacity.of(machine)).learned;
+  if (!sleep || (await ports.power.of(machine).state(signal)).state === "on") return [];
+  // Entries are compared, not their times: the clocks of BMCs are often wrong.
+  const known = sleep.off?.log && [...sleep.off.log];
+  const isNew = (entry: LogEntry) => {
+    if (!known) return !(Date.parse(entry.at ?? "") < sleep.at);
+    const index = known.indexOf(lineOf(entry));
+    if (index !== -1) known.splice(index, 1);
+    return index === -1;
+  };
+  const isAllowed = ({ power }: LogEntry) => ports.inventory.machine(machine).foundOff === "power-on" && power?.startsWith("ac-");
+  const logged = (await disturbancesOf(machine, ports, signal)).filter((entry) => isNew(entry) && !isAllowed(entry)).map(lineOf);
+  return [sleep.disturbed ?? [], logged].flat().filter((line) => !sleep.excused?.includes(line));
+}
+
+/**
+ * Asks a person about a sleeper that lost mains, or that somebody switched or opened. Returns a check that nothing more has happened, for
+ * the moment in which it is switched on.
+ */
+export async function askIfDisturbed(machine: string, step: Step, ports: Waking): Promise<Condition> {
+  const read = (signal: AbortSignal) => happenedTo(machine, ports, signal);
+  const happened = await step.read("see that nobody has touched it", read);
+  if (happened.length > 0) {
+    const ask = `Somebody may be working on ${machine}. While it slept: ${happened.slice(-3).join("; ")}. Wake it?`;
+    await step.approve("wake it all the same", { ask, plan: { machine, happened }, within: "24h" });
+    await step.run("remember the answer", () => ports.capacity.excuse(machine, happened));
+  }
+  const readAt = await step.run("note when it was untouched", () => (happened.length > 0 ? 0 : ports.history.now()));
+  return async (signal) => {
+    // A BMC may take seconds to read its log, and pods are waiting.
+    if (Math.abs(ports.history.now() - readAt) < 5000) return;
+    const [more] = await read(signal);
+    if (more !== undefined) throw new RefusedError(`somebody may be working on ${machine}: ${more}`, { hint: `lightsout wake ${machine}` });
+  };
+}
+
+/** Waits for the machine's turn, so that the inrush currents of many machines do not add up. */
+export async function untilItsTurn(step: Step, { capacity }: Pick<Ports, "capacity">): Promise<void> {
+  const inMs = await step.run("take a turn", () => capacity.takeTurn(), { guarded: true, planned: 0 });
+  if (inMs > 0) await step.sleep("let other machines start first", `${Math.ceil(inMs)}ms`);
+}
+
+/** Whether the planner would still choose to wake a machine, after this wake has waited for its turn, a guard or a person. */
+export async function isStillWanted(machine: string, run: string, ports: Waking): Promise<boolean> {
+  const { planned } = await ports.capacity.of(machine);
+  return planned?.run === run && (await ports.capacity.isNeeded(machine, planned));
+}
+
+/**
+ * Checks that the machine is what it was before it slept: Talos answers with the same version and schematic, and its Node is Ready with all
+ * GPUs and devices. It is never switched again if not.
+ *
+ * @param booted this run has switched it on, so its Node must show a new boot
+ */
+export async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
+  const { node: name, gpus } = ports.inventory.machine(machine);
+  const look = { every: "2s", within: bootPatience(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
+  const failed = (what: string, hint = "Look at its console") =>
+    new TerminalError(`${machine} is on, but ${what}`, {
+      hint: `${hint}. Then: lightsout release ${machine}, and lightsout power on ${machine}`,
+    });
+  const unproven = (now: string, before: string) =>
+    failed(`runs ${now} instead of ${before}`, "Check who upgraded it, or why Talos rolled back");
+  const { system } = sleep;
+  if (system) {
+    const isUp = async (signal: AbortSignal) => {
+      const { schematic, stage, version } = await runningNow(machine, ports, signal);
+      return stage === "running" && { version, schematic };
+    };
+    const now = await step.until("Talos answers", isUp, { ...look, planned: system });
+    if (!now) throw failed("its Talos has not started in time");
+    if (now.version !== system.version) throw unproven(now.version, system.version);
+    if (now.schematic !== system.schematic) throw unproven(`the schematic ${now.schematic}`, `${system.schematic}`);
+  }
+  const isReady = async (signal: AbortSignal) => {
+    const node = await ports.cluster.node(machine, signal);
+    return node?.ready === "true" && !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage };
+  };
+  const ready = await step.until("Node Ready", isReady, { ...look, planned: { bootID: "plan", osImage: sleep.osImage } });
+  if (!ready) throw failed("its Node is not Ready in time", `kubectl describe node ${name}`);
+  if (!system && ready.osImage !== sleep.osImage) throw unproven(ready.osImage, sleep.osImage);
+
+  const devices = await step.read(
+    "count its devices",
+    async () => (await ports.capacity.of(machine)).learned.template?.room.devices.length ?? 0,
+  );
+  const isWhole = async (signal: AbortSignal) => {
+    const node = await ports.cluster.node(machine, signal);
+    const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
+    return isServing(machine, node, ports) && offered >= devices && { gpus: node?.gpus.allocatable ?? 0, devices: offered };
+  };
+  if (await step.until("GPUs allocatable", isWhole, { every: "500ms", within: look.within, planned: { gpus, devices } })) return;
+  throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
+}
+
+/** Waits for the pods that the machine was woken for, and says which have come. */
+export async function untilPodsArrive(machine: string, step: Step, ports: Waking): Promise<string | undefined> {
+  const causes = await step.read("what it was woken for", async () => (await ports.capacity.of(machine)).planned?.causes ?? []);
+  const isAwaited = ({ workload }: { readonly workload: string }) => causes.includes(workload);
+  const arrived = async () => {
+    const load = ports.scheduling.seen();
+    const pods = load?.nodes.get(ports.inventory.machine(machine).node)?.pods.filter(isAwaited) ?? [];
+    return (pods.length > 0 || load?.pending.some(isAwaited) === false) && pods.map(({ name }) => name);
+  };
+  const pods = await step.until("its pods are there", arrived, { every: "1s", within: "30s", planned: [] });
+  if (!pods) return "it serves, but the scheduler has put none of the waiting pods on it";
+  return pods.length === 0 ? undefined : `it runs ${listed(pods)}`;
+}
+
+/**
+ * Restores the Node of a sleeper that a person switches on. It does not wait for a cluster that does not answer: the scaler restores the
+ * labels and taints later.
+ */
+export async function restoreIfAsleep(machine: string, step: Step, ports: Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling">) {
+  if (!ports.policy.scale.has(ports.inventory.machine(machine).pool)) return;
+  const saved = await step.read("see whether it slept", async () => (await ports.capacity.of(machine)).learned.sleep?.node ?? null);
+  if (!saved) return;
+  const restore = (signal: AbortSignal) =>
+    ports.scheduling.restoreNode(machine, saved, signal).catch((error: unknown) => {
+      if (!(error instanceof DeviceError)) throw error;
+    });
+  await step.run("restore its Node", restore, { guarded: true });
+}

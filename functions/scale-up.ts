@@ -1,0 +1,40 @@
+import { listed, milliseconds, RefusedError, scaleUpRequested, wakeRequested } from "#events";
+import { defineFunction } from "./define.ts";
+import { wakeStep } from "./scaling/planner.ts";
+import { airingCause, requestCause } from "./scaling/records.ts";
+
+/** Choose the sleeping machines that pending pods, minimums or a request need, and start a wake for each. It holds no machine. */
+export default defineFunction(
+  { id: "scale-up", on: scaleUpRequested, uses: ["capacity"], timeout: "4h" },
+  async ({ event, step, ports: { capacity } }) => {
+    const { machine, pool, cause: named, for: lasts = "1h" } = event.data;
+    const { run } = step.self;
+    const target = machine ?? pool;
+    const requested = target && requestCause(target, named, event.lsactor);
+    const cause = requested ?? named;
+    if (requested)
+      await step.run("record the request", () => capacity.request(requested, run, { ...event.data, forMs: milliseconds(lasts) }), {
+        attempts: 6,
+      });
+    if (cause && event.lsactor !== undefined) await step.run("a person asks, so try again", () => capacity.retry(cause));
+
+    const wakes = await step.run("choose machines", () => capacity.reserve(run, cause), { attempts: 6, planned: [] });
+    for (const { causes, machine, why } of wakes) {
+      const reason = causes.length === 0 ? why : `for ${listed(causes)}: ${why}`;
+      await step.emit(wakeStep(machine), wakeRequested, {
+        machine,
+        reason,
+        planned: true,
+        ...(causes.includes(airingCause) && { for: "1h" }),
+      });
+    }
+    if (!requested) return wakes.length === 0 ? "no machine needs to wake" : `wakes ${listed(wakes.map(({ machine }) => machine))}`;
+
+    const planned = { isMet: true, text: "planned" };
+    const outcome = await step.until("the machines serve", () => capacity.outcomeOf(requested), { every: "5s", within: "3h", planned });
+    if (outcome?.isMet) return outcome.text;
+    throw new RefusedError(outcome?.text ?? "the machines do not serve yet", {
+      hint: "The request stays in force: `lightsout capacity` shows it",
+    });
+  },
+);

@@ -1,0 +1,123 @@
+import type { Powers } from "#adapters/power/port.ts";
+import {
+  createLedger,
+  createRecords,
+  endAsleep,
+  type LedgerEntry,
+  milliseconds,
+  RefusedError,
+  type RuntimeContext,
+  replaceDesired,
+  type Watts,
+  wattsKey,
+} from "#events";
+import { drillLapsed } from "../guards/drill.ts";
+import { type Fleet, readFleet } from "./fleet.ts";
+import { createPlanner, type Planner, type PlannerSources } from "./planner.ts";
+import { createScaleRecords, dayMs, type Learned, type PlannedWake, type Sleep, savingOf, withKeptAwake, withTemplate } from "./records.ts";
+
+/** What the store knows about sleeping machines, and about the causes that wake them. Every change may be repeated. */
+export interface Capacity extends Planner {
+  /** Whether a machine must pass a drill before it sleeps. */
+  readonly needsDrills: boolean;
+  /** The fleet as it was last seen. */
+  fleet(): Promise<Fleet>;
+  /** Reads one machine from the store. */
+  of(machine: string): Promise<{ readonly entry: LedgerEntry; readonly learned: Learned; readonly planned: PlannedWake | undefined }>;
+  /** Why no drill proves that the machine can be woken. Asks its BMC. */
+  lacksDrill(machine: string): Promise<string | undefined>;
+  /** Remembers what a wake needs, then writes *asleep* into the ledger. Refuses if a person has given another order. */
+  fallAsleep(machine: string, sleep: Omit<Sleep, "at">, about: { why: string; by: string; idleWatts: number | undefined }): Promise<void>;
+  /** Notes that the machine is off now. */
+  noteOff(machine: string, log: readonly string[] | null): Promise<void>;
+  /** Notes that a person lets the machine wake although this has happened to it. */
+  excuse(machine: string, happened: readonly string[]): Promise<void>;
+  /** Takes the next turn to be switched on, and returns how many milliseconds away it is. */
+  takeTurn(): Promise<number>;
+  keepAwake(machine: string, forMs: number, why: string): Promise<void>;
+  /** Ends the machine's sleep, because it is proven to serve. */
+  wakeUp(machine: string, about: { run: string; why: string; by: string; bootMs: number | undefined }): Promise<void>;
+  /** Ends the sleep of a machine that another run, such as a rebuild, has brought into the cluster. Its Node gets back what was saved. */
+  adopt(machine: string): Promise<void>;
+}
+
+/** @param sourcesOf is first called when the worker exists, which needs this port */
+export function createCapacity(
+  sourcesOf: () => PlannerSources & { readonly runtime: RuntimeContext; readonly ports: { readonly power: Powers } },
+  { store, clock, needsDrills }: Pick<RuntimeContext, "clock" | "store"> & { readonly needsDrills: boolean },
+): Capacity {
+  const records = createScaleRecords(store);
+  const ledger = createLedger(store);
+  const since = () => new Date(clock.now()).toISOString();
+
+  const of: Capacity["of"] = async (machine) => {
+    const [entry, learned, { value }] = await Promise.all([ledger.of(machine), records.learned(machine), records.wakes()]);
+    return { entry, learned, planned: Object.hasOwn(value, machine) ? value[machine] : undefined };
+  };
+
+  const endSleep = async (machine: string, sleep: Sleep | undefined, causes: readonly string[], bootMs?: number) => {
+    const watts = (await store.kv.get("capacity", wattsKey(machine)))?.value as Watts | undefined;
+    const at = clock.now();
+    await records.learn(machine, (now) => {
+      if (!now.sleep || now.sleep.run !== sleep?.run) return {};
+      const saved = savingOf(now, watts?.standby, at - (bootMs ?? 0));
+      return {
+        ...{ sleep: undefined, backoff: undefined, wakes: (now.wakes ?? 0) + 1 },
+        lately: [...(now.lately ?? []).filter((wake) => at - wake.at < dayMs), { at, causes }],
+        ...(bootMs !== undefined && { bootMs }),
+        ...(saved !== undefined && { savedWh: (now.savedWh ?? 0) + saved }),
+      };
+    });
+  };
+
+  return {
+    ...createPlanner(sourcesOf, records),
+    needsDrills,
+    of,
+    fleet: () => readFleet(sourcesOf()),
+    lacksDrill: async (machine) => (needsDrills ? drillLapsed(machine, sourcesOf().runtime.settings, sourcesOf().ports) : undefined),
+    async fallAsleep(machine, sleep, { by, idleWatts, why }) {
+      const { inventory, scheduling } = sourcesOf().ports;
+      const template = scheduling.seen()?.nodes.get(inventory.machine(machine).node)?.template;
+      const at = clock.now();
+      await records.learn(machine, (now) => {
+        if (!template && !now.template) throw new RefusedError(`Lightsout has not seen what ${machine} offers, so no pod could wake it`);
+        return { ...withTemplate(now, template, at), sleep: { ...sleep, at }, idleWatts: idleWatts ?? now.idleWatts };
+      });
+      await ledger.change(machine, (now) => {
+        if (now.event === sleep.run) return now;
+        if (now.before || now.want === "off") throw new RefusedError(`${now.by} wants ${machine} ${now.want} (${now.why})`);
+        return replaceDesired(now, { want: "off", asleep: true, emitted: true, why, by, since: since(), event: sleep.run });
+      });
+    },
+    noteOff: (machine, log) => records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {})),
+    excuse: (machine, happened) =>
+      records.learn(machine, ({ sleep }) =>
+        sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},
+      ),
+    async takeTurn() {
+      const { inventory, policy } = sourcesOf().ports;
+      const [now, staggerMs] = [clock.now(), milliseconds(policy.coldStart.stagger)];
+      // A turn that is further away than all machines together was taken by a worker with a wrong clock.
+      const latest = now + staggerMs * inventory.machines().length;
+      const next = ({ at } = { at: 0 }) => ({ at: at > latest ? now + staggerMs : Math.max(now, at + staggerMs) });
+      return ((await createRecords<{ at: number }>(store.kv, "capacity").change("turn", next))?.at ?? now) - now;
+    },
+    keepAwake: (machine, forMs, why) => records.learn(machine, (now) => withKeptAwake(now, { until: clock.now() + forMs, why })),
+    async wakeUp(machine, { bootMs, by, run, why }) {
+      const { learned, planned } = await of(machine);
+      await ledger.change(machine, (now) => endAsleep(now, { why, by, since: since(), event: run }));
+      await endSleep(machine, learned.sleep, planned?.run === run ? planned.causes : [], bootMs);
+    },
+    async adopt(machine) {
+      const { ports, runtime } = sourcesOf();
+      // In this order, so that a sleep that begins meanwhile is not ended.
+      const { sleep } = await records.learned(machine);
+      if (!sleep || (await runtime.claims.holder(machine))) return;
+      const { before, want } = await ledger.of(machine);
+      if (want === "off" || before) return;
+      await ports.scheduling.restoreNode(machine, sleep.node);
+      await endSleep(machine, sleep, []);
+    },
+  };
+}

@@ -1,0 +1,101 @@
+import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts";
+import { type Clock, forEachConcurrently, isSameJson } from "#events";
+import { whyNot } from "../rules/fit.ts";
+import { type Fleet, isAwake, takesPods } from "./fleet.ts";
+import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "./records.ts";
+import { airingAt, type Plan } from "./up.ts";
+
+/** A cause must last this long before it wakes a machine. Meanwhile the other pods of a workload arrive, and are planned together. */
+const settleMs = 2000;
+/** How long the scheduler gets to use room that it has. It tries a pod again after 10 s at most. */
+const schedulerMs = 45_000;
+/** A planned wake is dropped if neither its planner nor its own run is seen for this long. */
+const orphanMs = 120_000;
+/** A cause that has failed is remembered this long, also while it has no pods: a CronJob comes again. */
+const rememberedMs = 30 * dayMs;
+
+/**
+ * Returns a function that says for how long each key has been given to it without a break. It counts on this process's monotonic clock, so
+ * it counts only what this process has seen.
+ */
+export function createAges<Key>(clock: Clock): (keys: Iterable<Key>) => (key: Key) => number {
+  let since = new Map<Key, number>();
+  return (keys) => {
+    const now = clock.mono();
+    since = new Map(Array.from(keys, (key) => [key, since.get(key) ?? now]));
+    return (key) => now - (since.get(key) ?? now);
+  };
+}
+
+/** Returns a function that keeps one record for each cause. That function returns in how many milliseconds the next cause has settled. */
+export function createDemandKeeper(records: ScaleRecords, clock: Clock, { selects }: Pick<Scheduling, "selects">) {
+  const [waiting, unused, planned] = [createAges<string>(clock), createAges<string>(clock), createAges<string>(clock)];
+
+  /** Ends the planned wakes that are over, and stops the causes that they did not help. */
+  const judgeWakes = async ({ members, now, open, wakes }: Fleet, pending: ReadonlyMap<string, readonly PendingPod[]>) => {
+    const over = Object.entries(wakes).filter(
+      ([, wake]) => wake.servesSince !== undefined || !(open.has(wake.run) || open.has(wake.planner)),
+    );
+    const age = planned(over.map(([, { run }]) => run));
+    for (const [machine, { causes, run, servesSince }] of over) {
+      if (age(run) < (servesSince === undefined ? orphanMs : schedulerMs)) continue;
+      const node = members.get(machine)?.node;
+      for (const cause of servesSince === undefined ? [] : causes) {
+        if (!takesPods(node) || node.pods.some(({ workload }) => workload === cause)) continue;
+        const shapes = new Map(pending.get(cause)?.map(({ shape }) => [shape.id, shape]));
+        if (!shapes.values().some((shape) => whyNot(shape, node.template, node.free, selects) === undefined)) continue;
+        const why = `${machine} was woken for it and has room, but the scheduler put none of its pods there`;
+        await records.changeDemand(cause, (demand) => demand && { ...demand, stopped: { at: now, why, shapes: [...shapes.keys()] } });
+      }
+      await records.changeWake(machine, run, () => undefined);
+    }
+  };
+
+  return async (fleet: Fleet, load: Load, { onServing }: Plan): Promise<number> => {
+    const { demands, members, now, pools } = fleet;
+    const pending = Map.groupBy(load.pending, ({ workload }) => workload);
+    const short = [...pools.values()].filter(
+      ({ members, scale }) => scale.by === "lightsout" && members.filter(isAwake).length < scale.minAt(now),
+    );
+    const others = [
+      ...short.map(({ name }) => minimumCause(name)),
+      ...(members.values().some((one) => airingAt(one) <= now) ? [airingCause] : []),
+    ];
+    const causes = [...load.pending, ...others.map((cause) => ({ name: cause, workload: cause, delayMs: 0 }))];
+    const age = waiting(causes.map(({ name }) => name));
+    const settlesIn = new Map<string, number>();
+    for (const { delayMs = 0, name, workload } of causes) {
+      settlesIn.set(workload, Math.min(Math.max(settleMs, delayMs) - age(name), settlesIn.get(workload) ?? Number.POSITIVE_INFINITY));
+    }
+    // While the number of its pending pods changes, the scheduler is still working on a workload.
+    const unmoved = (cause: string) => `${cause} ${pending.get(cause)?.length}`;
+    const unusedFor = unused([...pending].flatMap(([cause, pods]) => (pods.some(({ name }) => onServing.has(name)) ? unmoved(cause) : [])));
+    const waking = new Set(Object.values(fleet.wakes).flatMap((wake) => (wake.servesSince === undefined ? wake.causes : [])));
+
+    const nextOf = (cause: string, demand: Demand | undefined): Demand | undefined => {
+      if (!demand) return (settlesIn.get(cause) ?? 1) <= 0 ? { cause, since: now } : undefined;
+      if (demand.request && demand.request.until <= now) return undefined;
+      if (mayWakeAgain(demand, fleet, pending.get(cause))) return { ...demand, failed: undefined, stopped: undefined };
+      const isRemembered = (demand.stopped ?? demand.failed) && now - (demand.stopped?.at ?? demand.since) < rememberedMs;
+      if (!demand.request && !settlesIn.has(cause) && !waking.has(cause) && !isRemembered) return undefined;
+      return unusedFor(unmoved(cause)) >= schedulerMs ? { ...demand, refused: true } : demand;
+    };
+    const changed = [...new Set([...demands.keys(), ...settlesIn.keys()])].filter(
+      (cause) => nextOf(cause, demands.get(cause)) !== demands.get(cause),
+    );
+    await forEachConcurrently(changed, 16, (cause) =>
+      // If the record is newer than the picture, the next round judges it.
+      records.changeDemand(cause, (stored) => (isSameJson(stored, demands.get(cause)) ? nextOf(cause, stored) : stored)),
+    );
+    await judgeWakes(fleet, pending);
+    return settlesIn.values().reduce((soonest, ms) => (ms > 0 ? Math.min(soonest, ms) : soonest), Number.POSITIVE_INFINITY);
+  };
+}
+
+/** Whether the reason is over for which a cause was stopped: its pods or a template have changed, or a machine that had failed serves. */
+function mayWakeAgain({ failed = [], stopped }: Demand, { members }: Fleet, pods: readonly PendingPod[] = []): boolean {
+  if (!stopped) return false;
+  const { at, shapes } = stopped;
+  if (!shapes) return failed.some(({ machine }) => members.get(machine)?.state === "serving");
+  return pods.some(({ shape }) => !shapes.includes(shape.id)) || members.values().some(({ learned }) => (learned.templateAt ?? 0) > at);
+}

@@ -1,0 +1,118 @@
+import type { Load } from "#adapters/scheduling/port.ts";
+import { type Clock, explain, humanDuration, milliseconds } from "#events";
+import type { Ports } from "../define.ts";
+import { cached } from "../guards/cached.ts";
+import { whyLapsed } from "../guards/drill.ts";
+import { createAges } from "./demands.ts";
+import { type Fleet, isSleep, type Member, neverSleeps, waitsForPerson } from "./fleet.ts";
+import { wornBy } from "./records.ts";
+import { cheapestFirst, placeOnServing } from "./up.ts";
+
+/** Why a machine stays awake, or in how many milliseconds it falls asleep. */
+export type Verdict = { readonly stays: string } | { readonly inMs: number; readonly why: string; readonly drain: boolean };
+
+/** How many machines are drained for sleep together, and how many fall asleep together. */
+const mostAtOnce = 10;
+/** How often the machines to drain are chosen. It takes a placement for each of them. */
+const chooseEveryMs = 30_000;
+
+/** A sleep that is shorter than a few boots costs more than it saves. */
+export const idleMs = ({ bootMs, scale }: Member): number => Math.max(milliseconds(scale?.idle ?? "10m"), 3 * bootMs);
+
+/** How many more sleeps may begin now. */
+export const sleepsLeft = ({ members }: Fleet): number =>
+  Math.max(
+    0,
+    mostAtOnce - [...members.values()].filter(({ run }) => isSleep(run) && !waitsForPerson(run) && run?.guard === undefined).length,
+  );
+
+/**
+ * Returns a function that judges every serving machine of the pools that scale. It only proposes: `sleep` checks everything again.
+ *
+ * @param drills whether a machine needs a passed drill
+ */
+export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean) {
+  const unneeded = createAges<string>(clock);
+  // A slow answer must not delay the scaler, which also wakes machines. So each round uses the last answer.
+  let storage: ReadonlyMap<string, string> | string = new Map();
+  const readStorage = cached(
+    clock,
+    async () => {
+      storage = await ports.storage.nodes().catch((error: unknown) => `it is unknown whether it is a storage node: ${explain(error)}`);
+    },
+    5 * 60_000,
+  );
+  let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
+
+  const whyItStays = (member: Member, now: number): string | undefined => {
+    const { drill, learned, machine, node, observed, power, run, scale } = member;
+    const until = [learned.keptAwake, learned.backoff?.of === "sleep" ? learned.backoff : undefined].find((one) => one && one.until > now);
+    const reasons = [
+      neverSleeps(machine, scale),
+      typeof storage === "string" ? storage : storage.get(machine.node),
+      // With trust observe no drill can be run, and people want to see what sleep would save before they give more.
+      drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
+      scale?.by === "autoscaler" && "cluster-autoscaler decides when it sleeps",
+      member.restricted,
+      node?.staysAwake && "its Node is annotated scale-down-disabled",
+      run && `${run.function} (run ${run.run}) works on it`,
+      power?.silent && "its BMC does not answer, so nothing could wake it",
+      wornBy(learned, now),
+      until && `${until.why}, until ${new Date(until.until).toISOString()}`,
+    ];
+    return reasons.find((reason) => typeof reason === "string");
+  };
+
+  /** The machines whose pods all have room on machines that stay awake. Earlier choices come first, so that their time keeps counting. */
+  const chooseDrainable = (free: readonly Member[], { members }: Fleet, load: Load): Set<string> => {
+    const podsOf = ({ node }: Member) => node?.pods ?? [];
+    const going = [...free.filter((one) => podsOf(one).length === 0), ...members.values().filter(({ state }) => state === "leaving")];
+    const rank = (member: Member) => (drainable.names.has(member.name) ? 0 : podsOf(member).length);
+    const candidates = free
+      .filter((one) => one.scale?.drain && !one.observed && podsOf(one).length > 0 && podsOf(one).every(({ unmovable }) => !unmovable))
+      .toSorted((a, b) => rank(a) - rank(b) || b.name.localeCompare(a.name));
+    const names = new Set<string>();
+    for (const member of candidates.slice(0, 5 * mostAtOnce)) {
+      const pods = [...going, member].flatMap(podsOf);
+      const except = new Set([...going, member].map(({ machine }) => machine.node));
+      if (placeOnServing(pods, load, except, ports.scheduling.selects).size < pods.length) continue;
+      going.push(member);
+      if (names.add(member.name).size === mostAtOnce) break;
+    }
+    return names;
+  };
+
+  return (fleet: Fleet, load: Load): ReadonlyMap<string, Verdict> => {
+    void readStorage();
+    const verdicts = new Map<string, Verdict>();
+    const serving = [...fleet.members.values()].filter(({ scale, state }) => scale && state === "serving");
+    for (const member of serving) {
+      const stays = whyItStays(member, fleet.now);
+      if (stays !== undefined) verdicts.set(member.name, { stays });
+    }
+    const free = serving.filter(({ name }) => !verdicts.has(name));
+    if (clock.mono() - drainable.at >= chooseEveryMs) drainable = { at: clock.mono(), names: chooseDrainable(free, fleet, load) };
+    const isEmpty = ({ node }: Member) => node?.pods.length === 0;
+    const isUnneeded = (member: Member) => isEmpty(member) || drainable.names.has(member.name);
+    const age = unneeded(serving.filter(isUnneeded).map(({ name }) => name));
+    const inMs = (member: Member) => Math.max(0, idleMs(member) - age(member.name));
+    for (const { name } of free.filter((member) => !isUnneeded(member))) verdicts.set(name, { stays: "it runs pods" });
+
+    for (const { members, minimum, name } of fleet.pools.values()) {
+      const awake = members.filter(({ state }) => state === "serving");
+      // Machines that only would sleep come last, so that they keep no other one awake.
+      const idle = cheapestFirst(awake.filter((member) => !verdicts.has(member.name)))
+        .toReversed()
+        .toSorted((a, b) => Number(a.observed) - Number(b.observed) || Number(isEmpty(b)) - Number(isEmpty(a)) || inMs(a) - inMs(b));
+      for (const [index, member] of idle.entries()) {
+        const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(idleMs(member))}`;
+        const isSpare = index < awake.length - minimum;
+        verdicts.set(
+          member.name,
+          isSpare ? { inMs: inMs(member), why, drain: !isEmpty(member) } : { stays: `pool ${name} keeps ${minimum} awake` },
+        );
+      }
+    }
+    return verdicts;
+  };
+}

@@ -1,0 +1,189 @@
+import type { Inventory, Machine } from "#adapters/inventory/port.ts";
+import type { Load, NodeLoad, Scheduling } from "#adapters/scheduling/port.ts";
+import {
+  activeSettings,
+  covers,
+  createPause,
+  createRuns,
+  createSettings,
+  type Drill,
+  encodeToken,
+  type LedgerEntry,
+  milliseconds,
+  type PowerSeen,
+  powerKey,
+  type RunSummary,
+  type RuntimeContext,
+  sleepRequested,
+  type Watts,
+  wakeRequested,
+  wattsKey,
+} from "#events";
+import { trustNow } from "../guards/trust.ts";
+import type { Policy, Scale } from "../policy.ts";
+import { leftAlone } from "../restrictions.ts";
+import { annotationText } from "../rules/holds.ts";
+import { type Demand, isDemandKey, type Learned, learnedKey, type PlannedWake, type PlannedWakes, wakesKey } from "./records.ts";
+
+/**
+ * `returning`: a run other than a wake is bringing it back. `leaving`: a sleep has begun and can still be called off. `away`: it does not
+ * serve for another reason.
+ */
+export type MachineState = "serving" | "waking" | "returning" | "leaving" | "asleep" | "away";
+
+/** One machine, as the scaler and the planner see it. */
+export interface Member {
+  readonly name: string;
+  readonly machine: Machine;
+  /** Absent if its pool does not scale. */
+  readonly scale: Scale | undefined;
+  readonly state: MachineState;
+  readonly entry: LedgerEntry;
+  readonly learned: Learned;
+  readonly node: NodeLoad | undefined;
+  readonly power: PowerSeen | undefined;
+  readonly watts: Watts | undefined;
+  readonly drill: Drill | undefined;
+  /** As last measured by a wake or a drill, else as configured. */
+  readonly bootMs: number;
+  /** The open run that switches it; a wake, if there are several. */
+  readonly run: RunSummary | undefined;
+  readonly planned: PlannedWake | undefined;
+  /** Why it must be left as it is: a freeze, a hold, a quarantine, or a person's *off*. */
+  readonly restricted: string | undefined;
+  readonly observed: boolean;
+}
+
+/** All that scaling is decided on, at one moment. */
+export interface Fleet {
+  readonly now: number;
+  /** `undefined` while the cluster cannot be read. Then nothing is planned. */
+  readonly load: Load | undefined;
+  readonly members: ReadonlyMap<string, Member>;
+  readonly pools: ReadonlyMap<string, Pool>;
+  readonly demands: ReadonlyMap<string, Demand>;
+  readonly wakes: PlannedWakes;
+  /** The ids of all runs that have not ended. */
+  readonly open: ReadonlySet<string>;
+}
+
+/** A pool that scales. */
+export interface Pool {
+  readonly name: string;
+  readonly scale: Scale;
+  readonly members: readonly Member[];
+  /** How many machines must be awake now: by `min`, by a schedule, or on request. */
+  readonly minimum: number;
+}
+
+export interface FleetSources {
+  readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "specs">;
+  readonly ports: { readonly inventory: Inventory; readonly policy: Policy; readonly scheduling: Scheduling };
+  readonly stopFile: () => string | undefined;
+}
+
+/** Reads the fleet from memory. It asks no device and no API. */
+export async function readFleet({ runtime, ports, stopFile }: FleetSources, planned?: PlannedWakes): Promise<Fleet> {
+  const { clock, picture, specs } = runtime;
+  const { inventory, policy } = ports;
+  const store = await picture.read();
+  const [records, ledger, seen, set, open] = await Promise.all([
+    picture.records<unknown>("capacity"),
+    picture.records<LedgerEntry>("ledger"),
+    picture.records<PowerSeen>("seen"),
+    picture.records<unknown>("settings"),
+    createRuns(store).open(),
+  ]);
+  const [now, load, settings] = [clock.now(), ports.scheduling.seen(), createSettings(store)];
+  const { freeze, holds } = activeSettings(set, now);
+  const stop = stopFile();
+  const frozen = stop === undefined ? freeze && `frozen by ${freeze.by}: ${freeze.reason}` : `the STOP file ${stop} exists`;
+  const wakes = planned ?? ((records.get(wakesKey)?.value ?? {}) as PlannedWakes);
+  const aims = new Map(specs.map(({ aim, id }) => [id, aim]));
+  const runs = Map.groupBy(
+    open.filter((run) => aims.get(run.function) !== undefined),
+    ({ key }) => key,
+  );
+  const demands = new Map<string, Demand>();
+  for (const { key, value } of records.values()) if (isDemandKey(key)) demands.set((value as Demand).cause, value as Demand);
+
+  const members = new Map<string, Member>();
+  const pause = createPause();
+  for (const machine of inventory.machines()) {
+    const { name } = machine;
+    const scale = policy.scale.get(machine.pool);
+    const entry = ledger.get(encodeToken(name))?.value ?? { machine: name };
+    const learned = (records.get(learnedKey(name))?.value ?? { machine: name }) as Learned;
+    const [drill, nodeHold, trust] =
+      scale || entry.asleep
+        ? await Promise.all([settings.drill(name), settings.nodeHold(name), trustNow(name, settings, inventory, undefined), pause()])
+        : [];
+    const hold = holds.find((one) => covers(one, machine));
+    const run = runs.get(name)?.find(isWake) ?? runs.get(name)?.[0];
+    const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
+    const bootMs = learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime);
+    const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;
+    members.set(name, {
+      ...{ name, machine, scale, learned, drill, bootMs, ...facts },
+      state: stateOf(facts, returns),
+      power: seen.get(powerKey(name))?.value,
+      watts: records.get(wattsKey(name))?.value as Watts | undefined,
+      restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken"),
+      observed: trust?.set === "observe",
+    });
+  }
+  const byPool = Map.groupBy(members.values(), ({ machine }) => machine.pool);
+  const pools = [...policy.scale].map(([name, scale]): [string, Pool] => {
+    const requested = [...demands.values()].map(({ request }) =>
+      request?.pool === name && request.until > now ? (request.awake ?? 0) : 0,
+    );
+    return [name, { name, scale, members: byPool.get(name) ?? [], minimum: Math.max(scale.minAt(now), ...requested) }];
+  });
+  return { now, load, members, pools: new Map(pools), demands, wakes, open: new Set(open.map(({ run }) => run)) };
+}
+
+/** Pods wait for a machine that is being restarted, but only this much longer than its boot takes. */
+const returnMs = 10 * 60_000;
+
+const isWake = ({ event }: RunSummary): boolean => event.type === wakeRequested.type;
+export const isSleep = (run: RunSummary | undefined): boolean => run?.event.type === sleepRequested.type;
+export const waitsForPerson = (run: RunSummary | undefined): boolean => run?.status === "asking" || run?.status === "parked";
+export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?.ready === true && !node.cordoned;
+
+/** Whether the machine counts for its pool's minimum: it serves, or will soon. */
+export const isAwake = ({ state }: Member): boolean => state === "serving" || state === "waking" || state === "returning";
+
+function stateOf({ entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">, returns: boolean): MachineState {
+  if (entry.want === "off" && !entry.asleep) return "away";
+  const works = !waitsForPerson(run);
+  const serves = !entry.asleep && takesPods(node);
+  if (works && isSleep(run) && !entry.asleep && !planned) return "leaving";
+  if (serves) return "serving";
+  if (works && (planned || (run && isWake(run)))) return "waking";
+  if (works && returns && run?.guard === undefined) return "returning";
+  return entry.asleep ? "asleep" : "away";
+}
+
+/** Whether a sleeper was seen to go on after it had been seen off. */
+export const isSwitchedOn = ({ learned: { sleep }, power }: Member): boolean =>
+  power?.state === "on" && sleep?.off !== undefined && Date.parse(power.since ?? "") > sleep.off.at;
+
+/** Why a sleeping machine is not woken by itself now; `undefined` if it can be. */
+export function whyNotWoken(member: Member, now: number): string | undefined {
+  const { learned, node, observed, power, restricted, run } = member;
+  if (restricted !== undefined) return restricted;
+  if (observed) return "trust is observe";
+  if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) holds it: ${run.reason}`;
+  if (power?.silent) return `its BMC does not answer: ${power.silent.why}`;
+  if (isSwitchedOn(member) && !node?.ready) return "it is on, but its Node is not Ready: somebody may be working on it";
+  return learned.backoff?.of === "wake" && learned.backoff.until > now ? learned.backoff.why : undefined;
+}
+
+/** Why a machine never sleeps, by what is declared about it. */
+export function neverSleeps({ bmc, carriesLightsout, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
+  if (!scale) return `its pool ${pool} has no scale: in lightsout.yaml`;
+  if (role === "control-plane") return "it is a control plane";
+  if (pet) return "it is a pet";
+  if (carriesLightsout) return "it runs Lightsout";
+  return bmc ? undefined : "it has no BMC that could wake it";
+}

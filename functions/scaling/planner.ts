@@ -1,0 +1,148 @@
+import type { Cluster } from "#adapters/cluster/port.ts";
+import { type EventDefinition, isSameJson, LightsoutError, listed, RefusedError, type RuntimeContext, wakeRequested } from "#events";
+import type { ChildRuns } from "../child-runs.ts";
+import { type Fleet, type FleetSources, isAwake, readFleet, whyNotWoken } from "./fleet.ts";
+import { airingCause, type PlannedWake, type ScaleRecords, withKeptAwake } from "./records.ts";
+import { heldCauses, planWakes, type Wake } from "./up.ts";
+
+export interface Planner {
+  /** Records a request as the demand of its cause. Refuses one that no sleeping machine could ever meet. */
+  request(cause: string, run: string, request: Request): Promise<void>;
+  /** Lets a cause that was stopped wake machines again. */
+  retry(cause: string): Promise<void>;
+  /**
+   * Plans, and reserves the chosen machines for this run by compare-and-set. A run that has reserved some gets the same ones again.
+   *
+   * @param only plans for this cause alone
+   */
+  reserve(run: string, only?: string): Promise<readonly Wake[]>;
+  /** Whether a planned wake that has not switched its machine yet is still needed. */
+  isNeeded(machine: string, wake: PlannedWake): Promise<boolean>;
+  /** What has become of a request. `undefined` while machines are waking for it. */
+  outcomeOf(cause: string): Promise<{ readonly isMet: boolean; readonly text: string } | undefined>;
+}
+
+type Request = { readonly forMs: number } & Partial<
+  Record<"machine" | "pool", string | undefined> & Record<"add" | "to", number | undefined>
+>;
+
+export interface PlannerSources extends FleetSources {
+  readonly runtime: RuntimeContext;
+  readonly ports: FleetSources["ports"] & { readonly childRuns: ChildRuns; readonly cluster: Cluster };
+}
+
+/** The name of the step that starts a machine's wake. The id of that run follows from it. */
+export const wakeStep = (machine: string): string => `wake ${machine}`;
+
+/** Programs may send requests without a token, and each cause is a record. */
+const mostRequests = 1000;
+/** How often a planner tries while other workers change what it has read. */
+const attempts = 20;
+/** A plan that is younger than this is not checked again. */
+const freshMs = 5000;
+/** How many cordoned Nodes are read again before machines are woken in their place. */
+const mostRead = 20;
+
+export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRecords): Planner {
+  /** Whether the store and the cluster still say what the plan is based on. The picture may be a moment behind them. */
+  const isCurrent = async ({ demands, members }: Fleet, wakes: readonly Wake[], only: string | undefined): Promise<boolean> => {
+    const { ports, runtime } = sourcesOf();
+    const causes = new Set([...wakes.flatMap(({ causes }) => causes), ...(only === undefined ? [] : [only])]);
+    const cordoned =
+      wakes.length === 0 ? [] : [...members.values()].filter(({ node, state }) => state === "away" && node?.ready && node.cordoned);
+    const checks = await Promise.all([
+      ...[...causes].map(async (cause) => isSameJson(await records.demand(cause), demands.get(cause))),
+      ...wakes.map(async ({ machine }) => isSameJson(await runtime.ledger.of(machine), members.get(machine)?.entry)),
+      ...cordoned.slice(0, mostRead).map(async ({ name }) => (await ports.cluster.node(name))?.unschedulable !== false),
+    ]);
+    return checks.every(Boolean);
+  };
+
+  return {
+    async request(cause, run, { add = 0, forMs, machine, pool: named = "", to }) {
+      const { demands, load, members, now, pools } = await readFleet(sourcesOf());
+      const name = members.get(machine ?? "")?.machine.pool ?? named;
+      const pool = pools.get(name);
+      if (!pool) throw new RefusedError(`pool ${name} does not scale`, { hint: "Write scale: { min: 1 } in that pool of lightsout.yaml" });
+      if (pool.scale.by === "autoscaler") {
+        throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
+      }
+      if (!load) throw unseen();
+      if (!demands.has(cause) && [...demands.values()].filter(({ request }) => request).length >= mostRequests) {
+        throw new RefusedError(`${mostRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
+      }
+      const until = now + forMs;
+      const awake = Math.min(pool.members.length, to ?? pool.members.filter(isAwake).length + add);
+      const request = { run, until, ...(machine === undefined ? { pool: name, awake } : { machine }) };
+      await records.changeDemand(cause, (demand) => (demand?.request?.run === run ? demand : { cause, since: now, ...demand, request }));
+      if (machine !== undefined) await records.learn(machine, (learned) => withKeptAwake(learned, { until, why: `${cause} needs it` }));
+    },
+
+    retry: (cause) =>
+      records.changeDemand(cause, (demand) => {
+        if (demand) return { ...demand, failed: undefined, stopped: undefined };
+        throw new RefusedError(`no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
+      }),
+
+    async reserve(run, only) {
+      const { ports, runtime } = sourcesOf();
+      for (let attempt = 1; attempt <= attempts; attempt += 1) {
+        const { revision, value: planned } = await records.wakes();
+        const own = Object.entries(planned).filter(([, { planner }]) => planner === run);
+        if (own.length > 0) return own.map(([machine, { causes, why }]) => ({ machine, causes, why }));
+        const fleet = await readFleet(sourcesOf(), planned);
+        if (!fleet.load) throw unseen();
+        const { wakes } = planWakes(fleet, fleet.load, ports, only);
+        const added = wakes.map(({ machine, ...wake }): [string, PlannedWake] => [
+          machine,
+          { ...wake, planner: run, run: ports.childRuns.idOf(run, wakeStep(machine), wakeRequested as EventDefinition), at: fleet.now },
+        ]);
+        const write = () => records.replaceWakes({ ...planned, ...Object.fromEntries(added) }, revision);
+        if ((await isCurrent(fleet, wakes, only)) && (wakes.length === 0 || (await write()))) return wakes;
+        await runtime.clock.sleep(20 * attempt);
+      }
+      // The demands are stored, so the scaler plans for them again.
+      return [];
+    },
+
+    async isNeeded(machine, { at, causes }) {
+      const { ports, runtime } = sourcesOf();
+      if (causes.length === 0 || Math.abs(runtime.clock.now() - at) < freshMs) return true;
+      const fleet = await readFleet(sourcesOf());
+      const member = fleet.members.get(machine);
+      if (!fleet.load || !member) return true;
+      if (causes.includes(airingCause)) return ports.policy.quietUntil(fleet.now) === undefined;
+      // Plans as if this wake did not exist, and its machine were the only sleeper.
+      const members = new Map([...fleet.members].filter(([, { state }]) => state !== "asleep"));
+      members.set(machine, { ...member, state: "asleep", run: undefined, planned: undefined });
+      const pools = new Map(
+        [...fleet.pools].map(([name, pool]) => [name, { ...pool, members: pool.members.flatMap((one) => members.get(one.name) ?? []) }]),
+      );
+      return planWakes({ ...fleet, members, pools, wakes: {} }, fleet.load, ports).wakes.some((wake) => wake.machine === machine);
+    },
+
+    async outcomeOf(cause) {
+      const fleet = await readFleet(sourcesOf(), (await records.wakes()).value);
+      const { request } = (await records.demand(cause)) ?? {};
+      if (!request) return { isMet: true, text: "the request has ended" };
+      if (!fleet.load || !fleet.demands.has(cause)) return undefined;
+      const { awake = 1, machine, pool, until } = request;
+      const members = [...fleet.members.values()].filter((member) => member.name === machine || member.machine.pool === pool);
+      const serving = members.filter(({ state }) => state === "serving").map(({ name }) => name);
+      if (awake === 0) return { isMet: true, text: `${cause} keeps no machine awake any more` };
+      if (serving.length >= awake)
+        return { isMet: true, text: `awake: ${listed(serving)}. The request lasts until ${new Date(until).toISOString()}` };
+      const { vetoed, wakes } = planWakes(fleet, fleet.load, sourcesOf().ports, cause);
+      if (wakes.length > 0 || members.filter(isAwake).length > serving.length) return undefined;
+      const others = members
+        .filter(({ state }) => state !== "serving")
+        .map((one) => `${one.name} (${whyNotWoken(one, fleet.now) ?? vetoed.get(one.name) ?? "it does not sleep, and takes no pods"})`);
+      return { isMet: false, text: `only ${serving.length} of ${awake} are awake: ${heldCauses(fleet).get(cause) ?? listed(others)}` };
+    },
+  };
+}
+
+const unseen = () =>
+  new LightsoutError("LO_CAPACITY_UNKNOWN", "the cluster's pods and Nodes cannot be read, so nothing can be planned", {
+    hint: "lightsout doctor",
+  });

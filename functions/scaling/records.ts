@@ -1,0 +1,167 @@
+import type { SavedNode, Template } from "#adapters/scheduling/port.ts";
+import { createRecords, type EventStore, encodeToken, isSameJson, stableId } from "#events";
+
+// All times in these records are milliseconds since the epoch.
+
+/** What Lightsout has learned about a machine of a pool that scales. */
+export type Learned = {
+  readonly machine: string;
+  /** What its Node offered when it last served, and when that last changed. */
+  readonly template?: Template;
+  readonly templateAt?: number;
+  /** From power on until it served, at its last wake. */
+  readonly bootMs?: number;
+  /** What it drew while it was empty, before its last sleep. */
+  readonly idleWatts?: number | undefined;
+  /** Set from before its shutdown until it serves again. */
+  readonly sleep?: Sleep | undefined;
+  /** The sums of all sleeps that have ended. */
+  readonly wakes?: number;
+  readonly savedWh?: number;
+  /** Its wakes in the last day. */
+  readonly lately?: readonly { readonly at: number; readonly causes: readonly string[] }[];
+  /** It does not fall asleep by itself before then. */
+  readonly keptAwake?: Until | undefined;
+  /** Its last wake or sleep did not succeed, so the next one does not start by itself before then. */
+  readonly backoff?: (Until & { readonly of: "wake" | "sleep" }) | undefined;
+  /** The scaler's last verdict on an awake machine: why it stays awake, or when it falls asleep. */
+  readonly stays?: string | undefined;
+  readonly sleepsAt?: number | undefined;
+  /** With trust `observe`: the times in which it would have slept. The last one may have no end yet. */
+  readonly wouldSleep?: readonly WouldSleep[] | undefined;
+};
+
+type Until = { readonly until: number; readonly why: string };
+
+export type Sleep = {
+  readonly run: string;
+  readonly at: number;
+  readonly node: SavedNode;
+  readonly bootId: string;
+  readonly osImage: string;
+  /** What Talos ran; `null` if Lightsout cannot ask Talos. */
+  readonly system: { readonly version: string; readonly schematic: string | null } | null;
+  /** When it was seen off, and what its BMC had logged about mains, buttons and its case by then; `null` if the log could not be read. */
+  readonly off?: { readonly at: number; readonly log: readonly string[] | null };
+  /** What was seen to happen to it that Lightsout did not do. */
+  readonly disturbed?: string;
+  /** What has happened to it that a person has looked into. */
+  readonly excused?: readonly string[];
+};
+
+/** `pod` is the one that would have waited for the machine to boot. */
+export type WouldSleep = {
+  readonly from: number;
+  readonly to?: number;
+  readonly watts?: number | undefined;
+  readonly pod?: string | undefined;
+};
+
+/** One cause to wake machines. */
+export type Demand = {
+  /** A workload (`namespace/Kind/name`), `minimum:<pool>`, `airing`, or `request:<pool or machine>@<sender>`. */
+  readonly cause: string;
+  readonly since: number;
+  /** What a person or a program has asked for: a machine, or so many awake machines in a pool. */
+  readonly request?: {
+    readonly run: string;
+    readonly until: number;
+    readonly machine?: string;
+    readonly pool?: string;
+    readonly awake?: number;
+  };
+  /** The scheduler refuses its pods on awake machines that have room for them, so that room does not count. */
+  readonly refused?: true;
+  /** Its wakes that have failed in a row. */
+  readonly failed?: readonly { readonly machine: string; readonly run: string }[] | undefined;
+  /** Set while it wakes nothing. `shapes` are those of its pods when a wake did not help them. */
+  readonly stopped?: { readonly at: number; readonly why: string; readonly shapes?: readonly string[] } | undefined;
+};
+
+/** A wake that a planner has reserved. It is kept until the scheduler has had time to use the machine. */
+export type PlannedWake = {
+  readonly planner: string;
+  readonly run: string;
+  readonly at: number;
+  readonly causes: readonly string[];
+  readonly why: string;
+  readonly servesSince?: number;
+};
+
+/** All planned wakes by machine, in one record, so that two planners cannot both wake machines for the same pods. */
+export type PlannedWakes = Readonly<Record<string, PlannedWake>>;
+
+export const learnedKey = (machine: string): string => `machine.${encodeToken(machine)}`;
+export const isDemandKey = (key: string): boolean => key.startsWith("demand.");
+const demandKey = (cause: string): string => `demand.${stableId(cause)}`;
+export const wakesKey = "wakes";
+
+export const airingCause = "airing";
+/** It names the sender, so that a program without a token cannot replace a person's request. */
+export const requestCause = (target: string, name: string | undefined, actor: string | undefined): string =>
+  `request:${target}${name === undefined ? "" : `:${encodeURIComponent(name)}`}${actor === undefined ? "" : `@${actor}`}`;
+export const minimumCause = (pool: string): string => `minimum:${pool}`;
+
+/** The records of scaling in the store. A change that changes nothing is not written. */
+export function createScaleRecords({ kv }: Pick<EventStore, "kv">) {
+  const machines = createRecords<Learned>(kv, "capacity");
+  const demands = createRecords<Demand>(kv, "capacity");
+  const wakes = createRecords<PlannedWakes>(kv, "capacity");
+  return {
+    learned: async (machine: string): Promise<Learned> => (await machines.get(learnedKey(machine)))?.value ?? { machine },
+    async learn(machine: string, change: (now: Learned) => Partial<Learned>): Promise<void> {
+      await machines.change(learnedKey(machine), (now = { machine }) => ifNew(now, { ...now, ...change(now) }));
+    },
+    demand: async (cause: string) => (await demands.get(demandKey(cause)))?.value,
+    /** `change` returns `undefined` to remove the demand. */
+    async changeDemand(cause: string, change: (now: Demand | undefined) => Demand | undefined): Promise<void> {
+      await demands.change(demandKey(cause), (now) => ifNew(now, change(now) ?? null));
+    },
+    wakes: async () => (await wakes.get(wakesKey)) ?? { value: {} as PlannedWakes, revision: 0 },
+    /** Returns false if another writer was first. */
+    replaceWakes: async (next: PlannedWakes, revision: number) => (await kv.put("capacity", wakesKey, next, revision)) !== undefined,
+    /** Changes the planned wake if it is still that of `run`. `change` returns `undefined` to remove it. */
+    async changeWake(machine: string, run: string, change: (now: PlannedWake) => PlannedWake | undefined): Promise<void> {
+      await wakes.change(wakesKey, ({ [machine]: now, ...others } = {}) => {
+        if (now?.run !== run) return undefined;
+        const next = change(now);
+        return next ? { ...others, [machine]: next } : others;
+      });
+    },
+  };
+}
+
+export type ScaleRecords = ReturnType<typeof createScaleRecords>;
+
+const ifNew = <Value>(now: unknown, next: Value): Value | undefined => (isSameJson(now, next) ? undefined : next);
+
+/** A template without the labels that change at every boot, such as `nvidia.com/gfd.timestamp`. */
+const lasting = (template: Template) => ({
+  ...template,
+  labels: Object.fromEntries(Object.entries(template.labels).filter(([key]) => !key.endsWith("timestamp"))),
+});
+
+/** The change that remembers a template; none if it is known. */
+export const withTemplate = (now: Learned, template: Template | undefined, at: number): Partial<Learned> =>
+  !template || (now.template && isSameJson(lasting(now.template), lasting(template))) ? {} : { template, templateAt: at };
+
+/** The change that keeps a machine awake; none if it is kept for longer already. */
+export const withKeptAwake = (now: Learned, keptAwake: Until): Partial<Learned> =>
+  keptAwake.until > (now.keptAwake?.until ?? 0) ? { keptAwake } : {};
+
+/** What the present sleep has saved so far, against the machine's own idle draw. `undefined` if that draw is unknown. */
+export const savingOf = ({ idleWatts, sleep }: Learned, standbyWatts: number | undefined, now: number): number | undefined =>
+  idleWatts === undefined || !sleep?.off
+    ? undefined
+    : (Math.max(0, idleWatts - (standbyWatts ?? 0)) * Math.max(0, now - sleep.off.at)) / 3_600_000;
+
+const mostWakesADay = 6;
+export const dayMs = 86_400_000;
+
+/** The cause that woke the machine too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
+export function wornBy({ lately = [] }: Learned, now: number): string | undefined {
+  const last = lately.at(-1);
+  if (!last || now - last.at >= dayMs) return undefined;
+  const cause = last.causes.find((one) => lately.filter(({ causes }) => causes.includes(one)).length >= mostWakesADay);
+  return cause && `${cause} woke it ${mostWakesADay} times in a day`;
+}

@@ -1,0 +1,159 @@
+import type { Load, Pod } from "#adapters/scheduling/port.ts";
+import { humanDuration, milliseconds } from "#events";
+import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
+import { createWattsBudget } from "../rules/watts.ts";
+import { type Fleet, type FleetSources, isAwake, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "./fleet.ts";
+import { airingCause, minimumCause } from "./records.ts";
+
+export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
+
+/** Which machines to wake now, and how that was decided. */
+export interface Plan {
+  readonly wakes: readonly Wake[];
+  /** The pending pods for which a Node that serves has room, with that Node. */
+  readonly onServing: ReadonlyMap<string, string>;
+  /** How the other pending pods were placed. */
+  readonly placing: Placing;
+  readonly placement: Placement;
+  /** The sleepers that would break a limit of watts. */
+  readonly vetoed: ReadonlyMap<string, string>;
+}
+
+type Planning = Pick<FleetSources["ports"], "policy" | "scheduling">;
+
+/** After a blackout every sleeper has lost mains. A cause asks about a few of them, not about all. */
+const mostQuestions = 3;
+/** Keeps the record of planned wakes small. The other machines follow when these serve. */
+const mostAtOnce = 500;
+
+/** The causes that wake nothing now, each with the reason. */
+export function heldCauses({ demands, members }: Fleet): ReadonlyMap<string, string> {
+  const asking = [...members.values()].flatMap(({ planned, run }) => (planned && waitsForPerson(run) ? planned.causes : []));
+  const held = new Map<string, string>();
+  for (const [cause, { length }] of Map.groupBy(asking, (cause) => cause)) {
+    if (length >= mostQuestions) held.set(cause, `${length} of its wakes wait for a person`);
+  }
+  for (const { cause, stopped } of demands.values()) if (stopped) held.set(cause, stopped.why);
+  return held;
+}
+
+/**
+ * Decides which machines to wake: those that are requested by name, then those for pending pods, then those that pools still lack. Reads and
+ * changes nothing.
+ *
+ * @param only plans for this cause alone
+ */
+export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Planning, only?: string): Plan {
+  const { demands, now } = fleet;
+  const members = [...fleet.members.values()];
+  const held = heldCauses(fleet);
+  const counts = (cause: string) => demands.has(cause) && !held.has(cause) && (only === undefined || cause === only);
+  const chosen = new Map<string, Wake>();
+  const isFree = (member: Member) =>
+    (member.state === "asleep" || member.state === "leaving") && !chosen.has(member.name) && whyNotWoken(member, now) === undefined;
+  const budget = createWattsBudget(
+    policy.watts,
+    members.map((member) => ({ ...member.machine, most: member.watts?.most, isOn: isAwake(member) || member.power?.state === "on" })),
+  );
+  const vetoed = new Map<string, string>();
+  const admit = (machine: string) => {
+    const veto = budget(machine);
+    if (veto !== undefined) vetoed.set(machine, veto);
+    return veto;
+  };
+  const wake = (member: Member | undefined, causes: readonly string[], why: string): boolean => {
+    if (!member || !isFree(member) || admit(member.name) !== undefined) return false;
+    chosen.set(member.name, { machine: member.name, causes, why });
+    return true;
+  };
+
+  const requests = [...demands.values()].flatMap(({ cause, request }) =>
+    request && request.until > now && counts(cause) ? { cause, ...request } : [],
+  );
+  for (const { cause, machine } of requests)
+    if (machine !== undefined) wake(fleet.members.get(machine), [cause], "it is requested by name");
+  for (const member of only === undefined ? members : []) {
+    const why = whyItCannotSleepOn(member, now);
+    if (why !== undefined) wake(member, [], why);
+  }
+
+  const { selects } = scheduling;
+  const pods = load.pending.filter(({ workload }) => counts(workload));
+  const isOurs = (member: Member) => member.scale?.by === "lightsout" && isFree(member);
+  const isComing = (member: Member) =>
+    member.state === "serving"
+      ? member.planned !== undefined
+      : isAwake(member) || chosen.has(member.name) || (member.state === "leaving" && isOurs(member));
+  const coming = members.filter(isComing).flatMap(asHost);
+  const trusted = pods.filter(({ workload }) => !demands.get(workload)?.refused);
+  const onServing = placeOnServing(trusted, load, new Set(coming.map(({ template }) => template.node)), selects);
+  const sleepers = members.filter((member) => member.state === "asleep" && isOurs(member)).flatMap(asSleeper);
+  const placing = { pods: pods.filter(({ name }) => !onServing.has(name)), serving: [], coming, sleepers, selects, admit };
+  const placement = place(placing);
+  for (const { machine, why, workloads } of placement.wakes) chosen.set(machine, { machine, causes: workloads, why });
+  for (const [machine = "", placed] of Map.groupBy(placing.pods, ({ name }) => placement.on.get(name))) {
+    wake(fleet.members.get(machine), [...new Set(placed.map(({ workload }) => workload))], "it has not fallen asleep yet");
+  }
+
+  for (const { members: all, name, scale } of fleet.pools.values()) {
+    const minimum = { cause: minimumCause(name), pool: name, awake: scale.minAt(now) };
+    for (const { awake = 0, cause } of [minimum, ...requests].filter((one) => one.pool === name && counts(one.cause))) {
+      let lacking = awake - all.filter((member) => isAwake(member) || chosen.has(member.name)).length;
+      for (const member of lacking > 0 ? cheapestFirst(all.filter(isFree)) : []) {
+        if (lacking > 0 && wake(member, [cause], `pool ${name} needs ${awake} awake, and it costs least`)) lacking -= 1;
+      }
+    }
+  }
+
+  // One at a time: nobody waits for it.
+  if (counts(airingCause) && policy.quietUntil(now) === undefined && !members.some(({ state }) => state === "waking")) {
+    const slept = ({ learned }: Member) => humanDuration(now - (learned.sleep?.at ?? now));
+    members.some((member) => airingAt(member) <= now && wake(member, [airingCause], `it has slept for ${slept(member)}`));
+  }
+  const wakes = [...chosen.values()].slice(0, Math.max(0, mostAtOnce - Object.keys(fleet.wakes).length));
+  return { wakes, onServing, placing, placement, vetoed };
+}
+
+/** Places pods on the Nodes that take pods now, but for those in `except`. Returns the Node of each pod that fits. */
+export function placeOnServing(
+  pods: readonly Pod[],
+  load: Load,
+  except: ReadonlySet<string>,
+  selects: Placing["selects"],
+): Placement["on"] {
+  if (pods.length === 0) return new Map();
+  const serving = [...load.nodes].flatMap(([name, node]) => (takesPods(node) && !except.has(name) ? { machine: name, ...node } : []));
+  return place({ pods, serving, coming: [], sleepers: [], selects }).on;
+}
+
+/** When a sleeper is woken so that its certificates are renewed. */
+export const airingAt = ({ entry, learned: { sleep }, scale }: Member): number =>
+  entry.asleep && sleep && scale ? sleep.at + milliseconds(scale.airing) : Number.POSITIVE_INFINITY;
+
+/** A Node that was not deleted stays Ready for about a minute after its machine's shutdown. */
+const staysReadyMs = 5 * 60_000;
+
+function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, scale, state }: Member, now: number): string | undefined {
+  if (state !== "asleep" || run) return undefined;
+  const isUp =
+    node?.ready && power?.state === "on" && (sleep?.disturbed !== undefined || now - (sleep?.off?.at ?? sleep?.at ?? 0) > staysReadyMs);
+  return isUp ? "it is on, and its Node is Ready" : neverSleeps(machine, scale);
+}
+
+function asHost({ learned, name, node, state }: Member): Host[] {
+  if (node && (state === "serving" || state === "leaving")) return [{ machine: name, ...node }];
+  const template = learned.template ?? node?.template;
+  return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
+}
+
+const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, name, watts }: Member): Sleeper[] =>
+  template ? [{ machine: name, template, watts: idleWatts ?? watts?.most, bootMs, wakes }] : [];
+
+/** The order in which machines are woken if any of them will do: those that are still on come first. */
+export function cheapestFirst(members: readonly Member[]): Member[] {
+  const isOn = ({ state }: Member) => Number(state === "leaving");
+  return members
+    .flatMap((member) => asSleeper(member).map((cost) => ({ member, cost })))
+    .toSorted((a, b) => isOn(b.member) - isOn(a.member) || byCost(a.cost, b.cost))
+    .map(({ member }) => member);
+}

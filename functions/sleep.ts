@@ -1,0 +1,60 @@
+import { RefusedError, sleepRequested } from "#events";
+import { defineFunction } from "./define.ts";
+import { untilItAnswers } from "./fragments/arm.ts";
+import { untilDetached } from "./fragments/detached.ts";
+import {
+  demandDetached,
+  demandMaySleep,
+  demandUnneeded,
+  evict,
+  noteOff,
+  orStayAwake,
+  save,
+  staysAwake,
+} from "./fragments/falling-asleep.ts";
+import { cordon } from "./fragments/service.ts";
+import { shutDownIf } from "./fragments/switch-off.ts";
+
+/**
+ * Put a machine to sleep that nobody needs: cordon it, wait until its storage is detached, shut it down, and delete its Node. A pod or a
+ * cause that comes before the shutdown ends it, and the machine serves again. Its power is never cut.
+ */
+export default defineFunction(
+  {
+    id: "sleep",
+    on: sleepRequested,
+    uses: ["inventory", "power", "cluster", "scheduling", "talos", "storage", "policy", "history", "capacity"],
+    acts: ["cordon", "os-shutdown", "power-off"],
+    aim: "off",
+    keeps: ["cordon"],
+    timeout: "2h",
+  },
+  async ({ event, step, ports }) => {
+    const { machine, drain, reason: why = "on request" } = event.data;
+    if (await step.read("see whether it sleeps", async () => (await ports.capacity.of(machine)).entry.asleep === true))
+      return "it sleeps already";
+    const began = await step.read("see that it may sleep", (signal) => demandMaySleep(event.data, step.self.marks, ports, signal));
+    const unneeded = (signal: AbortSignal) => demandUnneeded(event.data, began, ports, signal);
+
+    await cordon(machine, step, ports);
+    const node = await orStayAwake(machine, step, ports, async () => {
+      if (drain) await evict(event.data, step, ports);
+      await step.run("look again", unneeded);
+      const attached = await untilDetached(machine, step, ports);
+      if (attached !== undefined) throw staysAwake(machine, attached);
+      const about = { run: step.self.run, why, by: event.lsactor ?? "Lightsout" };
+      const node = await step.run("write asleep", (signal) => save(machine, about, ports, signal), { guarded: true });
+      const { result } = await shutDownIf(machine, step, ports, async (signal) => {
+        await unneeded(signal);
+        await demandDetached(machine, ports, signal);
+      });
+      if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
+      return node;
+    });
+
+    await step.run("note that it is off", (signal) => noteOff(machine, ports, signal));
+    if (ports.policy.scale.get(ports.inventory.machine(machine).pool)?.node === "keep") return undefined;
+    await step.run("delete its Node", (signal) => ports.scheduling.deleteNode(machine, node, signal), { attempts: untilItAnswers });
+    return undefined;
+  },
+);

@@ -1,0 +1,141 @@
+import { expect, test } from "vitest";
+import { lastOf } from "../rig.ts";
+import { alike, minutes, type Site, startAsleep, startSite } from "./site.ts";
+
+test("a machine sleeps after ten idle minutes, or after three boots if that is longer", async () => {
+  const site = await startSite({ machines: ["quick", { name: "slow", bootTime: "8m" }] });
+  const after = async (count: number) => site.clock.sleep(count * minutes).then(site.on);
+  expect([await after(9), await after(14), await after(4)]).toEqual([["quick", "slow"], ["slow"], []]);
+  expect(await site.runtime.ledger.of("slow")).toMatchObject({ want: "off", asleep: true });
+  expect(site.world.machine("slow").did).toMatchObject({ shutdown: 1 });
+});
+
+test("with node: keep, the Node stays, and its machine is not lost", async () => {
+  const site = await startAsleep({ machines: alike(3), scale: { node: "keep" } });
+  expect([site.on(), site.world.machine("gpu-1").node.exists]).toEqual([[], true]);
+  site.world.workloads.set("train", { replicas: 1, gpus: 1 });
+  await site.clock.sleep(20 * minutes);
+  expect([site.world.workloads.running("train"), await site.attention(), await site.runtime.incidents.all()]).toEqual([["gpu-1"], [], []]);
+});
+
+test("control planes, storage nodes, pets and machines without a drill never sleep, also on request", async () => {
+  const site = await startSite({
+    drills: true,
+    machines: [{ name: "cp", role: "control-plane" }, "osd", { name: "pet", pet: true }, "new", "drilled"],
+  });
+  site.world.storage.holders.set("osd", "it runs Ceph OSD 3");
+  await site.answer(await site.say("drill-requested", { machine: "drilled" }), true);
+  await site.clock.sleep(30 * minutes);
+  const reasons = { cp: "a control plane", osd: "Ceph OSD 3", pet: "a pet", new: "lightsout drill new" };
+  for (const [machine, reason] of Object.entries(reasons)) {
+    expect(await site.stays(machine)).toContain(reason);
+    const run = await site.say("sleep-requested", { machine });
+    await site.ended(run);
+    expect(await lastOf(site, run)).toContain(reason);
+  }
+  expect(site.on()).toEqual(Object.keys(reasons));
+});
+
+test("a machine that is on but not a Ready Node, or that somebody has cordoned, stays on", async () => {
+  const site = await startSite({ machines: alike(2) });
+  site.world.machine("gpu-1").host.sick = "KubeletNotReady";
+  site.world.machine("gpu-2").node.unschedulable = true;
+  await site.clock.sleep(30 * minutes);
+  for (const machine of site.on()) expect(await site.ended(await site.say("sleep-requested", { machine }))).toBe("refused");
+  expect(site.on()).toHaveLength(2);
+});
+
+test("sleeps that begin at the same moment leave the pool its minimum", async () => {
+  const site = await startSite({ machines: alike(6), scale: { min: 2 } });
+  await site.clock.sleep(minutes);
+  const runs = await Promise.all(site.on().map((machine) => site.say("sleep-requested", { machine })));
+  expect((await Promise.all(runs.map(site.ended))).toSorted()).toEqual(["ok", "ok", "ok", "ok", "refused", "refused"]);
+  expect([site.on().length, site.wakes()]).toEqual([2, 0]);
+});
+
+/** Stops the sleep of gpu-1 at its storage gate. */
+async function atTheGate(site: Site): Promise<string> {
+  site.world.machine("gpu-1").volumes = ["pvc-1"];
+  const run = await site.running("sleep", "gpu-1");
+  await site.clock.sleep(30_000);
+  expect(site.world.machine("gpu-1").node.unschedulable).toBe(true);
+  return run;
+}
+
+async function expectAwake(site: Site) {
+  const { did, node } = site.world.machine("gpu-1");
+  expect([did.shutdown, node.unschedulable, await site.attention()]).toEqual([0, false, []]);
+  const { entry, learned } = await site.ports.capacity.of("gpu-1");
+  expect(entry.asleep ?? entry.quarantine ?? entry.left ?? learned.sleep).toBeUndefined();
+}
+
+test("a volume that stays attached keeps the machine awake", async () => {
+  const site = await startSite({ machines: alike(1) });
+  expect(await site.ended(await atTheGate(site))).toBe("refused");
+  await site.clock.sleep(minutes);
+  await expectAwake(site);
+  expect(await site.stays("gpu-1")).toContain("pvc-1");
+});
+
+test("a pod that comes while a machine falls asleep gets that machine, and no other is woken", async () => {
+  const site = await startSite({ machines: alike(2) });
+  await atTheGate(site);
+  await site.clock.sleep(minutes);
+  site.world.workloads.set("train", { replicas: 1, gpus: 1 });
+  await site.clock.sleep(30_000);
+  expect([site.world.workloads.running("train"), site.wakes()]).toEqual([["gpu-1"], 0]);
+  await expectAwake(site);
+});
+
+test("a pod that is bound to the cordoned Node ends the sleep right before the shutdown, and asleep is taken back", async () => {
+  const site = await startSite({ machines: alike(1) });
+  const run = await atTheGate(site);
+  Object.assign(site.world.machine("gpu-1"), { volumes: [], pods: [{ name: "debug" }] });
+  expect(await site.ended(run)).toBe("refused");
+  expect((await site.lines(run)).join("\n")).toMatch(/write asleep[\s\S]*it runs default\/debug/);
+  await expectAwake(site);
+});
+
+test("with drain, a machine sleeps whose pods have room elsewhere, but not one with a pod that cannot move", async () => {
+  const site = await startSite({ machines: alike(3), scale: { drain: true } });
+  const { workloads } = site.world;
+  for (const [index, name] of ["a", "b", "c"].entries()) {
+    for (const [other, { node }] of site.world.machines().entries()) node.unschedulable = other !== index;
+    workloads.set(name, { replicas: 1, unmovable: name === "c" });
+    await site.clock.sleep(5000);
+  }
+  for (const { node } of site.world.machines()) node.unschedulable = false;
+  await site.clock.sleep(40 * minutes);
+  expect([site.on(), site.wakes(), workloads.pending()]).toEqual([["gpu-3"], 0, []]);
+});
+
+test("a machine that one cause has woken six times in a day stays awake, and says so", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  for (let times = 0; times < 8; times += 1) {
+    site.world.workloads.set("cron", { replicas: 1 });
+    await site.clock.sleep(3 * minutes);
+    site.world.workloads.set("cron", { replicas: 0 });
+    await site.clock.sleep(15 * minutes);
+  }
+  expect([site.wakes(), await site.stays("gpu-1")]).toEqual([6, "default/Deployment/cron woke it 6 times in a day"]);
+  expect(await site.attention()).toEqual([expect.stringContaining("gpu-1 is kept awake for a day")]);
+});
+
+test("at trust observe nothing is done, and the time that the machine would have slept is kept", async () => {
+  const site = await startAsleep({ machines: [{ name: "gpu-1", trust: "observe" }], drills: true });
+  site.world.workloads.set("train", { replicas: 1 });
+  await site.clock.sleep(minutes);
+  const [span] = (await site.ports.capacity.of("gpu-1")).learned.wouldSleep ?? [];
+  expect([Math.round(((span?.to ?? 0) - (span?.from ?? 0)) / minutes), span?.pod]).toEqual([10, "default/train-0"]);
+  expect(await site.runsOf("gpu-1")).toEqual([]);
+});
+
+test("no machine sleeps for idleness that nobody could see", async () => {
+  const site = await startSite({ machines: alike(1) });
+  await site.clock.sleep(minutes);
+  site.world.api.reachable = false;
+  await site.clock.sleep(20 * minutes);
+  site.world.api.reachable = true;
+  await site.clock.sleep(9 * minutes);
+  expect(site.on()).toEqual(["gpu-1"]);
+});
