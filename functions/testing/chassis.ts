@@ -2,7 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActVerb } from "#events";
 import { install, type Starting, type Surroundings, start } from "./boot.ts";
 import { honestBmc, honestHost } from "./faults.ts";
-import { type FakeMachine, type NodeMarks, nothingDone } from "./machine.ts";
+import { type FakeMachine, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
 import { createFakeSystem } from "./system.ts";
 
 const podsGoneMs = 3000;
@@ -41,6 +41,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     if (!serves()) return;
     downAt = timeline.now();
     reportedBoot = boots;
+    node.reported = true;
   };
   const change = (work: () => void) => {
     note();
@@ -105,16 +106,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       machine.pods = machine.pods.filter((pod) => pod.daemonSet || pod.mirror || pod.toleratesOutOfService);
     if (now >= taintedAt + detachMs && !host.volumesStuck) machine.volumes = [];
   };
-  const node: NodeMarks = {
-    exists: how !== "blank",
-    systemUUID: undefined,
-    unschedulable: false,
-    cordonedBy: undefined,
-    taintedAt: undefined,
-    hold: undefined,
-    labels: {},
-    taints: {},
-  };
+  const node: NodeMarks = { exists: how !== "blank", deletions: 0, reported: true, systemUUID: undefined, ...unmarked() };
 
   const machine: FakeMachine = {
     name,

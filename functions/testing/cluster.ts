@@ -5,6 +5,7 @@ import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
+import { gpusOf } from "./workloads.ts";
 
 /** A Node becomes Unknown this long after its kubelet has stopped reporting. */
 const monitorGraceMs = 40_000;
@@ -14,12 +15,7 @@ const leaseEveryMs = 10_000;
 export function createFakeCluster(options: { clock: Clock; site: string; machines: readonly FakeMachine[]; api: FakeApi }): Cluster {
   const { clock, site, machines, api } = options;
 
-  const of = (name: string, operation: string): FakeMachine => {
-    if (!api.reachable) throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target: name, operation, effect: "none" }, "connection refused");
-    const machine = machines.find((item) => item.name === name);
-    if (!machine) throw new DeviceError("LO_CLUSTER_REFUSED", { target: name, operation, effect: "none" }, "no such machine");
-    return machine;
-  };
+  const of = (name: string, operation: string) => reach(options, name, operation);
   const withNode = (name: string, operation: string): FakeMachine => {
     const machine = of(name, operation);
     if (!machine.node.exists)
@@ -151,17 +147,34 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
 }
 
+/** Finds a machine for a request to the cluster's API. Throws if the API does not answer. */
+export function reach({ api, machines }: { api: FakeApi; machines: readonly FakeMachine[] }, name: string, operation: string): FakeMachine {
+  if (!api.reachable) throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target: name, operation, effect: "none" }, "connection refused");
+  const machine = machines.find((item) => item.name === name);
+  if (!machine) throw new DeviceError("LO_CLUSTER_REFUSED", { target: name, operation, effect: "none" }, "no such machine");
+  return machine;
+}
+
+/** The Ready condition of a machine's Node. */
+export function readyOf(machine: FakeMachine, now: number): NodeView["ready"] {
+  if (machine.up()) return machine.isReady() ? "true" : "false";
+  return !machine.node.reported || now - machine.lastUp() >= monitorGraceMs ? "unknown" : "true";
+}
+
+/** The uid of a machine's Node. */
+export const uidOf = ({ facts, node }: FakeMachine): string => `uid-${facts.node}${node.deletions > 0 ? `-${node.deletions}` : ""}`;
+
 /** Called thousands of times a day for every Node, so it copies as little as possible. */
 function viewOf(machine: FakeMachine, now: number): NodeView {
   const { facts, node, host, system } = machine;
   const lastUp = machine.lastUp();
-  const ready = machine.up() ? (machine.isReady() ? "true" : "false") : now - lastUp >= monitorGraceMs ? "unknown" : "true";
+  const ready = readyOf(machine, now);
   const taints = Object.entries(node.taints).map(([key, taint]) => `${key}=${taint}`);
   if (node.taintedAt !== undefined) taints.push("node.kubernetes.io/out-of-service=nodeshutdown:NoExecute");
   const view: { -readonly [Key in keyof NodeView]: NodeView[Key] } = {
     name: facts.node,
     machine: machine.name,
-    uid: `uid-${facts.node}`,
+    uid: uidOf(machine),
     systemUUID: node.systemUUID ?? facts.uuid ?? "",
     bootID: machine.bootID(),
     osImage: `Talos (${system.running?.version})`,
@@ -172,7 +185,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     outOfService: node.taintedAt !== undefined,
     taints,
     labels: { ...node.labels },
-    gpus: { allocatable: Math.max(0, facts.gpus - host.gpusMissing), capacity: facts.gpus },
+    gpus: { allocatable: gpusOf(machine), capacity: facts.gpus },
     leaseRenewed: host.leaseStuck ? "renewal that got stuck" : `renewal ${Math.floor(lastUp / leaseEveryMs)}`,
     leaseSeconds: 40,
     addresses: facts.address === undefined ? [] : [facts.address],
@@ -180,10 +193,13 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   if (ready === "false") view.readyReason = host.sick ?? "KubeletNotReady";
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
   if (node.hold !== undefined) view.hold = node.hold;
-  return view;
+  if (node.reported) return view;
+  const { leaseRenewed: _none, ...bare } = view;
+  return { ...bare, systemUUID: "", bootID: "", osImage: "", kubeletVersion: "", gpus: { allocatable: 0, capacity: 0 }, addresses: [] };
 }
 
-const nameOf = (pod: FakePod) => `${pod.namespace ?? "default"}/${pod.name}`;
+/** `namespace/name`. */
+export const nameOf = (pod: FakePod) => `${pod.namespace ?? "default"}/${pod.name}`;
 
 const podView = (pod: FakePod): PodView => ({
   name: pod.name,

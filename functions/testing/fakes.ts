@@ -29,9 +29,11 @@ import type { FakeMachine } from "./machine.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
 import { createFakePower } from "./power.ts";
+import { createFakeScheduling } from "./scheduling.ts";
 import { createFakeTalos } from "./talos.ts";
 import { createTalosScene } from "./talos-scene.ts";
 import { createTimeline } from "./timeline.ts";
+import type { FakeWorkloads } from "./workloads.ts";
 
 /** A simulated rack: machines, and the ports that reach them. */
 export interface FakeWorld {
@@ -48,6 +50,7 @@ export interface FakeWorld {
   readonly drills: FakeDrills;
   readonly restrictions: FakeRestrictions;
   readonly history: FakeHistory;
+  readonly workloads: FakeWorkloads;
   /** A machine with its settings and counters. Throws if no machine has this name. */
   machine(name: string): FakeMachine;
   machines(): readonly FakeMachine[];
@@ -174,6 +177,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   });
   const restrictions = createFakeRestrictions();
   const history = createFakeHistory(clock);
+  const { scheduling, workloads } = createFakeScheduling({ clock, machines, api });
   return {
     ports: {
       inventory,
@@ -184,6 +188,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
         },
       },
       cluster: createFakeCluster({ clock, site, machines, api }),
+      scheduling,
       os,
       talos: {
         of: (name, at) => (at === undefined ? talosOf(name) : talosAt(find(name), at)),
@@ -202,7 +207,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       kubeconfig,
       cni,
     },
-    ...{ api, etcd, configs, netboot, snapshots, storage, policy, drills, restrictions, history, kubeconfig, cni },
+    ...{ api, etcd, configs, netboot, snapshots, storage, policy, drills, restrictions, history, kubeconfig, cni, workloads },
     machine: find,
     machines: () => machines,
     askServing(name, change = {}) {

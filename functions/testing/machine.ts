@@ -94,6 +94,10 @@ export const nothingDone = (): Did => ({
 /** What people and programs have set on its Node. */
 export interface NodeMarks {
   exists: boolean;
+  /** How often Lightsout has deleted it. Each new Node has another uid. */
+  deletions: number;
+  /** False for a restored Node until its kubelet is up. */
+  reported: boolean;
   /** The uuid that the Node reports, if it is not the one in the inventory. */
   systemUUID: string | undefined;
   unschedulable: boolean;
@@ -104,3 +108,13 @@ export interface NodeMarks {
   /** Key to `value:Effect`, without the out-of-service taint, which `taintedAt` records. */
   taints: Record<string, string>;
 }
+
+/** The marks of a Node that a kubelet has just registered. */
+export const unmarked = () => ({
+  unschedulable: false,
+  cordonedBy: undefined,
+  taintedAt: undefined,
+  hold: undefined,
+  labels: {},
+  taints: {},
+});

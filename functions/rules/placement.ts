@@ -1,0 +1,244 @@
+import type { Pod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
+import { whyNot } from "./fit.ts";
+import { byText, type Counts, classify, constrainedFirst, type Group, type Kind, type Packed, pack, subtract } from "./packing.ts";
+
+/** A machine that takes pods without being woken. */
+export interface Host {
+  machine: string;
+  template: Template;
+  free: Room;
+  /** The pods that are already there, for `onePerNode`. */
+  pods?: readonly Pod[];
+}
+
+/** A machine that may be woken. */
+export interface Sleeper {
+  machine: string;
+  template: Template;
+  watts?: number | undefined;
+  bootMs: number;
+  /** How often it was woken: its wear. */
+  wakes: number;
+}
+
+/** The pods that wait, and the machines that could take them. */
+export interface Placing {
+  pods: readonly Pod[];
+  serving: readonly Host[];
+  /** Machines that wake or return. Their order decides only between machines that are alike. */
+  coming: readonly Host[];
+  sleepers: readonly Sleeper[];
+  selects: Scheduling["selects"];
+  /** Asked once for a sleeper when it would be chosen. A text vetoes it. `undefined` means that it now counts as woken. */
+  admit?: (machine: string) => string | undefined;
+}
+
+/** Where the pods would go, and which machines must wake for that. */
+export interface Placement {
+  /** The machine of each pod that has one. */
+  on: ReadonlyMap<string, string>;
+  wakes: readonly { machine: string; workloads: readonly string[]; pods: number; why: string }[];
+  vetoed: ReadonlyMap<string, string>;
+}
+
+/** Sorts sleepers by watts (unknown last), boot time, wear and name. */
+export const byCost = (a: Sleeper, b: Sleeper): number =>
+  (a.watts ?? Number.MAX_VALUE) - (b.watts ?? Number.MAX_VALUE) || a.bootMs - b.bootMs || a.wakes - b.wakes || byText(a.machine, b.machine);
+
+type Candidate = { readonly machine: string; readonly kind: Kind };
+type Asleep = Candidate & { readonly sleeper: Sleeper };
+type Offer<One> = { readonly one: One; readonly packed: Packed };
+
+/** Machines whose used shares differ by less than this factor waste the same. */
+const alike = 0.98;
+/** Each attempt to do without a machine packs all machines again. This limits how many are packed for that in one plan. */
+const mostRepacked = 1000;
+
+const byWaste = (a: Packed, b: Packed) => a.idleDevices - b.idleDevices || b.used - a.used || b.pods - a.pods;
+const wastesMore = (a: Packed, b: Packed) => (a.idleDevices - b.idleDevices || b.used * alike - a.used) > 0;
+const least = <One>(all: readonly One[], by: (a: One, b: One) => number) => all.reduce((best, one) => (by(one, best) < 0 ? one : best));
+
+/** A total order, so neither the order of the machines nor one that stays empty changes the result. */
+const bestComing = (offers: readonly Offer<Candidate>[]) =>
+  least(offers, (a, b) => byWaste(a.packed, b.packed) || byText(a.one.kind.key, b.one.kind.key));
+
+function bestSleeper(offers: readonly Offer<Asleep>[]): Offer<Asleep> {
+  const best = least(offers, (a, b) => byWaste(a.packed, b.packed));
+  const close = offers.filter(({ packed }) => !wastesMore(packed, best.packed));
+  return least(close, (a, b) => b.packed.pods - a.packed.pods || byCost(a.one.sleeper, b.one.sleeper));
+}
+
+/**
+ * Places pods on serving machines, then on coming ones, then on the sleepers that waste least and cost least. If the chosen sleepers are
+ * passed as `coming` to the next plan, that plan wakes nothing more.
+ */
+export function place(placing: Placing): Placement {
+  const on = new Map<string, string>();
+  const vetoed = new Map<string, string>();
+  if (placing.pods.length === 0) return { on, wakes: [], vetoed };
+  const { groups, order, serving, coming, sleepers } = prepare(placing);
+  const left = groups.map(({ pods }) => pods.length);
+  const served = serving.map((one) => {
+    const packed = pack(one.kind, left);
+    subtract(left, packed);
+    return { one, packed };
+  });
+
+  const asked = new Set<string>();
+  const admits = ({ machine }: Candidate) => {
+    const veto = asked.has(machine) ? undefined : placing.admit?.(machine);
+    asked.add(machine);
+    if (veto !== undefined) vetoed.set(machine, veto);
+    return !vetoed.has(machine);
+  };
+  const asComing = (woken: readonly Asleep[]) => ({ woken, ...spread(order, left, [...coming, ...woken], bestComing) });
+  /** Adds sleepers until the next plan, which sees them as coming, would add none. Then removes those that are needless. */
+  const complete = (first: readonly Asleep[], accepts?: typeof admits) => {
+    let plan = asComing(first);
+    for (;;) {
+      const woken = new Set(plan.woken);
+      const others = sleepers.filter((one) => !woken.has(one));
+      const { chosen } = spread(order, plan.left, others, bestSleeper, accepts);
+      if (chosen.length === 0) break;
+      plan = asComing([...woken, ...chosen.map(({ one }) => one)]);
+    }
+    let repacked = 0;
+    for (const one of plan.woken) {
+      if (repacked >= mostRepacked || !othersHaveRoom(one, plan.chosen, groups)) continue;
+      repacked += plan.chosen.length;
+      const without = asComing(plan.woken.filter((other) => other !== one));
+      if (without.left.every((count, at) => count === 0 || (count <= (plan.left[at] ?? 0) && !fitsOn(one.kind, at)))) plan = without;
+    }
+    const busy = new Set(plan.chosen.map(({ one }) => one));
+    return { chosen: plan.chosen, woken: plan.woken.filter((one) => busy.has(one)) };
+  };
+  // The first plan ignores the limits, so that a machine which turns out to be needless does not count against them.
+  const wished = complete([]);
+  const refused = wished.woken.findIndex((one) => !admits(one));
+  const { chosen, woken } = refused < 0 ? wished : complete(wished.woken.slice(0, refused), admits);
+
+  const waiting = groups.map(({ pods }) => pods.toReversed());
+  const wakes = new Map<Candidate, Placement["wakes"][number]>();
+  const asleep = new Map<Candidate, Sleeper>(woken.map((one) => [one, one.sleeper]));
+  for (const { one, packed } of [...served, ...chosen]) {
+    const pods = packed.takes.flatMap(({ group, count }) => waiting[group.at]?.splice(-count) ?? []);
+    for (const { name } of pods) on.set(name, one.machine);
+    const sleeper = asleep.get(one);
+    if (!sleeper) continue;
+    const workloads = [...new Set(pods.map(({ workload }) => workload))].sort();
+    wakes.set(one, { machine: one.machine, workloads, pods: pods.length, why: whyThis(sleeper, one.kind, packed) });
+  }
+  return { on, wakes: woken.flatMap((one) => wakes.get(one) ?? []), vetoed };
+}
+
+function prepare(placing: Placing) {
+  const { groups, kindOf } = classify(placing.pods, placing.selects);
+  const candidate = ({ machine, template, free, pods }: Host): Candidate => ({ machine, kind: kindOf(template, free, pods) });
+  const serving = placing.serving.map(candidate).sort((a, b) => a.kind.devices - b.kind.devices || byText(a.machine, b.machine));
+  const coming = placing.coming.map(candidate);
+  const sleepers = placing.sleepers
+    .toSorted(byCost)
+    .map((sleeper): Asleep => ({ machine: sleeper.machine, kind: kindOf(sleeper.template, sleeper.template.room), sleeper }));
+  const order = groups.toSorted(constrainedFirst([...coming, ...sleepers].map(({ kind }) => kind)));
+  const rank = groups.map(() => 0);
+  for (const [position, { at }] of order.entries()) rank[at] = position;
+  for (const { fits } of new Set([...serving, ...coming, ...sleepers].map(({ kind }) => kind)))
+    fits.sort((a, b) => (rank[a.group.at] ?? 0) - (rank[b.group.at] ?? 0));
+  return { groups, order, serving, coming, sleepers };
+}
+
+const fitsOn = (kind: Kind, at: number) => kind.fits.some(({ group }) => group.at === at);
+
+/** Fills the best machine for the first pod that is left, again and again. Machines of one kind are taken in their order. */
+function spread<One extends Candidate>(
+  order: readonly Group[],
+  counts: Readonly<Counts>,
+  machines: readonly One[],
+  best: (offers: readonly Offer<One>[]) => Offer<One>,
+  accepts: (one: One) => boolean = () => true,
+): { chosen: Offer<One>[]; left: Counts } {
+  const left = [...counts];
+  const chosen: Offer<One>[] = [];
+  const unused = Map.groupBy(machines.toReversed(), ({ kind }) => kind);
+  const kinds = left.map((): { same: One[]; packed?: Packed }[] => []);
+  for (const [{ fits }, same] of unused) {
+    const entry = { same };
+    for (const { group } of fits) kinds[group.at]?.push(entry);
+  }
+  const stillLeft = ({ group, count }: Packed["takes"][number]) => count <= (left[group.at] ?? 0);
+  for (const { at } of order) {
+    while (left[at]) {
+      const offers: Offer<One>[] = [];
+      for (const entry of kinds[at] ?? []) {
+        const one = entry.same.at(-1);
+        if (!one) continue;
+        if (!entry.packed?.takes.every(stillLeft)) entry.packed = pack(one.kind, left);
+        offers.push({ one, packed: entry.packed });
+      }
+      if (offers.length === 0) break;
+      const offer = best(offers);
+      unused.get(offer.one.kind)?.pop();
+      if (!accepts(offer.one)) continue;
+      subtract(left, offer.packed);
+      chosen.push(offer);
+    }
+  }
+  return { chosen, left };
+}
+
+/** Earlier machines were filled while its pods still waited, and the last ones have the most room. So only those are tried. */
+function othersHaveRoom(machine: Candidate, chosen: readonly Offer<Candidate>[], groups: readonly Group[]): boolean {
+  const at = chosen.findIndex(({ one }) => one === machine);
+  if (at < 0) return false;
+  const left = groups.map(() => 0);
+  for (const { group, count } of chosen[at]?.packed.takes ?? []) left[group.at] = count;
+  const last = chosen.slice(Math.max(at + 1, chosen.length - Math.ceil((4 * mostRepacked) / chosen.length)));
+  for (const { one, packed } of last) subtract(left, pack(one.kind, left, packed));
+  return left.every((count) => count === 0);
+}
+
+const seconds = ({ bootMs }: Sleeper) => `${Math.round(bootMs / 1000)} s`;
+const percent = ({ used }: Packed) => `${Math.min(100, Number((used * 100).toPrecision(2)))} %`;
+
+function whyThis(sleeper: Sleeper, { devices }: Kind, packed: Packed): string {
+  const busy = devices > 0 ? `${devices - packed.idleDevices} of its ${devices} devices and ` : "";
+  const draws = sleeper.watts === undefined ? "" : `draws ${sleeper.watts} W and `;
+  return `the pods use ${busy}${percent(packed)} of its cores and memory; it ${draws}boots in ${seconds(sleeper)}`;
+}
+
+/** Says for every sleeper but the pod's own why the pod does not go there. */
+export function whyNotOthers(pod: Pod, placing: Placing, placement: Placement): { machine: string; why: string }[] {
+  const target = placement.on.get(pod.name);
+  const pods = target === undefined ? [] : placing.pods.filter(({ name }) => placement.on.get(name) === target);
+  const { groups, sleepers } = prepare({ ...placing, pods, serving: [], coming: [] });
+  const counts = groups.map((group) => group.pods.length);
+  const chosen = sleepers.find(({ machine }) => machine === target);
+  const woken = new Set(placement.wakes.map(({ machine }) => machine));
+  const offer = (one: Asleep) => ({ one, packed: pack(one.kind, counts) });
+  const but = (one: Asleep) => {
+    if (woken.has(one.machine)) return "it wakes for other pods";
+    if (chosen) return whyWorse(offer(one), offer(chosen));
+    return target === undefined ? "the pod is not part of the plan" : `${target} has room and need not be woken`;
+  };
+  return sleepers
+    .filter((one) => one !== chosen)
+    .map((one) => {
+      const { machine, template } = one.sleeper;
+      const misfit = whyNot(pod.shape, template, template.room, placing.selects);
+      return { machine, why: misfit ? `does not fit: ${misfit}` : `fits, but ${placement.vetoed.get(machine) ?? but(one)}` };
+    });
+}
+
+function whyWorse({ one: { sleeper: it }, packed }: Offer<Asleep>, { one: { sleeper: chosen }, packed: best }: Offer<Asleep>): string {
+  const than = (what: string, its: string | number, theirs: string | number) =>
+    `it ${what} than ${chosen.machine} (${its} against ${theirs})`;
+  if (packed.pods < best.pods) return than("takes fewer of the pods", packed.pods, best.pods);
+  if (packed.idleDevices > best.idleDevices) return than("leaves more devices idle", packed.idleDevices, best.idleDevices);
+  if (wastesMore(packed, best)) return than("wastes more cores and memory", `${percent(packed)} used`, percent(best));
+  if (wastesMore(best, packed) || byCost(it, chosen) < 0) return `${chosen.machine} suits all waiting pods together better`;
+  if (it.watts !== chosen.watts)
+    return it.watts === undefined ? "its watts are not known" : than("draws more", `${it.watts} W`, `${chosen.watts} W`);
+  if (it.bootMs !== chosen.bootMs) return than("boots slower", seconds(it), seconds(chosen));
+  if (it.wakes !== chosen.wakes) return than("was woken more often", it.wakes, chosen.wakes);
+  return `${chosen.machine} is as good and comes first by name`;
+}
