@@ -16,10 +16,10 @@ export async function plan(): Promise<Record<string, number>> {
     return sleeperOf(`m${at}`, has, { labels: { zone: `z${at % 3}` }, devices, watts: 200 + (at % 50) });
   });
   const measure = (who: string, work: (placing: Placing) => string[]) => {
-    const start = performance.now();
+    const start = process.cpuUsage();
     const machines = work({ pods, sleepers, serving: [], coming: [], selects: slowly });
-    const ms = performance.now() - start;
-    process.stdout.write(`${who}: ${machines.length} pods on ${new Set(machines).size} machines in ${Math.round(ms)} ms\n`);
+    const ms = process.cpuUsage(start).user / 1000;
+    process.stdout.write(`${who}: ${machines.length} pods on ${new Set(machines).size} machines in ${Math.round(ms)} ms of processor time\n`);
     return ms;
   };
   const ours = () => measure("lightsout", (placing) => [...place(placing).on.values()]);

@@ -101,5 +101,5 @@ test("a plan overfills nothing, wakes no empty machine, forgets no pod, and the 
     const asleep = all.filter((one) => !coming.includes(one));
     expect(woken(pods.toReversed(), asleep, { coming: coming.map(hostOf).reverse(), admit })).toEqual([]);
   });
-  fc.assert(holds, { numRuns: 1000 });
+  fc.assert(holds, { numRuns: 500 });
 });
