@@ -96,6 +96,8 @@ export interface LogEntry {
   readonly message: string;
   /** What the entry says about power, if known. This is the evidence for why a machine was found off. */
   readonly power?: "ac-lost" | "ac-restored" | "turned-off" | "turned-on" | "button";
+  /** The entry says that somebody has opened the chassis. */
+  readonly opened?: true;
 }
 
 export interface Activity {

@@ -94,7 +94,15 @@ export function entryOf(entry: Fields): LogEntry {
     severity: severity === "ok" || severity === "warning" || severity === "critical" ? severity : "unknown",
     message: message.slice(0, 500),
     ...(power ? { power } : {}),
+    ...(saysOpened(entry) && { opened: true }),
   };
+}
+
+/** Whether an entry says that the chassis was opened, and not that it was closed or that its sensor was reset. */
+function saysOpened(entry: Fields): boolean {
+  const said = ["MessageId", "Message", "EntryCode"].map((field) => text(entry, field) ?? "").join(" ");
+  const isAbout = /intru(sion|der)|(chassis|cover|hood) (is |was |has been )?(open|removed)/i.test(said);
+  return isAbout && !/de-?assert|closed|cleared|reset|\bnormal|re-?armed|(en|dis)abled/i.test(said);
 }
 
 /**

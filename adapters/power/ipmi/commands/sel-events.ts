@@ -12,9 +12,16 @@ export interface SelEvent {
 
 type Meaning = readonly [text: string, severity: LogEntry["severity"], power?: LogEntry["power"], powerWhenOver?: LogEntry["power"]];
 
+const physicalSecurity = 5;
+
 // IPMI 2.0 table 42-3. A power supply that lost its input (08) does not count as lost AC: the other supply may keep the machine on.
 const meanings: Readonly<Record<number, Readonly<Record<number, Meaning>>>> = {
-  5: { 0: ["chassis intrusion", "warning"] },
+  [physicalSecurity]: {
+    0: ["chassis intrusion", "warning"],
+    1: ["drive bay intrusion", "warning"],
+    2: ["card area intrusion", "warning"],
+    3: ["processor area intrusion", "warning"],
+  },
   7: { 0: ["processor internal error", "critical"], 1: ["processor thermal trip", "critical"] },
   8: { 1: ["power supply failure", "critical"], 3: ["power supply input lost", "warning"] },
   9: {
@@ -66,5 +73,5 @@ export function readEvent(event: SelEvent, data: Uint8Array): Omit<LogEntry, "at
   }
   const [text, severity, power, powerWhenOver] = meaning;
   if (event.deasserted) return { severity: "ok", message: `${text}: over`, ...(powerWhenOver && { power: powerWhenOver }) };
-  return { severity, message: text, ...(power && { power }) };
+  return { severity, message: text, ...(power && { power }), ...(event.sensorType === physicalSecurity && { opened: true }) };
 }
