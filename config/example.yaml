@@ -58,7 +58,9 @@ snapshots:                       # of etcd
   # to: { s3: { endpoint: "http://10.0.10.5:3900", bucket: etcd, region: garage, accessKey: GK31c2f218, secretKey: "${env:S3_SECRET_KEY}" } }
   schedule: "0 */6 * * *"
   keep: { last: 7, daily: 7, weekly: 4 }
-# timezone: Europe/Berlin        # for schedules; default UTC
+# timezone: Europe/Berlin        # for schedules and quiet hours; default UTC
+# quiet: 22:00-07:00             # no drill or upgrade begins; or a list: ["16:00-09:00", "Fri 12:00-Mon 09:00"]
+# watts: { limit: 2800, price: 0.27 }             # a machine stays off if all at their most would draw more; also perRack
 
 storage: auto                    # checked before a machine is taken out of service: auto, ceph, longhorn or none
 upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take

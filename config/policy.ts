@@ -1,14 +1,18 @@
 import { milliseconds } from "#events";
 import type { StormLimits } from "#functions/guards/mod.ts";
 import type { Policy } from "#functions/policy.ts";
+import { createQuietUntil } from "./quiet.ts";
 import type { Config } from "./schema.ts";
 
 /** The configured settings for functions that work on many machines. */
-export const policyOf = ({ upgrade, coldStart, drift, serving }: Config): Policy => ({
+export const policyOf = ({ upgrade, coldStart, drift, serving, watts, quiet = [], timezone }: Config): Policy => ({
   upgrade,
   coldStart,
   drift: { repair: drift.repair },
   serving,
+  watts: watts ?? {},
+  hasQuiet: quiet.length > 0,
+  quietUntil: createQuietUntil(quiet, timezone),
 });
 
 /** The limits above which the network is the likely cause of lost machines. */

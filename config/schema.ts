@@ -46,7 +46,7 @@ export const writtenConfig = section({
   netboot: netboot.optional().describe("The boot server."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ...policies,
-  timezone: timezone.prefault("UTC").describe("Time zone of schedules."),
+  timezone: timezone.prefault("UTC").describe("Time zone of schedules and quiet hours."),
   defaults: machineDefaults.prefault({}).describe("Keys for every machine that does not set them itself."),
   pools: pools.default({}).describe("Keys for all machines of one pool, by the pool's name."),
   machines: z

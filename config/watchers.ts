@@ -63,7 +63,8 @@ export async function startWatchers(
     started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
-  started(watchPower({ power: ports.power, machines, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
+  const isMetered = () => config.watts !== undefined;
+  started(watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   started(watchAttested({ power: ports.power, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;

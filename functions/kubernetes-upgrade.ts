@@ -2,6 +2,7 @@ import { componentUpgradeRequested, kubernetesUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
 import { demandControlPlanes, planKubernetes, pullImages, wake } from "./fragments/kubernetes.ts";
+import { afterQuiet } from "./fragments/quiet.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at
@@ -11,11 +12,11 @@ export default defineFunction(
   {
     id: "kubernetes-upgrade",
     on: kubernetesUpgradeRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns"],
+    uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "drills"],
     timeout: "48h",
   },
   async ({ event, step, ports }) => {
-    const { version } = event.data;
+    const { now, version } = event.data;
     const plan = await step.read("what runs, and what is to be done", (signal) => planKubernetes(version, ports, signal), {
       timeout: "5m",
     });
@@ -24,6 +25,7 @@ export default defineFunction(
     await step.approve("agree to the plan", { ask, plan, within: "24h", kinds: ["fleet"] });
 
     await untilItsTurn("kubernetes-upgrade", step, ports);
+    if (!now) await afterQuiet("the upgrade", step, ports);
     const asleep = await wake(plan.wake, step, ports);
     const awake = plan.steps.filter(({ machine }) => !(machine in asleep));
     const pull = (signal: AbortSignal) => pullImages(awake, version, ports, signal);
@@ -31,7 +33,8 @@ export default defineFunction(
     demandControlPlanes(unpulled, ports);
 
     for (const { component, machine } of awake.filter((one) => !(one.machine in unpulled))) {
-      const data = { component, machine, version };
+      if (!now) await afterQuiet(`${component} on ${machine}`, step, ports);
+      const data = { component, machine, version, now: true };
       await mustDispatch({ name: `${component} on ${machine}`, event: componentUpgradeRequested, data, within: "2h" }, step, ports);
     }
     await step.run("who is left for another time", () => ({ ...plan.later, ...asleep, ...unpulled }), { planned: {} });

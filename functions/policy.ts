@@ -1,4 +1,5 @@
 import type { Duration } from "#events";
+import type { WattsLimits } from "./rules/watts.ts";
 
 /** What the operator of a site has decided once for all functions that work on many machines. */
 export interface Policy {
@@ -20,4 +21,10 @@ export interface Policy {
   };
   /** Whether certificate requests of kubelets are approved if their machine confirms them, or only reported. */
   readonly serving: "approve" | "report";
+  /** The limits, and the price of a kWh. Empty if none is configured. */
+  readonly watts: WattsLimits & { readonly price?: number | undefined };
+  /** Whether any quiet hours are configured. */
+  readonly hasQuiet: boolean;
+  /** When the quiet hours end that include `now`; `undefined` outside them. Both are milliseconds since the epoch. */
+  readonly quietUntil: (now: number) => number | undefined;
 }

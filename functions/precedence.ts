@@ -1,5 +1,6 @@
 import { type Contender, type Entry, hasActed, type Precedence, tookAway, waitsFor } from "#events";
 import { incidentOf } from "./rules/acts.ts";
+import { keepsQuiet } from "./rules/quiet.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
@@ -44,6 +45,7 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  if (waitsForQuiet(holder.entries)) return cannotWait(by);
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
@@ -80,6 +82,18 @@ const isLoss = ({ event, function: name }: Contender): boolean => name === "reco
 
 /** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
 const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+
+/** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
+function waitsForQuiet(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && last.reason.startsWith("quiet: ");
+}
+
+/** Whether a run is a recovery, a wake, or an order that does not wait for the end of quiet hours itself. */
+function cannotWait(by: Contender): boolean {
+  if (recoveries.includes(by.function)) return isLoss(by);
+  return by.function === "wake" || (by.event.lsactor !== undefined && !keepsQuiet(by.event) && !clusterOnly.includes(by.function));
+}
 
 /** Whether a run waits for a person or for a timer. */
 function onlyWaits(entries: readonly Entry[]): boolean {

@@ -8,7 +8,7 @@ export default defineFunction(
   {
     id: "rollout",
     on: rolloutRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy"],
+    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "drills"],
     timeout: "30d",
   },
   async ({ event, step, ports }) => {
@@ -19,6 +19,6 @@ export default defineFunction(
       await step.approve("agree to the order", { ask, plan, within: "24h", kinds: ["fleet"] });
     }
     await untilItsTurn("rollout", step, ports);
-    await rollOut(plan, step, ports);
+    await rollOut(plan, step, ports, event.data.now);
   },
 );

@@ -43,6 +43,8 @@ export interface Machine {
   readonly disposable: boolean;
   /** Declared irreplaceable: disruptive actions need approval. */
   readonly pet: boolean;
+  /** The most that it draws, in watts, as declared. */
+  readonly watts?: number;
   /** Runs the event store or this process. Lightsout never disrupts it unless an operator confirms the machine by name. */
   readonly carriesLightsout: boolean;
   /** What to do when the machine is off and Lightsout did not switch it off: `ask` (default), or `power-on` after a proven power loss. */

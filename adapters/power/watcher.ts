@@ -15,6 +15,7 @@ import {
   watcherOf,
   workersOf,
 } from "#events";
+import { createMeter } from "./meter.ts";
 import { createPace } from "./pace.ts";
 import type { PowerStatus, Powers } from "./port.ts";
 
@@ -57,12 +58,15 @@ export function watchPower(options: {
   power: Powers;
   machines: () => readonly string[];
   runtime: RuntimeContext;
+  /** Whether the watts of a machine are read too, if its BMC can measure them. Default: of none. */
+  isMetered?: (machine: string) => boolean;
   /** Default 1 minute. */
   everyMs?: number;
 }): Stop {
   const { power, runtime, everyMs = 60_000 } = options;
   const { clock, bus, log, picture, store } = runtime;
   const source = `lightsout/${runtime.site}/power`;
+  const measure = createMeter(power, runtime);
   /** BMCs that do not respond to this worker, and when this worker last stored that. */
   const silent = new Map<string, number>();
   /** When this worker last asked a BMC for its identity and capabilities, and was not told. */
@@ -150,6 +154,9 @@ export function watchPower(options: {
     const answer = await read(machine, signal);
     if (signal.aborted) return;
     await ("silence" in answer ? recordSilence(machine, answer.silence, stored) : recordState(machine, answer, stored, identifies, signal));
+    if (!options.isMetered?.(machine)) return;
+    const canMeasure = !("silence" in answer) && stored.value?.bmc?.can.includes("power-reading");
+    await measure(machine, canMeasure ? answer.state : "unknown", signal);
   };
   const read = async (machine: string, signal: AbortSignal): Promise<PowerStatus | { readonly silence: unknown }> => {
     try {

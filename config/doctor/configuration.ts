@@ -33,6 +33,7 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
   return [
     ok("file", `${file} is valid: site ${config.site}`),
     checkMachines(config),
+    ...checkWatts(config),
     ok("trust", trustOf(config)),
     ...(await findings("files", withinMs, async () => checkFiles(loaded))),
     checkStop(stopFile(config)() ?? config.stopFile),
@@ -45,6 +46,21 @@ function checkMachines({ machines }: Config): Finding {
   const pools = counted(machines.map(({ pool }) => pool));
   const bmcs = without.length === 0 ? "all with a BMC" : `without a BMC: ${listed(without)}`;
   return ok("machines", `${machines.length}, ${bmcs}; pools ${pools}`);
+}
+
+/** Finds machines that the limits of watts cannot count well, or would never let on. */
+function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
+  const least = Math.min(limit, perRack);
+  if (least === Infinity) return [];
+  const warn = (applies: (machine: Config["machines"][number]) => boolean, what: string, todo: string) => {
+    const names = machines.filter(applies).map(({ name }) => name);
+    return names.length === 0 ? [] : [warning("watts", `${what}: ${listed(names)}`, todo)];
+  };
+  return [
+    ...warn(({ bmc, watts }) => !bmc && watts === undefined, "without a BMC their draw is a guess", "Declare it with the key watts"),
+    ...warn(({ watts = 0 }) => watts > least, `they draw more than ${least} W, and are never switched on`, "Raise the limit"),
+    ...warn(({ rack }) => perRack < Infinity && rack === undefined, "they have no rack, and count as one", "Write the rack of each"),
+  ];
 }
 
 const trustOf = ({ machines }: Config): string =>

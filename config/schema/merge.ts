@@ -29,6 +29,8 @@ export interface MachineConfig {
   readonly trust: Trust;
   readonly disposable: boolean;
   readonly pet: boolean;
+  /** The most that it draws, in watts, as declared. */
+  readonly watts?: number;
   readonly carriesLightsout: boolean;
   readonly foundOff: "ask" | "power-on";
   /** What the machine is meant to run. Absent if nothing is configured for Talos. */
@@ -70,7 +72,7 @@ export function mergeMachine(
   const { uuid, serial, rack, address } = written;
   return {
     name: written.name,
-    ...present({ uuid, serial, rack, address, bmc, talos }),
+    ...present({ uuid, serial, rack, address, bmc, talos, watts: written.watts ?? shared?.watts ?? defaults.watts }),
     macs: written.macs,
     role,
     pool,

@@ -1,10 +1,18 @@
 import { z } from "zod";
 import type { Role } from "#adapters/http/mod.ts";
-import { choice, duration, path, section, text } from "#adapters/values.ts";
+import { choice, duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
+import { quiet } from "./quiet.ts";
 import { cron } from "./schedule.ts";
 
 const whoAgrees = choice(["anybody", "somebody-else"], { somebody: "Write somebody-else" }).prefault("anybody");
+
+const decimal = /^\d{1,6}(\.\d{1,6})?$/;
+const price = value(
+  "a number such as 0.27",
+  (given) => (decimal.test(given) ? Number(given) : new Refused("is not a price", "Write a number such as 0.27, without a currency")),
+  word(decimal, "0.27"),
+);
 
 /** Settings of a site for functions that work on many machines. */
 export const policies = {
@@ -20,6 +28,16 @@ export const policies = {
   })
     .prefault({})
     .describe("How a cold start brings everything back after a power failure."),
+  watts: section({
+    limit: whole(1, 100_000_000).optional().describe("The most that all machines may draw together, in watts."),
+    perRack: whole(1, 100_000_000).optional().describe("The most that the machines of one rack may draw together, in watts."),
+    price: price.optional().describe("What a kWh costs."),
+  })
+    .optional()
+    .describe("Measures what machines draw, and switches none on that would exceed a limit."),
+  quiet: quiet
+    .optional()
+    .describe("When no drill or upgrade begins: a time span such as 22:00-07:00 or Fri 12:00-Mon 09:00, or a list of them."),
   drift: section({
     schedule: cron.optional().describe("When running machines are compared with their declared configuration; default never."),
     repair: z
@@ -61,7 +79,9 @@ export const policies = {
 };
 
 /** The parsed `policies`. */
-export type Policies = { readonly [Key in Exclude<keyof typeof policies, "cni">]: z.output<(typeof policies)[Key]> } & {
+export type Policies = { readonly [Key in Exclude<keyof typeof policies, "cni" | "watts" | "quiet">]: z.output<(typeof policies)[Key]> } & {
+  readonly watts?: z.output<typeof policies.watts>;
+  readonly quiet?: z.output<typeof policies.quiet>;
   /** How the pods of a new cluster get a network. */
   readonly cni?: NonNullable<z.output<(typeof policies)["cni"]>>;
 };

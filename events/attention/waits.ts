@@ -40,13 +40,13 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 }
 
 /** Guards that hold back many machines for one reason. */
-const ofTheFleet = ["freeze", "storm", "budget", "burst", "quorum"];
+const ofTheFleet = ["freeze", "storm", "budget", "burst", "quorum", "watts"];
 
 /** The id of the entry that a run belongs to. `undefined` for a run that is working, or that waits for something that happens by itself. */
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): string | undefined {
   if (status === "asking") return `question/${run}`;
   if (status === "parked") return `parked/${run}`;
-  if (status !== "waiting" || guard === undefined) return undefined;
+  if (status !== "waiting" || guard === undefined || guard === "quiet") return undefined;
   const place = guard === "hold" ? placeOf(key) : undefined;
   const hold = place && holds.find((one) => covers(one, { name: key, ...place }));
   if (hold) return idOf(hold);

@@ -35,7 +35,10 @@ export const powerOffRequested = defineEvent("power-off-requested", {
 /** Drain a machine, power it off and on, and measure how long that takes. Trust `auto` requires a passed drill. */
 export const drillRequested = defineEvent("drill-requested", {
   origin: "operator",
-  schema: request,
+  schema: request.extend({
+    /** Begin during quiet hours too. */
+    now: z.boolean().optional(),
+  }),
   key: (data) => data.machine,
   intends: "on",
 });

@@ -3,6 +3,8 @@ import { defineEvent } from "../define-event.ts";
 
 const machine = z.string().min(1);
 const reason = z.string().optional();
+/** Begin during quiet hours too. */
+const now = z.boolean().optional();
 const version = z.string().regex(/^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/, "write it with v, such as v1.13.9");
 
 /** Upgrade one machine to a version of Talos, with the machine's own schematic. Without `version`, upgrade to the declared version. */
@@ -19,6 +21,7 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
     /** Reboot through the firmware instead of by kexec. This proves that the machine starts from cold. */
     cold: z.boolean().default(false),
     reason,
+    now,
     confirm: z.string().optional(),
   }),
   key: (data) => data.machine,
@@ -27,7 +30,7 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
 /** Upgrade a pool or all machines, one after the other. One machine of each hardware profile goes first, as a canary. */
 export const rolloutRequested = defineEvent("rollout-requested", {
   origin: "operator",
-  schema: z.strictObject({ pool: z.string().min(1).optional(), version: version.optional(), reason }),
+  schema: z.strictObject({ pool: z.string().min(1).optional(), version: version.optional(), reason, now }),
   key: (data) => data.pool ?? "cluster",
 });
 
@@ -40,7 +43,7 @@ export const upgradeRolledBack = defineEvent("upgrade-rolled-back", {
 /** Upgrade Kubernetes by at most one minor version. */
 export const kubernetesUpgradeRequested = defineEvent("kubernetes-upgrade-requested", {
   origin: "operator",
-  schema: z.strictObject({ version, reason }),
+  schema: z.strictObject({ version, reason, now }),
   key: () => "cluster",
 });
 
@@ -50,6 +53,7 @@ export const componentUpgradeRequested = defineEvent("component-upgrade-requeste
     machine,
     component: z.enum(["kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"]),
     version,
+    now,
   }),
   key: (data) => data.machine,
 });

@@ -140,8 +140,11 @@ export interface Step {
       readonly planned?: Result;
     },
   ): Promise<Result | undefined>;
-  /** A durable timer. With `since`, it starts at the time when the outcome of the act with that name was recorded. */
-  sleep(name: string, duration: Duration, options?: { readonly since?: string }): Promise<void>;
+  /**
+   * A durable timer. With `since`, it starts at the time when the outcome of the act with that name was recorded. With `paused`, it does
+   * not count against the function's timeout.
+   */
+  sleep(name: string, duration: Duration, options?: { readonly since?: string; readonly paused?: boolean }): Promise<void>;
   /** Waits for an event with this run's key, after the trigger, the last act and the last match. Returns `undefined` on timeout. */
   waitFor<Data>(
     name: string,

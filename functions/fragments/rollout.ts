@@ -4,13 +4,14 @@ import { controlPlanesOf } from "../etcd-picture.ts";
 import { type Placed, wavesOf } from "../rules/waves.ts";
 import { dispatch } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
+import { afterQuiet } from "./quiet.ts";
 import { isServing } from "./service.ts";
 import { runningNow } from "./talos.ts";
 import { demandFit, isThere, notStartedCold, targetOf } from "./upgraded.ts";
 
 type RolloutPorts = Pick<
   Ports,
-  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy"
+  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "drills"
 >;
 
 /** What a rollout will do, as shown to a person. */
@@ -98,7 +99,7 @@ function namedOnly(machine: string, { inventory }: RolloutPorts): string | undef
 /**
  * Upgrades the machines one after another. Stops at the first failure, and reports which machines were upgraded and which were not started.
  */
-export async function rollOut({ order }: RolloutPlan, step: Step, ports: RolloutPorts): Promise<void> {
+export async function rollOut({ order }: RolloutPlan, step: Step, ports: RolloutPorts, now = false): Promise<void> {
   const done: Planned[] = [];
   const canaries: Planned[] = [];
   for (const [index, next] of order.entries()) {
@@ -112,13 +113,14 @@ export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rollout
     const like = (one: Planned) => one.profile === next.profile && one.role === next.role;
     const canary = !canaries.some(like);
     const soaks = order.slice(index + 1).some(like);
+    if (!now) await afterQuiet(`the upgrade of ${machine}`, step, ports);
     const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.against(machine)) ?? null);
     if (against !== null) continue;
     const obstacle = await waitUntilFit(next, done, step, ports);
     if (obstacle !== undefined) stop(`the upgrade of ${machine} was not started: ${obstacle}`);
     const child = { name: `upgrade ${machine}`, event: upgradeRequested, within: perMachine };
     const { reason, run, status } = await dispatch(
-      { ...child, data: { machine, version: to, schematic, cold: canary, reason: "rollout" } },
+      { ...child, data: { machine, version: to, schematic, cold: canary, reason: "rollout", now: true } },
       step,
       ports,
     );

@@ -11,10 +11,12 @@ import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
 import { petGuard, repeatGuard, selfProtectionGuard } from "./machine.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
+import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
 import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
 import { trustGuard } from "./trust.ts";
+import { wattsGuard } from "./watts.ts";
 
 export { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 export { nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
@@ -63,6 +65,7 @@ export function createGuards(
   const node = waitedForOnce((machine: string) => ports.cluster.node(machine), clock);
   const incident = (machine: string) => incidents.of(machine);
   const sources = { ...runtime, inventory: ports.inventory };
+  const { hasQuiet, watts } = ports.policy;
   return [
     freezeGuard({ stopFile: options.stopFile, settings }),
     holdGuard({ settings, inventory: ports.inventory, now, node }),
@@ -100,11 +103,14 @@ export function createGuards(
     }),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
     repeatGuard({ incidents: cached(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
+    ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
     budgetGuard({ reservations, now }),
     burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ inventory: ports.inventory, talos: ports.talos, node, reservations, runs, now }),
+    // It holds back only `power-on`, for which no run takes that slot.
+    ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
   ];
 }

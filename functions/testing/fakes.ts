@@ -77,6 +77,8 @@ export interface FakeWorldOptions {
   readonly site?: string;
   /** How long a lost machine has to come back by itself. Default 30 s. */
   readonly patience?: Duration;
+  /** What differs from the default policy from the start. The guards `watts` and `quiet` exist only if it configures them. */
+  readonly policy?: Partial<FakePolicy>;
   /** If true, the cluster's API answers only while etcd has a majority. Default false: it always answers. */
   readonly etcd?: boolean;
   /** Called for each request of Lightsout when it reaches a machine, before it takes effect. */
@@ -166,7 +168,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const powerOf = ofEach(powers, "power");
   const snapshots = createFakeSnapshots(clock);
   const storage = createFakeStorage();
-  const policy = createFakePolicy();
+  const policy = { ...createFakePolicy(), ...options.policy };
   const drills = createFakeDrills(clock);
   const kubeconfig = createFakeKubeconfig();
   const cni = createFakeCni(() => {

@@ -76,6 +76,8 @@ export interface HostFaults {
   kubeletAnswers: boolean;
   /** Volumes stay attached in spite of the out-of-service taint. */
   volumesStuck: boolean;
+  /** What it draws while it is off, on without pods, and on with pods. Default 6, 180 and 420 W. */
+  watts: { standby: number; idle: number; busy: number };
 }
 
 /** One pod on a fake machine. */
@@ -120,4 +122,5 @@ export const honestHost = (): HostFaults => ({
   leaseStuck: false,
   kubeletAnswers: false,
   volumesStuck: false,
+  watts: { standby: 6, idle: 180, busy: 420 },
 });

@@ -100,6 +100,9 @@ export const createFakePolicy = (): FakePolicy => ({
   coldStart: { pools: [], stagger: "10s" },
   drift: { repair: ["labels", "taints"] },
   serving: "approve",
+  watts: {},
+  hasQuiet: false,
+  quietUntil: () => undefined,
 });
 
 /** The passed drills, kept in memory. */

@@ -138,7 +138,8 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     },
     async powerReading() {
       answered("power reading");
-      return machine.power() === "on" ? 180 : 6;
+      if (machine.power() === "off") return host.watts.standby;
+      return machine.up() && machine.pods.length > 0 ? host.watts.busy : host.watts.idle;
     },
     async identify() {
       answered("identify");

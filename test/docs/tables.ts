@@ -163,7 +163,7 @@ function guards(): string {
   const all = createGuards({
     runtime: { settings: nothing, incidents: nothing, reservations: nothing, clock: nothing },
     runs: nothing,
-    ports: nothing,
+    ports: { policy: { hasQuiet: true, watts: { limit: 1 } } },
     stopFile: () => undefined,
     storm: {},
   } as never);

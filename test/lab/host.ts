@@ -97,6 +97,8 @@ export interface Host {
   /** When power or reset last changed the host, clock milliseconds; for LastResetTime. */
   lastReset(): number;
   watts(): number;
+  /** What it draws in each state, and how it learns that it has work. All may be changed. */
+  readonly draw: { standby: number; booting: number; idle: number; busy: number; isBusy: () => boolean };
   readonly log: readonly HostLogEntry[];
   /** How often the power really went off, on, or was reset. Tests use this to check that nothing happens twice. */
   readonly count: { off: number; on: number; reset: number };
@@ -127,6 +129,7 @@ export function createHost(options: {
   faults?: Partial<Faults>;
 }): Host {
   const { name, clock, gpus = 0, bootMs = 90_000, offMs = 4000, shutdownMs = 20_000 } = options;
+  const draw = { standby: 8, booting: 120, idle: 180 + 120 * gpus, busy: 320 + 350 * gpus, isBusy: () => false };
   const identity: HostIdentity = {
     uuid: randomUUID(),
     serial: `SN-${name}`,
@@ -279,7 +282,8 @@ export function createHost(options: {
       return "done";
     },
     lastReset: () => lastReset,
-    watts: () => (power === "off" ? 8 : up ? 180 + 120 * gpus : 120),
+    draw,
+    watts: () => (power === "off" ? draw.standby : up ? draw[draw.isBusy() ? "busy" : "idle"] : draw.booting),
     log,
     count,
     busyMs: () => busy,

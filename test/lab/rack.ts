@@ -110,6 +110,13 @@ export async function createRack(options: {
       drivers,
       discovered,
     });
+    box.host.draw.isBusy = () =>
+      kube
+        ?.pods(machine.name)
+        .some(
+          ({ metadata, status }) =>
+            status.phase === "Running" && metadata.namespace !== "kube-system" && metadata.ownerReferences?.[0]?.kind !== "DaemonSet",
+        ) ?? false;
     boxes.set(machine.name, box);
   }
   const controlPlanes = [...boxes.values()].filter(({ machine }) => machine.role === "control-plane");

@@ -42,11 +42,12 @@ export function clusterCommands(program: Command, shell: Shell): void {
     program
       .command("kubernetes-upgrade")
       .description("upgrade Kubernetes, component by component, to a patch or to the next minor version")
-      .requiredOption("--to <version>", "such as v1.36.3"),
+      .requiredOption("--to <version>", "such as v1.36.3")
+      .option("--now", "do not wait for the end of quiet hours"),
   ).action(
-    shell.action(async ({ to, ...rest }: Sending & { readonly to: string }) => {
+    shell.action(async ({ to, now, ...rest }: Sending & { readonly to: string; readonly now?: boolean }) => {
       const version = readVersion(to, "v1.36.3");
-      return send(shell, `Kubernetes to ${version}`, { type: "kubernetes-upgrade-requested", data: { version } }, rest);
+      return send(shell, `Kubernetes to ${version}`, { type: "kubernetes-upgrade-requested", data: { version, now } }, rest);
     }),
   );
 

@@ -39,11 +39,13 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "drill",
     "drain a machine, switch it off and on, and measure how long that takes; trust `auto` requires it; asks first",
     "runs Lightsout",
-  ).action(
-    shell.action(async (names: readonly string[], { confirm, ...given }: Given) =>
-      sendToEach(shell, names, { what: "drill", type: "drill-requested", data: { confirm } }, given),
-    ),
-  );
+  )
+    .option("--now", "do not wait for the end of quiet hours")
+    .action(
+      shell.action(async (names: readonly string[], { confirm, now, ...given }: Given & { readonly now?: boolean }) =>
+        sendToEach(shell, names, { what: "drill", type: "drill-requested", data: { confirm, now } }, given),
+      ),
+    );
 
   command(
     "retire",

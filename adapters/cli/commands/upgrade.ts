@@ -8,6 +8,7 @@ interface Given extends Sending {
   readonly pool?: string;
   readonly all?: boolean;
   readonly to?: string;
+  readonly now?: boolean;
   readonly cold?: boolean;
   readonly confirm?: string;
 }
@@ -22,9 +23,10 @@ export function upgradeCommand(program: Command, shell: Shell): void {
     .option("--all", "every machine")
     .option("--to <version>", "the version, such as v1.13.9 (default: the declared one)")
     .option("--cold", "for named machines: restart them through the firmware, which proves that they start from cold")
+    .option("--now", "do not wait for the end of quiet hours")
     .option("--confirm <machine>", "for one machine: its name again; needed if it runs Lightsout or is the only control plane");
   sendingOptions(command).action(
-    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, ...rest }: Given) => {
+    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, ...rest }: Given) => {
       const [machine] = names;
       if ([machine, pool, all].filter((one) => one !== undefined).length !== 1) {
         throw new Failure("usage", "It is not clear what to upgrade", { hint: "Give one of these: a machine, --pool <pool> or --all" });
@@ -32,15 +34,15 @@ export function upgradeCommand(program: Command, shell: Shell): void {
       const version = to === undefined ? undefined : readVersion(to, "v1.13.9");
       const goal = version === undefined ? "" : ` to ${version}`;
       if (names.length > 1) {
-        return sendToEach(shell, names, { what: "upgrade", type: "upgrade-requested", data: { version, cold, confirm } }, rest);
+        return sendToEach(shell, names, { what: "upgrade", type: "upgrade-requested", data: { version, cold, confirm, now } }, rest);
       }
       if (machine !== undefined) {
-        const data = { machine: readMachine(machine), version, cold, confirm };
+        const data = { machine: readMachine(machine), version, cold, confirm, now };
         return send(shell, `upgrade ${machine}${goal}`, { type: "upgrade-requested", data }, rest);
       }
       const single = cold ? "--cold" : confirm === undefined ? undefined : "--confirm";
       if (single) throw new Failure("usage", `${single} is for one machine`, { hint: "Canaries are always restarted cold" });
-      return send(shell, `upgrade of ${pool ?? "all machines"}${goal}`, { type: "rollout-requested", data: { pool, version } }, rest);
+      return send(shell, `upgrade of ${pool ?? "all machines"}${goal}`, { type: "rollout-requested", data: { pool, version, now } }, rest);
     }),
   );
 }

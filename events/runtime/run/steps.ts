@@ -92,10 +92,11 @@ export function createStep(pass: StepMemory): Step {
         }
       }),
 
-    sleep: (name, duration, { since } = {}) =>
+    sleep: (name, duration, { paused, since } = {}) =>
       pass.enter(name, async () => {
         if (pass.done(name)) return;
         const left = await deadline(context, name, milliseconds(duration), since);
+        if (paused) await context.journal.append({ is: "waiting", step: name, reason: name, paused });
         while (left() > 0) {
           await control.wait(left());
           control.boundary();

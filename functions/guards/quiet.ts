@@ -1,0 +1,20 @@
+import type { Guard } from "#events";
+import type { Policy } from "../policy.ts";
+import { keepsQuiet } from "../rules/quiet.ts";
+import { allow, wait } from "./verdict.ts";
+
+/**
+ * With `quiet:`, drills and upgrades do not begin during quiet hours, unless they were ordered with `--now`. A run that has begun goes on.
+ * Recoveries, power orders and wakes never wait.
+ */
+export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number): Guard {
+  return {
+    name: "quiet",
+    async check({ event, first }) {
+      if (!first || !keepsQuiet(event)) return allow("it does not wait for the end of quiet hours");
+      const until = policy.quietUntil(now());
+      if (until === undefined) return allow("outside quiet hours");
+      return wait(`it begins at ${new Date(until).toISOString()}, after the quiet hours. To begin at once, order it again with --now`);
+    },
+  };
+}

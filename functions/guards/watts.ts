@@ -1,0 +1,130 @@
+import {
+  type ActIntent,
+  type ActVerb,
+  createRecords,
+  filterAsync,
+  type Guard,
+  type GuardSources,
+  lastAct,
+  type PowerSeen,
+  powerKey,
+  type Watts,
+  wattsKey,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { createWattsBudget, mostOf, type WattsLimits } from "../rules/watts.ts";
+import { cached } from "./cached.ts";
+import { type Answer, allow, wait } from "./verdict.ts";
+
+/** A machine with a share counts as on, whatever was last seen of its power. */
+interface Share {
+  readonly machine: string;
+  readonly run: string;
+  /** It was switched off in order to come on again. */
+  readonly returns?: true;
+}
+
+/** All shares are in one record, so that one compare-and-set covers both limits. */
+const key = "watts-shares.now";
+/** After this time every worker's picture shows that a machine is on, even if a notification was lost. */
+const knownMs = 3_600_000;
+const askMs = 10_000;
+
+const cuts = (verb: ActVerb) => ["os-shutdown", "power-off", "force-off", "os-reset"].includes(verb);
+const answer = (veto: string | undefined): Answer =>
+  veto === undefined ? allow("within the limit of watts") : wait(`${veto}. Switch another machine off, or raise the limit`);
+
+/**
+ * With a limit in `watts:`, a machine is switched on only if all machines that are on, each at the most that it has drawn, stay within the
+ * limit. Otherwise the run waits. A machine that is power-cycled or recovered keeps its share, and always comes on again.
+ */
+export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"], ports: Pick<Ports, "inventory" | "power">): Guard {
+  const { claims, clock, picture } = runtime;
+  const { inventory, power } = ports;
+  const records = () => createRecords<readonly Share[]>(runtime.store.kv, "capacity");
+  const stored = async () => (await records().get(key))?.value ?? [];
+  const isInUse = async ({ machine, run }: Share) => (await claims.holder(machine))?.run === run;
+
+  /** The runs of one worker write in turn. Otherwise hundreds of them would make each other try again. */
+  let writing: Promise<unknown> = Promise.resolve();
+  const change = (next: (shares: readonly Share[]) => readonly Share[] | undefined) => {
+    const written = writing.then(() => records().change(key, (shares = []) => next(shares)));
+    writing = written.catch(() => undefined);
+    return written;
+  };
+  const including = (shares: readonly Share[], share: Share) => [...shares.filter(({ machine }) => machine !== share.machine), share];
+  const endReturn = (matches: (share: Share) => boolean) =>
+    change((shares) => {
+      const found = shares.find((share) => share.returns && matches(share));
+      return found && including(shares, { machine: found.machine, run: found.run });
+    });
+
+  /** Returns a function that says why the machine does not fit beside the shares and the machines that were not seen to be off. */
+  const judgeOf = async (machine: string) => {
+    const [seen, drawn] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records<Watts>("capacity")]);
+    return (shares: readonly Share[]) => {
+      const reserved = new Set(shares.map((share) => share.machine));
+      const machines = inventory.machines().map(({ name, pool, rack, watts }) => {
+        const isOn = name !== machine && (reserved.has(name) || seen.get(powerKey(name))?.value.state !== "off");
+        return { name, pool, rack, isOn, most: mostOf(watts, drawn.get(wattsKey(name))?.value.most) };
+      });
+      return createWattsBudget(limits, machines)(machine);
+    };
+  };
+
+  const isNeedless = async (share: Share, seen: PowerSeen | undefined): Promise<boolean> => {
+    if (!inventory.has(share.machine)) return true;
+    if (share.returns || seen?.state === undefined || seen.silent) return false;
+    if (seen.state === "on") return clock.now() - Date.parse(seen.since ?? "") > knownMs && !(await isInUse(share));
+    // The picture may be older than the act. So the BMC is asked, after the run has ended.
+    return !(await isInUse(share)) && (await power.of(share.machine).state(AbortSignal.timeout(askMs))).state === "off";
+  };
+  const dropNeedless = cached(
+    clock,
+    async () => {
+      const seen = await picture.records<PowerSeen>("seen");
+      const found = await filterAsync(await stored(), (share) =>
+        isNeedless(share, seen.get(powerKey(share.machine))?.value).catch(() => false),
+      );
+      const runOf = new Map(found.map(({ machine, run }) => [machine, run]));
+      if (found.length > 0) await change((shares) => shares.filter(({ machine, run }) => runOf.get(machine) !== run));
+    },
+    askMs,
+  );
+
+  const reserve = async ({ machine, observed, run }: ActIntent): Promise<string | undefined> => {
+    const judge = await judgeOf(machine);
+    let veto: string | undefined;
+    await change((shares) => {
+      const own = shares.find((share) => share.machine === machine);
+      veto = own?.run === run || own?.returns || observed.is === "done" ? undefined : judge(shares);
+      return veto === undefined && own?.run !== run ? including(shares, { ...own, machine, run }) : undefined;
+    });
+    return veto;
+  };
+
+  return {
+    name: "watts",
+    reserves: true,
+    async preview({ function: spec, machine, observed, verb }) {
+      if (verb !== "power-on" || observed.is === "done" || spec.acts.some(cuts)) return allow("it needs no more watts");
+      const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
+      return answer(shares.some((share) => share.machine === machine) ? undefined : (await judgeOf(machine))(shares));
+    },
+    async check(intent) {
+      const { function: spec, machine, observed, run, verb } = intent;
+      if (verb === "power-on") {
+        await dropNeedless();
+        return answer(await reserve(intent));
+      }
+      if (spec.aim === "off") await endReturn((share) => share.machine === machine);
+      else if (cuts(verb) && observed.is !== "done") await change((shares) => including(shares, { machine, run, returns: true }));
+      return allow("it needs no more watts");
+    },
+    async ended({ run }, entries) {
+      const last = lastAct(entries, (verb) => cuts(verb) || verb === "power-on");
+      // A run that has left the machine off leaves its share to the next run.
+      if (!last || last.verb === "power-on") await endReturn((share) => share.run === run);
+    },
+  };
+}

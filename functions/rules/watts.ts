@@ -1,0 +1,69 @@
+import { listed } from "#events";
+
+/** The most that all machines, and those of one rack, may draw together. */
+export interface WattsLimits {
+  readonly limit?: number | undefined;
+  readonly perRack?: number | undefined;
+}
+
+/** A machine as the limits count it. */
+export interface Drawing {
+  readonly name: string;
+  readonly rack?: string | undefined;
+  readonly pool: string;
+  /** See `mostOf`. */
+  readonly most?: number | undefined;
+  readonly isOn: boolean;
+}
+
+/** The least that a machine counts as if no draw is known in its pool. */
+const assumed = 1000;
+
+/** The most that a machine draws: the larger of what is declared and what was measured. */
+export const mostOf = (declared: number | undefined, measured: number | undefined): number | undefined =>
+  Math.max(declared ?? 0, measured ?? 0) || undefined;
+
+/**
+ * Returns a function that says why a machine may not be switched on, or else counts it as on from then on. A machine whose draw is unknown
+ * counts as the largest of its pool; if that is unknown too, as the largest of all, and at least as 1,000 W. Machines without a rack count
+ * as one rack.
+ */
+export function createWattsBudget(limits: WattsLimits | undefined, machines: readonly Drawing[]): (machine: string) => string | undefined {
+  const byName = new Map(machines.map((machine) => [machine.name, machine]));
+  const ofPool = new Map<string, number>();
+  for (const { most, pool } of machines) if (most !== undefined) ofPool.set(pool, Math.max(most, ofPool.get(pool) ?? 0));
+  const largest = Math.max(assumed, ...ofPool.values());
+  const drawOf = ({ most, pool }: Drawing) => most ?? ofPool.get(pool) ?? largest;
+
+  const on = new Set<string>();
+  const empty = () => ({ watts: 0, guessed: [] as string[] });
+  const site = empty();
+  const racks = new Map<string | undefined, typeof site>();
+  const count = (machine: Drawing) => {
+    const rack = racks.get(machine.rack) ?? empty();
+    racks.set(machine.rack, rack);
+    on.add(machine.name);
+    for (const sum of [site, rack]) {
+      sum.watts += drawOf(machine);
+      if (machine.most === undefined) sum.guessed.push(machine.name);
+    }
+  };
+  for (const machine of machines) if (machine.isOn) count(machine);
+
+  const exceeds = (machine: Drawing, key: keyof WattsLimits, where: string, sum = empty()) => {
+    const limit = limits?.[key];
+    if (limit === undefined || sum.watts + drawOf(machine) <= limit) return undefined;
+    const guessed = machine.most === undefined ? [machine.name] : sum.guessed;
+    const hint = guessed.length === 0 ? "" : `. The draw of ${listed(guessed)} is a guess: declare it with the key watts`;
+    return `${machine.name} may draw ${drawOf(machine)} W and the machines that are on${where} ${sum.watts} W, but watts.${key} is ${limit} W${hint}`;
+  };
+  return (name) => {
+    const machine = byName.get(name);
+    if (!machine) return `${name} is not in the inventory, so its draw is unknown`;
+    if (on.has(name)) return undefined;
+    const where = machine.rack === undefined ? " and have no rack" : ` in rack ${machine.rack}`;
+    const veto = exceeds(machine, "limit", "", site) ?? exceeds(machine, "perRack", where, racks.get(machine.rack));
+    if (veto === undefined) count(machine);
+    return veto;
+  };
+}

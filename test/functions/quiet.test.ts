@@ -1,0 +1,67 @@
+import { expect, test } from "vitest";
+import componentUpgrade from "#functions/component-upgrade.ts";
+import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
+import nodeLost from "#functions/node-lost.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import rollout from "#functions/rollout.ts";
+import upgrade from "#functions/upgrade.ts";
+import { rack, shows, startRig, untouched } from "./rig.ts";
+
+const end = Date.parse("2026-01-01T03:00Z");
+const quietUntil = (now: number) => (now < end ? end : undefined);
+const policy = { hasQuiet: true, quietUntil };
+const order = { machine: "gpu-02", version: "v1.14.0" };
+const planned = "begins at 2026-01-01T03:00:00.000Z";
+
+async function waiting(watch = false) {
+  const rig = await startRig({ machines: rack, policy, watch, functions: [upgrade, nodeLost, powerCycle] });
+  const run = await rig.say("upgrade-requested", order);
+  await shows(rig, run, planned);
+  return { rig, run };
+}
+
+test("an upgrade begins when the quiet hours end", async () => {
+  const { rig, run } = await waiting();
+  await rig.clock.sleep(end - rig.clock.now() - 1000);
+  expect(rig.world.machine("gpu-02").did).toEqual(untouched);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test("the wait needs nobody, and does not delay the recovery of its machine", async () => {
+  const { rig } = await waiting(true);
+  await rig.clock.sleep(1_800_000);
+  expect(await rig.runtime.attention.all()).toEqual([]);
+  rig.world.machine("gpu-02").hang();
+  await rig.until("it is recovered", () => rig.world.machine("gpu-02").did.on === 1);
+});
+
+test.each([
+  ["upgrade-requested", { ...order, now: true }],
+  ["power-cycle", { machine: "gpu-02" }],
+])("%s %j takes the machine from a run that waits", async (type, data) => {
+  const { rig } = await waiting();
+  expect(await rig.ended(await rig.say(type, data))).toBe("ok");
+  expect(rig.clock.now()).toBeLessThan(end);
+});
+
+test("a rollout finishes its machine, and waits before the next for longer than its timeout", async () => {
+  const rig = await startRig({ machines: rack.slice(0, 2), policy, functions: [{ ...rollout, timeout: "1h" }, upgrade] });
+  rig.world.policy.quietUntil = (now) => (rig.world.machine("gpu-01").did.cordon > 0 ? quietUntil(now) : undefined);
+  const run = await rig.say("rollout-requested", { version: order.version });
+  await rig.answer(run, true);
+  await shows(rig, run, `gpu-02 ${planned}`);
+  expect(rig.world.machines().map(({ did }) => did.upgrade)).toEqual([1, 0]);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test.each([false, true])("a Kubernetes upgrade waits unless it is ordered for now: %s", async (now) => {
+  const rig = await startRig({
+    machines: [{ name: "cp-01", role: "control-plane" }],
+    policy,
+    functions: [kubernetesUpgrade, componentUpgrade],
+  });
+  const run = await rig.say("kubernetes-upgrade-requested", { version: "v1.36.9", now });
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  expect(rig.clock.now() < end).toBe(now);
+});
