@@ -2,15 +2,19 @@ import { milliseconds } from "#events";
 import type { StormLimits } from "#functions/guards/mod.ts";
 import type { Policy, Scale } from "#functions/policy.ts";
 import { readCron } from "./cron.ts";
+import { createQuietUntil } from "./quiet.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import type { Config } from "./schema.ts";
 
 /** The configured settings for functions that work on many machines. */
-export const policyOf = ({ upgrade, coldStart, drift, serving, scale, timezone }: Config): Policy => ({
+export const policyOf = ({ upgrade, coldStart, drift, serving, scale, watts, quiet = [], timezone }: Config): Policy => ({
   upgrade,
   coldStart,
   drift: { repair: drift.repair },
   serving,
+  watts: watts ?? {},
+  hasQuiet: quiet.length > 0,
+  quietUntil: createQuietUntil(quiet, timezone),
   scale: new Map(Object.entries(scale).map(([pool, written]) => [pool, scaleOf(written, timezone)])),
 });
 

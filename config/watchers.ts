@@ -70,7 +70,8 @@ export async function startWatchers(
     }
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
-  started(watchPower({ power: ports.power, machines, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
+  const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
+  started(watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   started(watchAttested({ power: ports.power, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;

@@ -1,5 +1,6 @@
 import { type Contender, type Entry, hasActed, type Precedence, tookAway, waitsFor } from "#events";
 import { incidentOf } from "./rules/acts.ts";
+import { keepsQuiet } from "./rules/quiet.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
@@ -45,6 +46,7 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return tookAway(holder.entries) === undefined;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
@@ -83,6 +85,18 @@ const isLoss = ({ event, function: name }: Contender): boolean => name === "reco
 
 /** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
 const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+
+/** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
+function waitsForQuiet(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && last.reason.startsWith("quiet: ");
+}
+
+/** Whether a run is a recovery, a wake, or an order that does not wait for the end of quiet hours itself. */
+function cannotWait(by: Contender): boolean {
+  if (recoveries.includes(by.function)) return isLoss(by);
+  return by.function === "wake" || (by.event.lsactor !== undefined && !keepsQuiet(by.event) && !clusterOnly.includes(by.function));
+}
 
 /** Whether a run waits for a person or for a timer. */
 function onlyWaits(entries: readonly Entry[]): boolean {

@@ -1,8 +1,8 @@
 import type { Load, Pod } from "#adapters/scheduling/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
-import { createWattsBudget } from "../rules/watts.ts";
-import { type Fleet, type FleetSources, isAwake, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "./fleet.ts";
+import { createWattsBudget, mostOf } from "../rules/watts.ts";
+import { type Fleet, type FleetSources, isAwake, isSwitchedOn, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "./fleet.ts";
 import { airingCause, minimumCause } from "./records.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
@@ -53,7 +53,7 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
     (member.state === "asleep" || member.state === "leaving") && !chosen.has(member.name) && whyNotWoken(member, now) === undefined;
   const budget = createWattsBudget(
     policy.watts,
-    members.map((member) => ({ ...member.machine, most: member.watts?.most, isOn: isAwake(member) || member.power?.state === "on" })),
+    members.map((member) => ({ ...member.machine, most: mostOf(member.machine.watts, member.watts?.most), isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)) })),
   );
   const vetoed = new Map<string, string>();
   const admit = (machine: string) => {
@@ -140,14 +140,17 @@ function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, sca
   return isUp ? "it is on, and its Node is Ready" : neverSleeps(machine, scale);
 }
 
+/** Power is read once a minute, but a sleep has seen its machine go off. */
+const isKnownOff = (member: Member): boolean => member.state === "asleep" && member.learned.sleep?.off !== undefined && !isSwitchedOn(member);
+
 function asHost({ learned, name, node, state }: Member): Host[] {
   if (node && (state === "serving" || state === "leaving")) return [{ machine: name, ...node }];
   const template = learned.template ?? node?.template;
   return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
 }
 
-const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, name, watts }: Member): Sleeper[] =>
-  template ? [{ machine: name, template, watts: idleWatts ?? watts?.most, bootMs, wakes }] : [];
+const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
+  template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
 
 /** The order in which machines are woken if any of them will do: those that are still on come first. */
 export function cheapestFirst(members: readonly Member[]): Member[] {
