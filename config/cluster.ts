@@ -1,7 +1,6 @@
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { createStorage, type ReadObjects } from "#adapters/storage/mod.ts";
-import type { Storage } from "#adapters/storage/port.ts";
+import type { ReadObjects } from "#adapters/storage/mod.ts";
 import { explain, type RuntimeLog, systemClock } from "#events";
 import { rememberCluster, type SeenCluster } from "./cluster-seen.ts";
 import { clusterless, noCluster } from "./clusterless.ts";
@@ -37,7 +36,3 @@ export function openCluster(
   });
   return { ...rememberCluster(cluster), configured: true, readObjects: cluster.readObjects, close: () => cluster.close() };
 }
-
-/** Opens the configured storage. Its health is read through the Kubernetes API. */
-export const openStorage = ({ storage }: Config, { readObjects }: OpenCluster): Storage =>
-  createStorage({ readObjects, kind: storage, clock: systemClock });

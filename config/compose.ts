@@ -14,7 +14,7 @@ import { createOperatorApi } from "#functions/operator/operator.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { checkAttestation } from "./attested.ts";
-import { openCluster, openStorage } from "./cluster.ts";
+import { openCluster } from "./cluster.ts";
 import { createDeclared } from "./declared.ts";
 import { writableByOthers } from "./file-access.ts";
 import { limited, loadFunctions } from "./functions.ts";
@@ -28,6 +28,7 @@ import { createPowers, earlyLogin } from "./powers.ts";
 import type { Config } from "./schema.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
+import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
 import { startWatchers } from "./watchers.ts";
@@ -108,7 +109,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
         talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
         netboot: netboot.port,
         snapshots: await openSnapshots(config, clock),
-        storage: openStorage(config, cluster),
+        storage: openStorage(config, cluster, inventory, createPins(store)),
         kubeconfig,
         cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
       },

@@ -60,7 +60,10 @@ snapshots:                       # of etcd
   keep: { last: 7, daily: 7, weekly: 4 }
 # timezone: Europe/Berlin        # for schedules; default UTC
 
-storage: auto                    # checked before a machine is taken out of service: auto, ceph, longhorn or none
+storage:
+  replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
+  # No machine is shut down while it holds an iSCSI session (docs/storage-gates.md):
+  # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking

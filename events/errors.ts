@@ -78,6 +78,7 @@ export type DeviceErrorCode =
   | "LO_TALOS_PROTOCOL"
   | "LO_TALOS_IDENTITY"
   | "LO_SNAPSHOT"
+  | "LO_STORAGE"
   | "LO_GATE_CLOSED";
 
 /** A device or an API failed. An act may decide about a retry only by `effect`. */

@@ -2,6 +2,7 @@ import { drillPassed, drillRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { hardwareOf } from "./drills.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
@@ -14,7 +15,7 @@ export default defineFunction(
   {
     id: "drill",
     on: drillRequested,
-    uses: ["inventory", "power", "cluster", "talos", "netboot", "drills"],
+    uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "drills"],
     acts: ["cordon", "os-shutdown", "power-off", "boot-once", "power-on"],
     aim: "on",
     timeout: "3h",
@@ -27,6 +28,7 @@ export default defineFunction(
 
     if ((await takeOutOfService(machine, step, ports, false)).power !== "on")
       throw new TerminalError(`${machine} is not on, so nothing can be measured`);
+    await detachedOrAgreed(machine, step, ports);
     const before = await noteBefore(machine, step, ports);
     const asked = await step.run("note when it is asked to go off", () => ports.drills.now());
     await switchOff(machine, false, step, ports);

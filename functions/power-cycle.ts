@@ -1,6 +1,7 @@
 import { powerCycle, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
 import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
@@ -14,7 +15,7 @@ export default defineFunction(
   {
     id: "power-cycle",
     on: powerCycle,
-    uses: ["inventory", "power", "cluster", "talos", "netboot", "history"],
+    uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "history"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "boot-once", "power-on"],
     aim: "on",
     timeout: "2h",
@@ -33,7 +34,7 @@ export default defineFunction(
   },
 );
 
-type Switching = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "netboot">;
+type Switching = Pick<Ports, "inventory" | "power" | "cluster" | "storage" | "talos" | "netboot">;
 
 /**
  * Returns what the person who gave the order should know: what could not be done, or who restarted the machine while a guard or a drain
@@ -41,6 +42,7 @@ type Switching = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "netb
  */
 async function cycle(machine: string, hard: boolean, since: StartedSince, step: Step, ports: Switching): Promise<string | undefined> {
   const { power, undone } = await takeOutOfService(machine, step, ports, hard);
+  if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {
     const { result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since) : since);
     if (isFulfilled(seen)) return seen;

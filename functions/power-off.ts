@@ -1,5 +1,6 @@
 import { powerOffRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 
@@ -10,7 +11,7 @@ export default defineFunction(
   {
     id: "power-off",
     on: powerOffRequested,
-    uses: ["inventory", "power", "cluster", "talos"],
+    uses: ["inventory", "power", "cluster", "storage", "talos"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off"],
     aim: "off",
     keeps: ["cordon"],
@@ -19,6 +20,7 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
     const { power, undone } = await takeOutOfService(machine, step, ports, hard);
+    if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
     // If the machine is off and the cluster does not answer, skip the act: its guards would wait for the cluster.
     if (power !== "off" || undone === undefined) await switchOff(machine, hard, step, ports);
     return undone;

@@ -29,8 +29,8 @@ export interface Cluster {
    * are being deleted do not count.
    */
   replicas(workloads: readonly string[], signal?: AbortSignal): Promise<ReadonlyMap<string, number>>;
-  /** Names of the volumes still attached to the Node (VolumeAttachments). */
-  attachments(machine: string, signal?: AbortSignal): Promise<string[]>;
+  /** Names of the volumes still attached to the Node (VolumeAttachments). `exceptDaemonSets` leaves out those that only DaemonSets use. */
+  attachments(machine: string, signal?: AbortSignal, options?: { readonly exceptDaemonSets?: boolean }): Promise<string[]>;
   /**
    * Sets `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. `proof` is called immediately before the write and must throw if the
    * machine is not proven off. Needs a permit, because the taint force-detaches storage.

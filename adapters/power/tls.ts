@@ -30,21 +30,37 @@ export const tls = section({
   legacy: flag.optional().describe("Also accepts TLS 1.0 and old renegotiation, which old iDRAC and iLO need; default false."),
   plain: flag.optional().describe("Uses HTTP without TLS: anyone on the network can read the password; default false."),
 })
-  .transform(({ ca, legacy = false, pin, plain = false, trustOnFirstUse }, context): BmcTls => {
-    const ways = { ca: ca !== undefined, pin: pin !== undefined, trustOnFirstUse: trustOnFirstUse === true, plain };
-    const given = Object.entries(ways).flatMap(([way, is]) => (is ? [way] : []));
-    if (given.length > 1) {
-      const message = `${given.join(" and ")} cannot be used together`;
-      context.addIssue({ code: "custom", message, params: { fix: "Keep one of them" }, input: undefined });
-      return z.NEVER;
-    }
-    if (plain) return { verify: "plain", legacy };
-    if (pin !== undefined) return { verify: "pin", pin, legacy };
-    if (ca !== undefined) return { verify: "ca", ca, legacy };
-    return trustOnFirstUse === false ? { verify: "ca", legacy } : { verify: "first-use", legacy };
-  })
+  .transform(chooseCheck)
   .prefault({})
   .describe("How to check the certificate of a BMC that uses HTTPS.");
+
+/** The key `tls` of a server that is no BMC. It is checked in the same way, but never with old TLS or none. */
+export const serverTls = section({
+  ca: path.optional().describe("PEM file with the certificate authority that signs the server's certificate."),
+  pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),
+  trustOnFirstUse: flag
+    .optional()
+    .describe("Accepts only the first certificate that is seen; the default. With false, a public authority must sign it."),
+})
+  .transform(chooseCheck)
+  .prefault({})
+  .describe("How to check the server's certificate.");
+
+type WrittenTls = Partial<Record<"ca" | "pin", string | undefined> & Record<"trustOnFirstUse" | "legacy" | "plain", boolean | undefined>>;
+
+function chooseCheck({ ca, legacy = false, pin, plain = false, trustOnFirstUse }: WrittenTls, context: z.RefinementCtx): BmcTls {
+  const ways = { ca: ca !== undefined, pin: pin !== undefined, trustOnFirstUse: trustOnFirstUse === true, plain };
+  const given = Object.entries(ways).flatMap(([way, is]) => (is ? [way] : []));
+  if (given.length > 1) {
+    const message = `${given.join(" and ")} cannot be used together`;
+    context.addIssue({ code: "custom", message, params: { fix: "Keep one of them" }, input: undefined });
+    return z.NEVER;
+  }
+  if (plain) return { verify: "plain", legacy };
+  if (pin !== undefined) return { verify: "pin", pin, legacy };
+  if (ca !== undefined) return { verify: "ca", ca, legacy };
+  return trustOnFirstUse === false ? { verify: "ca", legacy } : { verify: "first-use", legacy };
+}
 
 /** How a BMC's certificate is verified, as configured. `plain` means HTTP without a certificate. */
 export type BmcTls = {

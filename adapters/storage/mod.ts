@@ -1,1 +1,2 @@
+export { clientsOf, createGates, type KnownAs, type StorageGate } from "./gates.ts";
 export { createStorage, type ReadObjects } from "./storage.ts";

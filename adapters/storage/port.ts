@@ -1,8 +1,14 @@
-/** The replicated storage that runs on the machines. */
+/** The replicated storage that runs on the machines, and the storage servers that they use. */
 export interface Storage {
   /**
    * Whether one more machine may be taken down now. Storage that is unhealthy, does not respond or gives an unknown response means no. A
    * cluster without replicated storage means yes, with `none`, and `why` names what was looked for.
    */
   health(signal?: AbortSignal): Promise<{ readonly healthy: boolean; readonly why: string; readonly none?: true }>;
+  /** The Nodes that hold replicated storage, by name, each with a reason such as `it runs Ceph OSD 3`. Throws if that is unknown. */
+  nodes(signal?: AbortSignal): Promise<ReadonlyMap<string, string>>;
+  /** Whether a storage server is configured as a gate: TrueNAS, or a URL. */
+  readonly hasGates: boolean;
+  /** What the machine holds on those servers now, such as iSCSI sessions. Throws if one cannot be read, or the machine has no address. */
+  held(machine: string, signal?: AbortSignal): Promise<readonly string[]>;
 }

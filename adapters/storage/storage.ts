@@ -14,6 +14,7 @@ export interface StorageHealth {
 }
 
 const kinds = { ceph: cephHealth, longhorn: longhornHealth } as const;
+const holders = { ceph: cephNodes, longhorn: longhornNodes } as const;
 
 /**
  * Checks the storage of a cluster. `auto` looks for every known kind, and those that exist must be healthy. A kind that is named must
@@ -21,10 +22,22 @@ const kinds = { ceph: cephHealth, longhorn: longhornHealth } as const;
  *
  * @param options.clock the time of day, which is compared with timestamps of the cluster's components
  */
-export function createStorage(options: { readObjects: ReadObjects; kind: "auto" | "none" | keyof typeof kinds; clock: Clock }): Storage {
+export function createStorage(options: {
+  readObjects: ReadObjects;
+  kind: "auto" | "none" | keyof typeof kinds;
+  clock: Clock;
+}): Pick<Storage, "health" | "nodes"> {
   const { clock, kind, readObjects } = options;
   const asked = kind === "auto" ? Object.keys(kinds) : kind === "none" ? [] : [kind];
   return {
+    async nodes(signal) {
+      const found = await Promise.all(asked.map((name) => holders[name as keyof typeof kinds](readObjects, signal)));
+      if (kind !== "auto" && found.includes(undefined))
+        throw new LightsoutError("LO_STORAGE", `the storage is declared as ${kind}, but the cluster has none`, {
+          hint: "Correct `storage`",
+        });
+      return new Map(found.flatMap((nodes) => nodes ?? []));
+    },
     async health(signal) {
       try {
         const results = await Promise.all(
@@ -114,6 +127,33 @@ function rebuild(engine: unknown): string | undefined {
   const volume = word(field(engine, "spec", "volumeName"));
   if (rebuilding !== undefined) return `${volume} is being rebuilt (${Number(field(rebuilding, "progress") ?? 0)} %)`;
   return modes.every((mode) => mode === "RW") ? undefined : `${volume} has an incomplete replica`;
+}
+
+/** Names of Nodes, each with the reason why it holds storage. `undefined` if the cluster does not have this kind of storage. */
+type Holders = readonly (readonly [string, string])[] | undefined;
+
+const holder = (node: unknown, why: string) => (typeof node === "string" && node !== "" ? [[node, why] as const] : []);
+
+/** The Nodes of Rook's OSDs and monitors. After a drain such a pod is pending, and only its selector names the Node that has its data. */
+async function cephNodes(readObjects: ReadObjects, signal?: AbortSignal): Promise<Holders> {
+  if (!(await readObjects("/apis/ceph.rook.io/v1/cephclusters", signal))?.length) return undefined;
+  const nodesOf = async (daemon: string, called: string) => {
+    const pods = await readObjects(`/api/v1/pods?labelSelector=app%3Drook-ceph-${daemon}`, signal);
+    if (!pods) throw new LightsoutError("LO_STORAGE", "the pods of Ceph cannot be listed", { hint: "Check the server in the kubeconfig" });
+    return pods.flatMap((pod) => {
+      const node = field(pod, "spec", "nodeName") ?? field(pod, "spec", "nodeSelector", "kubernetes.io/hostname");
+      const id = field(pod, "metadata", "labels", "ceph_daemon_id") ?? field(pod, "metadata", "name");
+      return holder(node, `it runs Ceph ${called} ${word(id)}`);
+    });
+  };
+  return (await Promise.all([nodesOf("mon", "monitor"), nodesOf("osd", "OSD")])).flat();
+}
+
+/** The Nodes with a replica of Longhorn. A stopped replica counts too: it has the data of a detached volume. */
+async function longhornNodes(readObjects: ReadObjects, signal?: AbortSignal): Promise<Holders> {
+  return (await readObjects("/apis/longhorn.io/v1beta2/replicas", signal))?.flatMap((replica) =>
+    holder(field(replica, "spec", "nodeID"), `it has a Longhorn replica of ${word(field(replica, "spec", "volumeName"))}`),
+  );
 }
 
 const values = (map: unknown): readonly unknown[] => (typeof map === "object" && map !== null ? Object.values(map) : []);

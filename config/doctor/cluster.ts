@@ -85,8 +85,8 @@ async function look(
 
 async function checkPermissions({ serving, storage }: Config, cluster: KubernetesCluster, signal: AbortSignal): Promise<Finding> {
   const used = {
-    ceph: ["auto", "ceph"].includes(storage),
-    longhorn: ["auto", "longhorn"].includes(storage),
+    ceph: ["auto", "ceph"].includes(storage.replicated),
+    longhorn: ["auto", "longhorn"].includes(storage.replicated),
     approving: serving === "approve",
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);

@@ -6,6 +6,7 @@ import { machinesOf, patienceOf } from "../machines.ts";
 import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
+import { gateNames } from "../storage.ts";
 import { checkBmc } from "./bmc.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
@@ -15,6 +16,7 @@ import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
 import { checkServer, findRunning, listenOf, readPins, servesSite } from "./server.ts";
 import { checkSnapshots } from "./snapshots.ts";
+import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
 import { checkTalos, openTalosFor } from "./talos.ts";
 
@@ -62,6 +64,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
     findings("place", withinMs, (signal) => checkSnapshots(config, signal)),
   ]);
   const pinned = store.pinned ?? (servesSite(running, config.site) ? await readPins(running, env.LIGHTSOUT_TOKEN) : undefined);
+  const storage = await findings("gates", withinMs, () => checkStorage(config, { inventory, nodes: cluster.nodes, pinned: store.pinned }));
   const talos = openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
   try {
     return [
@@ -70,6 +73,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("server", server),
       ...of("store", store.findings),
       ...of("cluster", cluster.findings),
+      ...of("storage", storage),
       ...of("talos", talos.findings),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
@@ -86,9 +90,8 @@ async function storeOf(
   config: Config,
   { now, running, withinMs }: { running: Awaited<ReturnType<typeof findRunning>>; withinMs: number; now: () => number },
 ): Promise<StoreSeen> {
-  const done = await tryWithin(withinMs, (signal) =>
-    checkStore(config, { site: config.site, machines: config.machines.map(({ name }) => name), running, now, signal }),
-  );
+  const machines = [...config.machines.map(({ name }) => name), ...gateNames(config.storage)];
+  const done = await tryWithin(withinMs, (signal) => checkStore(config, { site: config.site, machines, running, now, signal }));
   return "found" in done ? done.found : { findings: [broken("store", done.error)], pinned: undefined };
 }
 

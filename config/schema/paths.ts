@@ -1,6 +1,7 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
+import type { BmcTls } from "#adapters/power/tls.ts";
 import { hasTls } from "../api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "../file-access.ts";
 import type { Config } from "../schema.ts";
@@ -38,6 +39,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     }),
     ...(config.cluster && { cluster: { ...config.cluster, kubeconfig: ofKubeconfig(config.cluster.kubeconfig) } }),
     ...(config.functions !== undefined && { functions: given(config.functions) }),
+    storage: ofStorage(config.storage, given),
     stopFile: kept(config.stopFile),
     ...(given(config.stopFile) !== kept(config.stopFile) && { stopFileBeside: given(config.stopFile) }),
   };
@@ -62,6 +64,12 @@ function ofBmc(bmc: AnyBmc, absolute: Absolute): AnyBmc {
 
 /** The file with the certificate authority that verifies the BMC's certificate, if one is configured. */
 const authorityOf = (bmc: AnyBmc | undefined) => (bmc && "tls" in bmc && bmc.tls.verify === "ca" ? bmc.tls.ca : undefined);
+
+function ofStorage({ http, truenas, ...rest }: Config["storage"], absolute: Absolute): Config["storage"] {
+  const ofGate = <Gate extends { readonly tls: BmcTls }>(gate: Gate): Gate =>
+    gate.tls.verify === "ca" ? { ...gate, tls: withFile(gate.tls, "ca", absolute) } : gate;
+  return { ...rest, http: http.map(ofGate), ...(truenas && { truenas: ofGate(truenas) }) };
+}
 
 const ofTarget = (to: SnapshotsConfig["to"], absolute: Absolute) => ("folder" in to ? { folder: absolute(to.folder) } : to);
 
@@ -122,6 +130,8 @@ export function namedFiles(config: Config): readonly NamedFile[] {
     add(["snapshots", "to"], snapshots.to.folder, "the folder of snapshots", { kind: "folder", needed: "made" });
   if (cni && "manifests" in cni)
     for (const [index, path] of cni.manifests.entries()) add(["cni", "manifests", index], path, "a manifest of the CNI");
+  for (const { tls } of [config.storage.truenas ?? [], config.storage.http].flat())
+    if (tls.verify === "ca") add(["storage"], tls.ca, "the certificate authority of a storage gate", { needed: "start" });
   // A name without a slash is looked up in PATH.
   const [program] = (cni && "command" in cni && cni.command) || [];
   if (program?.includes("/")) add(["cni", "command", 0], resolve(program), "the program that installs the CNI");

@@ -3,6 +3,7 @@ import type { Role } from "#adapters/http/mod.ts";
 import { choice, duration, path, section, text } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
 import { cron } from "./schedule.ts";
+import { storage } from "./storage.ts";
 
 const whoAgrees = choice(["anybody", "somebody-else"], { somebody: "Write somebody-else" }).prefault("anybody");
 
@@ -55,9 +56,7 @@ export const policies = {
   })
     .prefault({})
     .describe("Who may approve what is hard to undo."),
-  storage: choice(["auto", "none", "ceph", "longhorn"], { rook: "Write ceph" })
-    .prefault("auto")
-    .describe("Storage whose health is checked before a machine is taken out of service."),
+  storage: storage.prefault("auto").describe("The storage of the machines. One word stands for `replicated`."),
 };
 
 /** The parsed `policies`. */

@@ -24,7 +24,7 @@ rules:
   - { apiGroups: [storage.k8s.io], resources: [volumeattachments], verbs: [list] }
   # To check the storage before a machine is taken down. Needed even without Ceph or Longhorn, unless `storage: none` is set.
   - { apiGroups: [ceph.rook.io], resources: [cephclusters], verbs: [list] }
-  - { apiGroups: [longhorn.io], resources: [volumes, engines], verbs: [list] }
+  - { apiGroups: [longhorn.io], resources: [volumes, engines, replicas], verbs: [list] }
   # Which kubelets wait for a serving certificate.
   - { apiGroups: [certificates.k8s.io], resources: [certificatesigningrequests], verbs: [list] }
 ---

@@ -76,14 +76,37 @@ export interface FakeStorage extends Storage {
   why: string;
   /** If set, `health` throws this error. */
   throws: Error | undefined;
+  /** Whether power off, power cycle and drill wait for `sessions`. Default false. */
+  hasGates: boolean;
+  /** What machines hold on a storage server, by machine, such as `an iSCSI session`. */
+  readonly sessions: Map<string, string>;
+  /** Why Nodes are storage nodes, by Node. */
+  readonly holders: Map<string, string>;
+  /** If true, `held` and `nodes` throw. */
+  unreadable: boolean;
 }
 
 export function createFakeStorage(): FakeStorage {
+  const demand = (operation: string) => {
+    if (storage.unreadable) throw new DeviceError("LO_STORAGE", { target: "the storage", operation, effect: "none" }, "no answer");
+  };
   const storage: FakeStorage = {
     replicated: false,
     healthy: true,
     why: "every volume has all its replicas",
     throws: undefined,
+    hasGates: false,
+    sessions: new Map(),
+    holders: new Map(),
+    unreadable: false,
+    async held(machine) {
+      demand("list its clients");
+      return [storage.sessions.get(machine) ?? []].flat();
+    },
+    async nodes() {
+      demand("list its nodes");
+      return new Map(storage.holders);
+    },
     async health() {
       if (storage.throws) throw storage.throws;
       return { healthy: storage.healthy, why: storage.why, ...(storage.healthy && !storage.replicated && { none: true as const }) };

@@ -126,7 +126,7 @@ describe("a good configuration", () => {
         },
       ],
       timezone: "UTC",
-      storage: "auto",
+      storage: { replicated: "auto", http: [], addresses: {} },
       upgrade: { soak: "10m", within: "30m" },
       coldStart: { pools: [], stagger: "15s" },
       drift: { repair: [] },

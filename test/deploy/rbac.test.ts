@@ -106,6 +106,7 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   expect(await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).health()).toMatchObject({
     healthy: true,
   });
+  await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).nodes();
   await cluster.report("w1", { reason: "Tested", message: "it", type: "Normal" });
   await stop();
 

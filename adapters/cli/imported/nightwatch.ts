@@ -25,7 +25,7 @@ const meanings: Readonly<Record<string, string>> = {
   elastic_eligible: "Lightsout does not switch idle machines off; `lightsout power off` drains and shuts down as drain-shutdown did",
   wake_policy: "Lightsout does not wake machines by itself; `lightsout power on` switches one on and checks it",
   labels: "Nightwatch uses them only as a description; write the labels that the Node should have in talos.labels",
-  iscsi_initiator_addr: "Lightsout does not ask TrueNAS for iSCSI sessions; it waits until volume attachments are gone",
+  iscsi_initiator_addr: "write it in storage.addresses, and the login to TrueNAS in storage.truenas",
   ceph_client_addr: "Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone",
 };
 

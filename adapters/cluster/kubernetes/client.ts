@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import { request as send } from "undici";
 import { type Clock, DeviceError, readAll, TooLongError } from "#events";
+import { raceAbort } from "../../race-abort.ts";
 import type { ApiCall } from "./failures.ts";
 import { protocolError, refusedError, transportError } from "./failures.ts";
 import { field, text as textOf } from "./json.ts";
@@ -187,22 +188,6 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     },
     close: () => logins.close(),
   };
-}
-
-/** Stops waiting for `work` when the signal aborts, because exec plugins and token refreshes do not support signals. */
-async function raceAbort<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  signal.throwIfAborted();
-  let abort: () => void = () => undefined;
-  const aborted = new Promise<never>((_, reject) => {
-    abort = () => reject(signal.reason);
-    signal.addEventListener("abort", abort, { once: true });
-  });
-  try {
-    return await Promise.race([work, aborted]);
-  } finally {
-    signal.removeEventListener("abort", abort);
-    work.catch(() => undefined);
-  }
 }
 
 function retryAfter(headers: Record<string, string | string[] | undefined>): number | undefined {

@@ -1,6 +1,7 @@
 import type { Clock } from "#events";
 import type { Cluster, NodeView, Picture } from "../port.ts";
 import { applyManifests } from "./apply.ts";
+import { createAttachments } from "./attachments.ts";
 import { createKubeClient } from "./client.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
@@ -100,7 +101,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     drain: (machine, { deadlineMs }, signal) => drain(access, machine, { deadlineMs, clock, everyMs: drainEvery, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     replicas: (workloads, signal) => countReplicas(access, workloads, signal),
-    attachments: (machine, signal) => readAttachments(access, machine, signal),
+    attachments: createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),
@@ -144,16 +145,4 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       await client.close();
     },
   };
-}
-
-/** Names of the volumes attached to the Node. A volume that is being detached counts until its VolumeAttachment is deleted. */
-async function readAttachments({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<string[]> {
-  const node = nodeOf(machine);
-  const path = "/apis/storage.k8s.io/v1/volumeattachments";
-  const { items } = await client.list({ path, target: machine, operation: "list volume attachments", signal });
-  return items
-    .filter((one) => field(one, "spec", "nodeName") === node)
-    .map(
-      (one) => text(field(one, "spec", "source", "persistentVolumeName")) ?? text(field(one, "metadata", "name")) ?? "an unnamed volume",
-    );
 }

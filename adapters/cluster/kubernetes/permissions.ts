@@ -36,7 +36,7 @@ export const permissions: readonly Permission[] = [
   ...all("coordination.k8s.io", ["leases"], ["get", "list", "watch"], { namespace: "kube-node-lease" }),
   ...all("storage.k8s.io", ["volumeattachments"], ["list"]),
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
-  ...all("longhorn.io", ["volumes", "engines"], ["list"], { only: "longhorn" }),
+  ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["list"]),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["get"], { only: "approving" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests/approval"], ["update"], { only: "approving" }),

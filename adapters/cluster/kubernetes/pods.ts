@@ -14,15 +14,31 @@ export interface PodRead extends PodView {
 }
 
 /** Pods bound to the machine's Node. Persistent volumes are read only when a pod has claims. */
-export async function readPods({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<PodRead[]> {
-  const query = new URLSearchParams({ fieldSelector: `spec.nodeName=${nodeOf(machine)}` });
-  const about = { target: machine, signal } as const;
-  const { items: listed } = await client.list({ ...about, path: `/api/v1/pods?${query}`, operation: "list pods" });
-  const local = listed.some((pod) => claims(pod).length > 0)
-    ? localClaims((await client.list({ ...about, path: "/api/v1/persistentvolumes", operation: "list persistent volumes" })).items)
-    : new Set<string>();
+export async function readPods(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<PodRead[]> {
+  const listed = await listPods(access, machine, signal);
+  const local = localClaims(listed.some((pod) => claims(pod).length > 0) ? await listVolumes(access, machine, signal) : []);
   return listed.flatMap((pod) => podRead(pod, local) ?? []);
 }
+
+/** Names of the persistent volumes that pods of DaemonSets use on the machine's Node, and no other pod there. */
+export async function readDaemonSetVolumes(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<ReadonlySet<string>> {
+  const [staying, leaving] = [new Set<string>(), new Set<string>()];
+  for (const pod of await listPods(access, machine, signal)) {
+    const read = podRead(pod, new Set());
+    if (read && !read.finished) for (const claim of claims(pod)) (read.daemonSet ? staying : leaving).add(`${read.namespace}/${claim}`);
+  }
+  const volumes = staying.size > 0 ? await listVolumes(access, machine, signal) : [];
+  const theirs = volumes.filter((one) => staying.has(claimOf(one)) && !leaving.has(claimOf(one)));
+  return new Set(theirs.flatMap((one) => text(field(one, "metadata", "name")) ?? []));
+}
+
+async function listPods({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal) {
+  const query = new URLSearchParams({ fieldSelector: `spec.nodeName=${nodeOf(machine)}` });
+  return (await client.list({ target: machine, signal, path: `/api/v1/pods?${query}`, operation: "list pods" })).items;
+}
+
+const listVolumes = async ({ client }: NodeAccess, machine: string, signal?: AbortSignal) =>
+  (await client.list({ target: machine, signal, path: "/api/v1/persistentvolumes", operation: "list persistent volumes" })).items;
 
 /** Counts the pods of workloads, with one request for each namespace. */
 export async function countReplicas(
@@ -135,10 +151,11 @@ function claims(pod: unknown): string[] {
 
 function localClaims(volumes: readonly unknown[]): Set<string> {
   const local = volumes.filter((one) => field(one, "spec", "local") !== undefined || field(one, "spec", "hostPath") !== undefined);
-  return new Set(
-    local.map((one) => `${text(field(one, "spec", "claimRef", "namespace"))}/${text(field(one, "spec", "claimRef", "name"))}`),
-  );
+  return new Set(local.map(claimOf));
 }
+
+const claimOf = (volume: unknown) =>
+  `${text(field(volume, "spec", "claimRef", "namespace"))}/${text(field(volume, "spec", "claimRef", "name"))}`;
 
 /** Whether a toleration covers `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. */
 function coversOutOfService(toleration: unknown): boolean {

@@ -106,3 +106,19 @@ test("never reports storage as healthy from data that it does not understand", a
   await saysNo((one) => ({ [ceph]: [one] }));
   await saysNo((one) => ({ [longhorn]: [one], [engines]: [] }));
 });
+
+test("names the Nodes of OSDs, monitors and replicas, also while their pods do not run", async () => {
+  const pod = (id: string, spec: object) => ({ metadata: { labels: { ceph_daemon_id: id } }, spec });
+  const readObjects = having({
+    [ceph]: [cluster("HEALTH_WARN")],
+    "/api/v1/pods?labelSelector=app%3Drook-ceph-osd": [pod("3", { nodeSelector: { "kubernetes.io/hostname": "n1" } })],
+    "/api/v1/pods?labelSelector=app%3Drook-ceph-mon": [pod("a", { nodeName: "n2" })],
+    "/apis/longhorn.io/v1beta2/replicas": [{ spec: { nodeID: "n3", volumeName: "db" } }, { spec: { nodeID: "" } }],
+  });
+  expect(Object.fromEntries(await createStorage({ kind: "auto", clock, readObjects }).nodes())).toEqual({
+    n1: "it runs Ceph OSD 3",
+    n2: "it runs Ceph monitor a",
+    n3: "it has a Longhorn replica of db",
+  });
+  await expect(createStorage({ kind: "ceph", clock, readObjects: having({}) }).nodes()).rejects.toThrow("the cluster has none");
+});

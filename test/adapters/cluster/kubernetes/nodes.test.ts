@@ -186,3 +186,23 @@ test("lists the pods and volume attachments of the Node, before and after the fe
     expect(await cluster.attachments("m1")).toEqual([]);
   });
 });
+
+test("machines share one list of attachments, which can leave out the volumes that only DaemonSets use", async () => {
+  const { cluster, api } = await createRack();
+  const mounts = (...names: string[]) => names.map((name) => ({ name, persistentVolumeClaim: { claimName: name } }));
+  api.addPod({ name: "agent", node: "w1", owner: "DaemonSet", volumes: mounts("logs", "both") });
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", volumes: mounts("both") });
+  for (const name of ["both", "left", "logs"]) {
+    const volume = {
+      apiVersion: "v1",
+      kind: "PersistentVolume",
+      metadata: { name: `pv-${name}` },
+      spec: { claimRef: { namespace: "default", name } },
+    };
+    api.put("persistentvolumes", volume);
+    api.addVolumeAttachment({ node: "w1", volume: `pv-${name}` });
+  }
+  const found = await Promise.all([cluster.attachments("m1", undefined, { exceptDaemonSets: true }), cluster.attachments("m2")]);
+  expect(found).toEqual([["pv-both", "pv-left"], []]);
+  expect(api.requests.filter(({ path }) => path.includes("volumeattachments"))).toHaveLength(1);
+});

@@ -1,0 +1,68 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { clientsOf } from "#adapters/storage/mod.ts";
+import { LightsoutError } from "#events";
+import type { Config } from "../schema.ts";
+import { knownAs, openGates } from "../storage.ts";
+import { broken, type Finding, failure, ok, warning } from "./check.ts";
+
+const some = (names: readonly string[]) => `${names.slice(0, 5).join(", ")}${names.length > 5 ? ` and ${names.length - 5} more` : ""}`;
+
+/** Checks that every storage gate can be read, and that its clients can be told apart as machines. Pins nothing. */
+export async function checkStorage(
+  { storage }: Config,
+  scene: { inventory: Inventory; nodes: readonly NodeView[] | undefined; pinned: ReadonlyMap<string, string> | undefined },
+): Promise<readonly Finding[]> {
+  const { inventory, nodes = [], pinned } = scene;
+  const unchecked = new Set<string>();
+  const first = new Map<string, string>();
+  const gates = openGates(storage, {
+    get(name) {
+      if (pinned) return pinned.get(name);
+      unchecked.add(name);
+      throw new LightsoutError("LO_STORAGE", "the pinned fingerprint cannot be read");
+    },
+    set: (name, fingerprint) => void first.set(name, fingerprint),
+  });
+  if (gates.length === 0) return [];
+
+  const nodeOf = new Map(nodes.map((node) => [node.name, node]));
+  const machines = inventory.machines();
+  const clients = await Promise.all(
+    machines.map((one) => clientsOf(one.name, knownAs(storage, one, nodeOf.get(one.node))).catch(() => [])),
+  );
+  const ours = new Set(clients.flat());
+  const without = machines.filter((_, index) => clients[index]?.length === 0).map(({ name }) => name);
+  const unknown = Object.keys(storage.addresses).filter((name) => !inventory.has(name));
+
+  const found = await Promise.all(
+    gates.map(async ({ name, read }) => {
+      try {
+        const listed = [...new Set((await read()).map(({ client }) => client))];
+        const others = listed.filter((client) => !ours.has(client));
+        const pin = first.has(name) ? `; its certificate, sha256 ${first.get(name)}, will be pinned on first use` : "";
+        if (others.length === 0) return ok(name, `it can be read; clients: ${some(listed) || "none"}${pin}`);
+        const todo = "If one of them is a machine, write it in storage.addresses: the gate does not protect that machine otherwise";
+        return warning(name, `these clients are no known machine: ${some(others)}${pin}`, todo);
+      } catch (error) {
+        if (!unchecked.has(name)) return broken(name, error);
+        return warning(
+          name,
+          "the pinned fingerprint cannot be read from the store, so it was not asked",
+          "Write its fingerprint in tls.pin",
+        );
+      }
+    }),
+  );
+  if (without.length > 0)
+    found.push(
+      warning(
+        "addresses",
+        `no IP address is known now of ${some(without)}`,
+        "Write it in storage.addresses: a machine without one never counts as detached",
+      ),
+    );
+  if (unknown.length > 0)
+    found.push(failure("names", `storage.addresses names no machine with ${some(unknown)}`, "Correct or remove the name"));
+  return found;
+}

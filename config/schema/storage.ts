@@ -1,0 +1,54 @@
+import { z } from "zod";
+import { serverTls } from "#adapters/power/tls.ts";
+import { ipOf } from "#adapters/storage/gates.ts";
+import { choice, host, like, named, Refused, secret, section, user, value, whole } from "#adapters/values.ts";
+
+const kinds = ["auto", "none", "ceph", "longhorn"] as const;
+
+const truenas = section({
+  address: host.describe("Host name or IP address of TrueNAS."),
+  port: whole(1, 65_535).prefault("443").describe("Its HTTPS port."),
+  user: user.describe("The user to whom the API key belongs."),
+  key: secret.describe("Reference to the API key."),
+  tls: serverTls,
+});
+
+const urlForm = /^https?:\/\/[^\s@]+$/;
+const url = value(
+  "a URL such as https://nas.lan/attached",
+  (given) =>
+    urlForm.test(given) && URL.canParse(given)
+      ? given
+      : new Refused("is not a URL without a login", "Write it like https://nas.lan/attached"),
+  like(urlForm, "https://nas.lan/attached"),
+);
+
+const http = section({
+  url: url.describe("URL that lists the clients of the storage."),
+  token: secret.optional().describe("Reference to a bearer token; needs https."),
+  tls: serverTls,
+}).transform((gate, context) => {
+  if (gate.url.startsWith("https:") || (!gate.token && gate.tls.verify === "first-use")) return gate;
+  const params = { fix: "Write a URL with https, or remove token and tls" };
+  context.addIssue({ code: "custom", message: "token and tls need https", params, path: ["url"], input: undefined });
+  return z.NEVER;
+});
+
+const address = value("an IP address", (given) => ipOf(given) ?? new Refused("is not an IP address", "Write it like 10.0.20.21"));
+
+/** `storage`: the replicated storage on the machines, and the servers that are asked before a machine goes off. */
+export const storage = z
+  .preprocess(
+    (input) => (typeof input === "string" ? { replicated: input } : (input ?? {})),
+    section({
+      replicated: choice(kinds, { rook: "Write ceph", truenas: "Write storage: { truenas: { address, user, key } }" })
+        .prefault("auto")
+        .describe("Storage whose health is checked before a machine is taken out of service."),
+      truenas: truenas.optional().describe("A machine is not shut down while it has an iSCSI session to this TrueNAS."),
+      http: z.array(http).default([]).describe("A machine is not shut down while one of these URLs lists it."),
+      addresses: named(/^\S+$/, z.array(address))
+        .default({})
+        .describe("More IP addresses of machines, such as in a storage network, by the machine's name."),
+    }),
+  )
+  .meta({ inOneWord: { enum: kinds } });

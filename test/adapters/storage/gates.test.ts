@@ -1,0 +1,136 @@
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { createInventory } from "#adapters/inventory/mod.ts";
+import { sharedRead } from "#adapters/shared-read.ts";
+import { createGates } from "#adapters/storage/mod.ts";
+import { checkStorage } from "#config/doctor/storage.ts";
+import { parseConfig } from "#config/load.ts";
+import { machinesOf, patienceOf } from "#config/machines.ts";
+import { createPins } from "#config/pins.ts";
+import { knownAs, openGates } from "#config/storage.ts";
+import { createMemoryStore, explain, scaledClock, systemClock } from "#events";
+import { createLabCertificate } from "#test/lab/kube-cert.ts";
+import { createTrueNas, session } from "#test/lab/truenas.ts";
+
+const secret = "1-verysecret";
+const key = `\${env:KEY}`;
+const machines = [{ name: "a", address: "10.0.0.1" }, { name: "b", node: "node-b" }, { name: "c" }];
+const node = { name: "node-b", addresses: ["10.0.0.2"] } as unknown as NodeView;
+
+function site(storage: object, { clock = systemClock, folder = tmpdir(), pins = createPins(createMemoryStore()) } = {}) {
+  const config = parseConfig(JSON.stringify({ storage, machines }), { file: "lightsout.yaml", folder, env: { KEY: secret } });
+  const inventory = createInventory({ site: "lab", machines: machinesOf(config), patience: patienceOf(config) });
+  const { held } = createGates({
+    gates: openGates(config.storage, pins, clock),
+    knownAs: async (name) => knownAs(config.storage, inventory.machine(name), name === "b" ? node : undefined),
+    clock: scaledClock(1000),
+  });
+  return { held, doctor: (pinned?: Map<string, string>) => checkStorage(config, { inventory, nodes: [node], pinned }) };
+}
+
+async function startNas() {
+  const nas = await createTrueNas(secret);
+  onTestFinished(nas.close);
+  return { nas, truenas: { address: "127.0.0.1", port: nas.port, user: "lightsout", key } };
+}
+
+test("finds sessions by every address of a machine, with one request for all machines", async () => {
+  const { nas, truenas } = await startNas();
+  const others = Array.from({ length: 1000 }, () => session("10.0.0.11"));
+  nas.sessions = [...others, session("10.0.0.1:5123", "x"), session("[FD00:0::1]:3260", "y"), session("::ffff:10.0.0.2", "z")];
+  const { held } = site({ truenas, addresses: { a: ["fd00::1"] } });
+  const to = (target: string) => `an iSCSI session to ${target} (TrueNAS 127.0.0.1)`;
+  expect(await Promise.all([held("a"), held("b")])).toEqual([[to("x"), to("y")], [to("z")]]);
+  nas.sessions = others;
+  nas.calls = [];
+  expect((await Promise.all(Array.from({ length: 100 }, () => held("b")))).flat()).toEqual([]);
+  expect(nas.calls).toEqual(["auth.login_ex", "iscsi.global.sessions"]);
+  await expect(held("c")).rejects.toThrow("no IP address of c is known");
+  await expect.poll(nas.connections, { timeout: 10_000 }).toBe(0);
+});
+
+test("a caller never gets a reading that began before its call, and its signal stops nobody else", async () => {
+  const first = Promise.withResolvers<string>();
+  const answers = [first.promise, "new"];
+  const read = sharedRead(async () => answers.shift(), systemClock);
+  const early = read();
+  await expect.poll(() => answers.length).toBe(1);
+  const late = [read(), read()];
+  await expect(read(AbortSignal.abort(new Error("stopped")))).rejects.toThrow("stopped");
+  first.resolve("old");
+  expect(await Promise.all([early, ...late])).toEqual(["old", "new", "new"]);
+});
+
+test.each([
+  [{ key: "another" }, "the login of lightsout ended with AUTH_ERR"],
+  [{ fault: "denies" }, "iscsi.global.sessions failed with EACCES"],
+  [{ fault: "hangs up" }, "closed the WebSocket"],
+  [{ sessions: null }, "not a list of sessions"],
+  [{ sessions: [{ target: "db" }] }, "not a list of sessions"],
+  [{ sessions: [session("")] }, "which is no IP address"],
+])("a TrueNAS with %j never says detached, and the error has no key", async (state, why) => {
+  const { nas, truenas } = await startNas();
+  Object.assign(nas, state);
+  const said = await site({ truenas }).held("a").catch(explain);
+  expect(said).toContain(why);
+  expect(said).not.toContain(secret);
+});
+
+test("gives up on a silent TrueNAS", async () => {
+  const { nas, truenas } = await startNas();
+  nas.fault = "is silent";
+  await expect(site({ truenas }, { clock: scaledClock(50) }).held("a")).rejects.toThrow("no answer within 10 s");
+});
+
+test.each(["first use", "pin", "ca"] as const)("sends the key only to the certificate that is trusted by %s", async (way) => {
+  const [real, other] = await Promise.all([startNas(), startNas()]);
+  const shared = { folder: mkdtempSync(join(tmpdir(), "lightsout-gate-")), pins: createPins(createMemoryStore()) };
+  onTestFinished(() => rmSync(shared.folder, { recursive: true }));
+  writeFileSync(join(shared.folder, "ca.pem"), real.nas.ca, { mode: 0o600 });
+  const tls = { "first use": {}, pin: { pin: real.nas.fingerprint }, ca: { ca: "./ca.pem" } }[way];
+  expect(await site({ truenas: { ...real.truenas, tls } }, shared).held("a")).toEqual([]);
+  await expect(site({ truenas: { ...other.truenas, tls } }, shared).held("a")).rejects.toThrow("certificate");
+  expect(other.nas.calls).toEqual([]);
+});
+
+test("refuses to send a secret without TLS", () => {
+  expect(() => site({ truenas: { address: "nas", user: "u", key, tls: { plain: true } } })).toThrow("plain");
+  expect(() => site({ http: [{ url: "http://nas/", token: key }] })).toThrow("need https");
+});
+
+test("an HTTP gate lists clients by name or address, and any other answer is an error", async () => {
+  let [status, body] = [200, JSON.stringify({ attached: [{ client: "Node-B", what: "an NFS mount" }, { client: "10.0.0.1:700" }] })];
+  const server = createServer(createLabCertificate("nas"), ({ headers }, response) =>
+    response.writeHead(headers.authorization === `Bearer ${secret}` ? status : 401, { location: "/" }).end(body),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/attached`;
+  const { held } = site({ http: [{ url, token: key }] });
+  expect([await held("a"), await held("b")]).toEqual([[`storage (${url})`], [`an NFS mount (${url})`]]);
+  for (body of ["", "{}", "<html>", '{"attached":[{"client":"10.0.0.1/32"}]}'])
+    await expect(held("a")).rejects.toThrow("not a list of clients");
+  body = '{"attached":[]}';
+  expect(await held("a")).toEqual([]);
+  for (status of [302, 404, 500]) await expect(held("a")).rejects.toThrow(`it answered ${status}`);
+});
+
+test("the doctor reports unknown clients, missing addresses and wrong names, and sends no key past an unread pin", async () => {
+  const { nas, truenas } = await startNas();
+  nas.sessions = [session("10.0.0.2"), session("10.9.0.1")];
+  const { doctor } = site({ truenas, addresses: { d: ["10.9.0.1"] } });
+  expect((await doctor())[0]?.seen).toContain("it was not asked");
+  expect((await doctor(new Map([["TrueNAS 127.0.0.1", "00"]])))[0]?.seen).toContain("the certificate changed");
+  expect(nas.calls).toEqual([]);
+  expect((await doctor(new Map())).map(({ seen }) => seen)).toEqual([
+    expect.stringContaining("these clients are no known machine: 10.9.0.1;"),
+    "no IP address is known now of c",
+    "storage.addresses names no machine with d",
+  ]);
+});
