@@ -278,7 +278,7 @@ describe("a wrong setting of the boot server, snapshots or policies is refused",
       "1:1 cni: manifests and command are two ways to install a network → Write manifests: [file] or command: [program]",
     ],
     ["drift: {repair: [version]}", '1:18 drift.repair.0: "version" is not labels or taints → Write labels or taints'],
-    ["storage: rook", '1:10 storage: "rook" is not auto, none, ceph or longhorn → Write ceph'],
+    ["storage: rook", '1:10 storage.replicated: "rook" is not auto, none, ceph or longhorn → Write ceph'],
     [
       "coldStart: {pools: [gup]}\nmachines: [{name: a, pool: gpu}]",
       "1:21 coldStart.pools.0: No machine is in this pool → Did you mean gpu?",

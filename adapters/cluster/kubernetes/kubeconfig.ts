@@ -1,5 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import type { RequestOptions } from "node:https";
 import type { Dispatcher } from "undici";
 import { LightsoutError } from "#events";
 import { HttpMethod, KubeConfig, RequestContext } from "./client-node.ts";
@@ -96,7 +97,7 @@ export function createCredentials(config: KubeConfig): Credentials {
     return context.getDispatcher();
   };
   const forUrl = async (url: string): Promise<Authenticated> => {
-    const tls: Parameters<KubeConfig["applyToHTTPSOptions"]>[0] = {};
+    const tls: RequestOptions = {};
     await config.applyToHTTPSOptions(tls);
     const now = [tls.ca, tls.cert, tls.key, tls.pfx].map((one) => (one === undefined ? "" : String(one))).join("\n");
     if (now !== material) {

@@ -4,7 +4,7 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import { sharedRead } from "#adapters/shared-read.ts";
@@ -23,7 +23,10 @@ const key = `\${env:KEY}`;
 const machines = [{ name: "a", address: "10.0.0.1" }, { name: "b", node: "node-b" }, { name: "c" }];
 const node = { name: "node-b", addresses: ["10.0.0.2"] } as unknown as NodeView;
 
-function site(storage: object, { clock = systemClock, folder = tmpdir(), pins = createPins(createMemoryStore()) } = {}) {
+const folder = mkdtempSync(join(tmpdir(), "lightsout-gate-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function site(storage: object, { clock = systemClock, pins = createPins(createMemoryStore()) } = {}) {
   const config = parseConfig(JSON.stringify({ storage, machines }), { file: "lightsout.yaml", folder, env: { KEY: secret } });
   const inventory = createInventory({ site: "lab", machines: machinesOf(config), patience: patienceOf(config) });
   const { held } = createGates({
@@ -90,9 +93,8 @@ test("gives up on a silent TrueNAS", async () => {
 
 test.each(["first use", "pin", "ca"] as const)("sends the key only to the certificate that is trusted by %s", async (way) => {
   const [real, other] = await Promise.all([startNas(), startNas()]);
-  const shared = { folder: mkdtempSync(join(tmpdir(), "lightsout-gate-")), pins: createPins(createMemoryStore()) };
-  onTestFinished(() => rmSync(shared.folder, { recursive: true }));
-  writeFileSync(join(shared.folder, "ca.pem"), real.nas.ca, { mode: 0o600 });
+  const shared = { pins: createPins(createMemoryStore()) };
+  writeFileSync(join(folder, "ca.pem"), real.nas.ca, { mode: 0o600 });
   const tls = { "first use": {}, pin: { pin: real.nas.fingerprint }, ca: { ca: "./ca.pem" } }[way];
   expect(await site({ truenas: { ...real.truenas, tls } }, shared).held("a")).toEqual([]);
   await expect(site({ truenas: { ...other.truenas, tls } }, shared).held("a")).rejects.toThrow("certificate");
