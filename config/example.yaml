@@ -62,7 +62,10 @@ snapshots:                       # of etcd
 # quiet: 22:00-07:00             # no drill or upgrade begins; or a list: ["16:00-09:00", "Fri 12:00-Mon 09:00"]
 # watts: { limit: 2800, price: 0.27 }             # a machine stays off if all at their most would draw more; also perRack
 
-storage: auto                    # checked before a machine is taken out of service: auto, ceph, longhorn or none
+storage:
+  replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
+  # No machine is shut down while it holds an iSCSI session (docs/storage-gates.md):
+  # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking

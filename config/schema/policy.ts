@@ -4,6 +4,7 @@ import { choice, duration, path, Refused, section, text, value, whole, word } fr
 import type { ApprovalKind, Approvals } from "#events";
 import { quiet } from "./quiet.ts";
 import { cron } from "./schedule.ts";
+import { storage } from "./storage.ts";
 
 const whoAgrees = choice(["anybody", "somebody-else"], { somebody: "Write somebody-else" }).prefault("anybody");
 
@@ -73,9 +74,7 @@ export const policies = {
   })
     .prefault({})
     .describe("Who may approve what is hard to undo."),
-  storage: choice(["auto", "none", "ceph", "longhorn"], { rook: "Write ceph" })
-    .prefault("auto")
-    .describe("Storage whose health is checked before a machine is taken out of service."),
+  storage: storage.prefault("auto").describe("The storage of the machines. One word stands for `replicated`."),
 };
 
 /** The parsed `policies`. */
