@@ -2,7 +2,17 @@ import type { Load, Pod } from "#adapters/scheduling/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
 import { createWattsBudget, mostOf } from "../rules/watts.ts";
-import { type Fleet, type FleetSources, isAwake, isSwitchedOn, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "./fleet.ts";
+import {
+  type Fleet,
+  type FleetSources,
+  isAwake,
+  isSwitchedOn,
+  type Member,
+  neverSleeps,
+  takesPods,
+  waitsForPerson,
+  whyNotWoken,
+} from "./fleet.ts";
 import { airingCause, minimumCause } from "./records.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
@@ -53,7 +63,11 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
     (member.state === "asleep" || member.state === "leaving") && !chosen.has(member.name) && whyNotWoken(member, now) === undefined;
   const budget = createWattsBudget(
     policy.watts,
-    members.map((member) => ({ ...member.machine, most: mostOf(member.machine.watts, member.watts?.most), isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)) })),
+    members.map((member) => ({
+      ...member.machine,
+      most: mostOf(member.machine.watts, member.watts?.most),
+      isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)),
+    })),
   );
   const vetoed = new Map<string, string>();
   const admit = (machine: string) => {
@@ -141,7 +155,8 @@ function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, sca
 }
 
 /** Power is read once a minute, but a sleep has seen its machine go off. */
-const isKnownOff = (member: Member): boolean => member.state === "asleep" && member.learned.sleep?.off !== undefined && !isSwitchedOn(member);
+const isKnownOff = (member: Member): boolean =>
+  member.state === "asleep" && member.learned.sleep?.off !== undefined && !isSwitchedOn(member);
 
 function asHost({ learned, name, node, state }: Member): Host[] {
   if (node && (state === "serving" || state === "leaving")) return [{ machine: name, ...node }];
