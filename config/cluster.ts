@@ -1,16 +1,18 @@
 import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import type { Scheduling } from "#adapters/scheduling/port.ts";
 import { createStorage, type ReadObjects } from "#adapters/storage/mod.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { explain, type RuntimeLog, systemClock } from "#events";
 import { rememberCluster, type SeenCluster } from "./cluster-seen.ts";
-import { clusterless, noCluster } from "./clusterless.ts";
+import { clusterless, noCluster, noScheduling } from "./clusterless.ts";
 import type { Config } from "./schema.ts";
 
 /** The configured cluster, or the cluster of a kubeconfig that was passed as text. */
 export interface OpenCluster extends SeenCluster {
   /** Whether a cluster is configured. */
   readonly configured: boolean;
+  readonly scheduling: Scheduling;
   /** Reads a collection of the Kubernetes API. Returns `undefined` if the cluster has no such resource. */
   readonly readObjects: ReadObjects;
   close(): Promise<void>;
@@ -25,7 +27,14 @@ export function openCluster(
   const { context, kubeconfig: file } = config.cluster ?? {};
   if (text === undefined && file === undefined) {
     const health = () => ({ ok: true, detail: "no cluster is configured" });
-    return { ...rememberCluster(clusterless), health, configured: false, readObjects: noCluster, close: async () => undefined };
+    return {
+      ...rememberCluster(clusterless),
+      health,
+      configured: false,
+      scheduling: noScheduling,
+      readObjects: noCluster,
+      close: async () => undefined,
+    };
   }
   const cluster = createKubernetesCluster({
     kubeconfig: { ...(text === undefined ? { file: file ?? "" } : { text }), ...(context !== undefined && { context }) },
@@ -35,7 +44,13 @@ export function openCluster(
     clock: systemClock,
     onProblem: (error) => log.note("warn", `cluster: ${explain(error)}`),
   });
-  return { ...rememberCluster(cluster), configured: true, readObjects: cluster.readObjects, close: () => cluster.close() };
+  return {
+    ...rememberCluster(cluster),
+    configured: true,
+    scheduling: cluster.scheduling,
+    readObjects: cluster.readObjects,
+    close: () => cluster.close(),
+  };
 }
 
 /** Opens the configured storage. Its health is read through the Kubernetes API. */

@@ -1,4 +1,5 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
+import type { Scheduling } from "#adapters/scheduling/port.ts";
 import { DeviceError } from "#events";
 
 /** Always throws `LO_CLUSTER_UNREACHABLE`, because no cluster is configured. */
@@ -31,4 +32,15 @@ export const clusterless: Cluster = {
   components: async () => [],
   watch: async () => async () => undefined,
   seen: () => undefined,
+};
+
+/** Used if no cluster is configured: nothing is known about pods, and there is no Node to save. */
+export const noScheduling: Scheduling = {
+  watch: async () => async () => undefined,
+  seen: () => undefined,
+  pod: noCluster,
+  selects: () => false,
+  saveNode: async () => undefined,
+  deleteNode: noCluster,
+  restoreNode: noCluster,
 };

@@ -104,6 +104,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
         configs,
         power: powers,
         cluster: cluster.cluster,
+        scheduling: cluster.scheduling,
         os,
         talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
         netboot: netboot.port,

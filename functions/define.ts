@@ -5,6 +5,7 @@ import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
 import type { Netboot } from "#adapters/netboot/port.ts";
 import type { Os, TalosMachines } from "#adapters/os/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
+import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import type { ActVerb, Duration, EventDefinition, FunctionSpec, Intent, Json, Obligation, Rate, Step, StoredEventOf } from "#events";
@@ -19,6 +20,7 @@ export interface Ports {
   readonly inventory: Inventory;
   readonly power: Powers;
   readonly cluster: Cluster;
+  readonly scheduling: Scheduling;
   readonly os: Os;
   readonly talos: TalosMachines;
   readonly configs: MachineConfigs;

@@ -88,6 +88,7 @@ async function checkPermissions({ serving, storage }: Config, cluster: Kubernete
     ceph: ["auto", "ceph"].includes(storage),
     longhorn: ["auto", "longhorn"].includes(storage),
     approving: serving === "approve",
+    scale: false,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));

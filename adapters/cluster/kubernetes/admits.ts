@@ -23,7 +23,8 @@ function meets(node: unknown, labels: Readonly<Record<string, string>>, term: un
   );
 }
 
-function matches(labels: Readonly<Record<string, string>>, expression: unknown): boolean {
+/** Whether labels meet one requirement of a selector. */
+export function matches(labels: Readonly<Record<string, string>>, expression: unknown): boolean {
   const key = text(field(expression, "key")) ?? "";
   const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
   const values = items(field(expression, "values"));

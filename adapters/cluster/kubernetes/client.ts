@@ -16,6 +16,14 @@ const mostPages = 2000;
 /** Largest response read, in bytes. 500 Nodes have about ten million. Parsing blocks this process. */
 const mostBytes = 32 * 1024 * 1024;
 
+/** For large collections. */
+export interface ListOptions {
+  /** Replaces each object as soon as its page is read, so that the whole collection is never in memory. */
+  readonly convert?: (object: unknown) => unknown;
+  /** For all pages together. */
+  readonly timeoutMs?: number;
+}
+
 /** The Kubernetes API behind a kubeconfig. A write is never sent twice. Every failure is a `DeviceError` with its effect. */
 export interface KubeClient {
   /** Sends one request and returns the parsed JSON body. */
@@ -25,7 +33,7 @@ export interface KubeClient {
    * for a list that does not end.
    */
   list(
-    call: Pick<ApiCall, "path" | "target" | "operation" | "signal">,
+    call: Pick<ApiCall, "path" | "target" | "operation" | "signal"> & ListOptions,
   ): Promise<{ items: readonly unknown[]; version: string | undefined }>;
   /** The API server's clock, milliseconds since the epoch; `undefined` if the response has no date. */
   now(signal?: AbortSignal): Promise<number | undefined>;
@@ -141,7 +149,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       const body = await read();
       const listed = field(body, "items");
       if (!Array.isArray(listed)) throw wrong("the answer has no items");
-      for (const object of listed) found.push(object);
+      for (const object of listed) found.push(call.convert ? call.convert(object) : object);
       version = textOf(field(body, "metadata", "resourceVersion"));
       next = textOf(field(body, "metadata", "continue"));
       if (!next) return { items: found, version };
@@ -154,7 +162,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
 
   return {
     call: async (call) => (await exchange(call)).body,
-    list: (call) => withTimeout(call.signal, (signal) => list({ ...call, signal }), 6 * requestMs),
+    list: (call) => withTimeout(call.signal, (signal) => list({ ...call, signal }), call.timeoutMs ?? 6 * requestMs),
     async now(signal) {
       const { date } = await exchange({ method: "GET", path: "/version", target: "the API server", operation: "read its clock", signal });
       const at = Date.parse(String(date));

@@ -1,4 +1,5 @@
 import type { Clock } from "#events";
+import type { Scheduling } from "../../scheduling/port.ts";
 import type { Cluster, NodeView, Picture } from "../port.ts";
 import { applyManifests } from "./apply.ts";
 import { createKubeClient } from "./client.ts";
@@ -14,6 +15,7 @@ import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods } from "./pods.ts";
 import { reportEvent } from "./report.ts";
+import { createScheduling } from "./scheduling/mod.ts";
 import { settleNode } from "./settle.ts";
 import { readSpareCapacity } from "./spare-capacity.ts";
 import { taintOutOfService, untaintOutOfService } from "./taint.ts";
@@ -52,6 +54,7 @@ interface KubernetesTimeouts {
 
 /** The port, and what only the Kubernetes API offers. */
 export interface KubernetesCluster extends Cluster {
+  readonly scheduling: Scheduling;
   /** The items of any collection, such as a custom resource; `undefined` when there is no such resource. */
   readObjects(path: string, signal?: AbortSignal): Promise<readonly unknown[] | undefined>;
   /** Whether the account of the kubeconfig has this permission, according to the API. */
@@ -79,6 +82,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       });
 
   return {
+    scheduling: createScheduling(access, { clock, idleMs: nodeIdle, maxBackoffMs: maxBackoff, onProblem }, stops),
     async node(machine, signal) {
       const read = await readNode(access, machine, "read node", signal);
       return read && nodeView(read.node, await lease(machine, signal), machineOf);

@@ -2,7 +2,7 @@ import { DeviceError, type Effect, TooLongError } from "#events";
 import { field, items, text } from "./json.ts";
 
 export interface ApiCall {
-  readonly method: "GET" | "POST" | "PUT" | "PATCH";
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** Type of a PATCH: merge patch (RFC 7386) or server-side apply. Default `merge`. */
   readonly patch?: "merge" | "apply";
   /** Path with query, such as `/api/v1/nodes?limit=5`. */

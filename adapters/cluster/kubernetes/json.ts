@@ -23,3 +23,12 @@ export function strings(value: unknown): Record<string, string> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return {};
   return Object.fromEntries(Object.entries(value).filter((entry): entry is [string, string] => typeof entry[1] === "string"));
 }
+
+/** The strings of an array. */
+export const texts = (value: unknown): string[] => items(value).filter((one) => typeof one === "string");
+
+/** The entries of an object. */
+export const entries = (value: unknown): [string, unknown][] => (typeof value === "object" && value !== null ? Object.entries(value) : []);
+
+/** The string at a path of object keys; empty if there is none. */
+export const textAt = (value: unknown, ...path: string[]): string => text(field(value, ...path)) ?? "";

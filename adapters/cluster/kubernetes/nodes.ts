@@ -18,7 +18,8 @@ export interface NodeAccess {
   readonly nodeOf: (machine: string) => string;
 }
 
-const nodePath = (name: string) => `/api/v1/nodes/${encodeURIComponent(name)}`;
+/** The path of a Node in the API. */
+export const nodePath = (name: string) => `/api/v1/nodes/${encodeURIComponent(name)}`;
 
 /** Reads the Node from the API. `undefined` if it does not exist. */
 export async function readNode(

@@ -13,12 +13,12 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving";
+  readonly only?: "ceph" | "longhorn" | "approving" | "scale";
 }
 
 /** The file in this repository that grants the permission. */
 export const manifestOf = ({ only }: Permission): string =>
-  only === "approving" ? "deploy/kubernetes/rbac-approve.yaml" : "deploy/kubernetes/rbac.yaml";
+  `deploy/kubernetes/${only === "approving" ? "rbac-approve" : only === "scale" ? "rbac-scale" : "rbac"}.yaml`;
 
 const all = (
   group: string,
@@ -41,6 +41,10 @@ export const permissions: readonly Permission[] = [
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["get"], { only: "approving" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests/approval"], ["update"], { only: "approving" }),
   ...all("certificates.k8s.io", ["signers"], ["approve"], { name: "kubernetes.io/kubelet-serving", only: "approving" }),
+  ...all("", ["nodes"], ["create", "delete"], { only: "scale" }),
+  ...all("", ["pods"], ["get", "watch"], { only: "scale" }),
+  ...all("", ["persistentvolumes"], ["watch"], { only: "scale" }),
+  ...all("resource.k8s.io", ["deviceclasses", "resourceclaims", "resourceslices"], ["list", "watch"], { only: "scale" }),
 ];
 
 /** Full access, as an administrator has. */

@@ -124,7 +124,7 @@ function whyIrreplaceable(
 }
 
 /** Names of the claims that a pod mounts. The claim of a generic ephemeral volume is called `<pod>-<volume>`. */
-function claims(pod: unknown): string[] {
+export function claims(pod: unknown): string[] {
   return items(field(pod, "spec", "volumes")).flatMap((volume) => {
     const named = text(field(volume, "persistentVolumeClaim", "claimName"));
     const own =
@@ -133,8 +133,12 @@ function claims(pod: unknown): string[] {
   });
 }
 
+/** Whether a PersistentVolume is on the disk of one machine. */
+export const isLocal = (volume: unknown): boolean =>
+  field(volume, "spec", "local") !== undefined || field(volume, "spec", "hostPath") !== undefined;
+
 function localClaims(volumes: readonly unknown[]): Set<string> {
-  const local = volumes.filter((one) => field(one, "spec", "local") !== undefined || field(one, "spec", "hostPath") !== undefined);
+  const local = volumes.filter(isLocal);
   return new Set(
     local.map((one) => `${text(field(one, "spec", "claimRef", "namespace"))}/${text(field(one, "spec", "claimRef", "name"))}`),
   );

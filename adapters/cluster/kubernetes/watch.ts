@@ -1,5 +1,5 @@
 import { type Clock, DeviceError } from "#events";
-import type { KubeClient } from "./client.ts";
+import type { KubeClient, ListOptions } from "./client.ts";
 import { field, text } from "./json.ts";
 
 /** Callbacks of `follow`. They are called one after the other. */
@@ -9,13 +9,16 @@ export interface FollowEvents {
   changed(object: unknown): void;
   gone(object: unknown): void;
   /** Neither list nor watch works. Called once for each outage; `all` is called when it is over. */
-  lost(error: unknown): void;
+  lost?(error: unknown): void;
+  /** Called for every list that fails, and for every watch that cannot be opened. */
+  failed?(error: unknown): void;
 }
 
 export interface FollowOptions {
   readonly client: KubeClient;
   /** The collection, such as `/api/v1/nodes`. */
   readonly path: string;
+  readonly list?: ListOptions;
   readonly clock: Clock;
   /** A watch that receives nothing for this long counts as dead, and the collection is listed again. */
   readonly idleMs: number;
@@ -45,7 +48,7 @@ export async function follow(options: FollowOptions, events: FollowEvents, signa
   let lost = false;
 
   const list = async () => {
-    const listed = await client.list({ path, target: path, operation: "list", signal });
+    const listed = await client.list({ ...options.list, path, target: path, operation: "list", signal });
     if (listed.version === undefined) throw garbage(path, "a list without resourceVersion");
     version = listed.version;
     lost = false;
@@ -53,23 +56,24 @@ export async function follow(options: FollowOptions, events: FollowEvents, signa
   };
 
   const fails = (error: unknown) => {
-    if (lost || signal.aborted) return;
+    if (!lost && !signal.aborted) events.lost?.(error);
     lost = true;
-    events.lost(error);
+    throw error;
   };
 
   while (!signal.aborted) {
     const opened = clock.mono();
     let progress = false;
     try {
-      if (version === undefined) await list().catch((error: unknown) => Promise.reject(fails(error)));
+      if (version === undefined) await list().catch(fails);
       const ending = await watchOnce(options, version ?? "", events, signal, (seen) => {
         version = seen;
         progress = true;
       });
       if (ending === "relist") version = undefined;
       failures = progress || clock.mono() - opened >= SHORT_MS ? 0 : failures + 1;
-    } catch {
+    } catch (error) {
+      if (!signal.aborted) events.failed?.(error);
       // The list failed or the watch could not be opened. The next list decides whether the API is lost.
       version = undefined;
       failures += 1;
@@ -97,7 +101,9 @@ async function watchOnce(
     timeoutSeconds: "290",
   });
   const silent = new AbortController();
-  const lines = readLines(await client.stream(`${path}?${query}`, AbortSignal.any([signal, silent.signal])));
+  const lines = readLines(
+    await client.stream(`${path}${path.includes("?") ? "&" : "?"}${query}`, AbortSignal.any([signal, silent.signal])),
+  );
   let heard = clock.mono();
   const done = new AbortController();
   const watchdog = (async () => {

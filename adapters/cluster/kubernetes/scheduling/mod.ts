@@ -1,0 +1,47 @@
+import type { Scheduling } from "../../../scheduling/port.ts";
+import type { NodeAccess } from "../nodes.ts";
+import { selects } from "./selectors.ts";
+import type { LoadWatch, WatchOptions } from "./watch.ts";
+
+/**
+ * Scheduling over the Kubernetes API. Its parts are loaded at their first use, because most sites never need them.
+ *
+ * @param stops holds the stop of each running watch, for whoever closes the client
+ */
+export function createScheduling(access: NodeAccess, options: WatchOptions, stops: Set<() => Promise<void>>): Scheduling {
+  const listeners = new Set<{ onChange(): void }>();
+  let watch: LoadWatch | undefined;
+  const tell = () => {
+    for (const { onChange } of listeners) {
+      try {
+        onChange();
+      } catch (error) {
+        options.onProblem(error);
+      }
+    }
+  };
+  return {
+    async watch(onChange) {
+      const { watchLoad } = await import("./watch.ts");
+      const listener = { onChange };
+      listeners.add(listener);
+      watch ??= watchLoad(access.client, options, tell);
+      const stop = async () => {
+        stops.delete(stop);
+        listeners.delete(listener);
+        if (listeners.size > 0) return;
+        const stopped = watch?.stop();
+        watch = undefined;
+        await stopped;
+      };
+      stops.add(stop);
+      return stop;
+    },
+    seen: () => watch?.seen(),
+    pod: async (name, signal) => (await import("./read-pod.ts")).readPod(access.client, name, signal),
+    selects,
+    saveNode: async (...given) => (await import("./saved-node.ts")).saveNode(access, ...given),
+    deleteNode: async (...given) => (await import("./saved-node.ts")).deleteNode(access, ...given),
+    restoreNode: async (...given) => (await import("./saved-node.ts")).restoreNode(access, ...given),
+  };
+}

@@ -1,0 +1,71 @@
+import { isSameJson } from "#events";
+import type { Amounts, BoundPod, Device, NodeLoad, Taint, Template } from "../../../scheduling/port.ts";
+import { field, items, strings, textAt } from "../json.ts";
+import { amounts } from "../requests.ts";
+import { isReady, isUnschedulable } from "../view.ts";
+import type { DeviceClass } from "./devices.ts";
+import { selects } from "./selectors.ts";
+
+/** What is kept of a Node. */
+export interface NodeFacts extends Pick<NodeLoad, "ready" | "cordoned" | "staysAwake"> {
+  readonly offer: Omit<Template, "room">;
+}
+
+/** Whether cluster-autoscaler sets this taint before it removes a Node. */
+export const isAutoscalerTaint = (key: string): boolean =>
+  key === "ToBeDeletedByClusterAutoscaler" || key === "DeletionCandidateOfClusterAutoscaler";
+
+const ofState =
+  /^(node\.(cloudprovider\.)?kubernetes\.io|node\.cilium\.io|(startup|status|ignore)-taint\.cluster-autoscaler\.kubernetes\.io)\//;
+
+/** The taints of a Node, without those that come and go with its state. */
+export const lastingTaints = (node: unknown): Taint[] =>
+  items(field(node, "spec", "taints"))
+    .map((one) => ({ key: textAt(one, "key"), value: textAt(one, "value"), effect: textAt(one, "effect") }))
+    .filter(({ key }) => key !== "" && !ofState.test(key) && !isAutoscalerTaint(key));
+
+/** Converts a Node from the API. */
+export const nodeFacts = (node: unknown): NodeFacts => ({
+  offer: {
+    node: textAt(node, "metadata", "name"),
+    labels: strings(field(node, "metadata", "labels")),
+    taints: lastingTaints(node),
+    allocatable: Object.fromEntries(
+      Object.entries(amounts(field(node, "status", "allocatable"), 0)).filter(([, amount]) => Number.isFinite(amount)),
+    ),
+  },
+  ready: isReady(node),
+  cordoned: isUnschedulable(node),
+  ...(field(node, "metadata", "annotations", "cluster-autoscaler.kubernetes.io/scale-down-disabled") === "true" && { staysAwake: true }),
+});
+
+interface OnNode {
+  readonly pods: readonly BoundPod[];
+  /** Mirror pods and those of DaemonSets. */
+  readonly daemons: readonly BoundPod[];
+  readonly devices: readonly Device[];
+  readonly freeDevices: readonly Device[];
+}
+
+/** Computes the load of a Node. Returns `before`, or uses its template, if that has not changed. */
+export function nodeLoad({ offer, ...state }: NodeFacts, here: OnNode, classes: readonly DeviceClass[], before?: NodeLoad): NodeLoad {
+  const { daemons, devices, freeDevices, pods } = here;
+  const count = (some: readonly Device[], { selectors }: DeviceClass) =>
+    some.filter((device) => selectors.every((one) => selects(one, device))).length;
+  // Devices serve an extended resource only on a Node where no device plugin does.
+  const serving = classes.filter((one) => one.resource !== "" && !offer.allocatable[one.resource] && count(devices, one) > 0);
+  const extended = (some: readonly Device[]) => Object.fromEntries(serving.map((one) => [one.resource, count(some, one)]));
+  const allocatable = { ...offer.allocatable, ...extended(devices) };
+  const made = { ...offer, allocatable, room: { amounts: beside(allocatable, daemons), devices } };
+  const template = before && isSameJson(before.template, made) ? before.template : made;
+  const free = { amounts: { ...beside(template.room.amounts, pods), ...extended(freeDevices) }, devices: freeDevices };
+  const load = { ...state, template, free, pods };
+  const same = before?.template === template && before.pods.length === pods.length && pods.every((pod, at) => pod === before.pods[at]);
+  return same && isSameJson({ ...before, template: 0, pods: 0 }, { ...load, template: 0, pods: 0 }) ? before : load;
+}
+
+/** What pods leave of `room`. Rounds to thousandths, as the scheduler counts, so that the order of the pods makes no difference. */
+function beside(room: Amounts, pods: readonly BoundPod[]): Amounts {
+  const left = (key: string, amount: number) => pods.reduce((rest, { shape }) => rest - (shape.requests[key] ?? 0), amount);
+  return Object.fromEntries(Object.entries(room).map(([key, amount]) => [key, Math.max(0, Number(left(key, amount).toFixed(3)) || 0)]));
+}

@@ -1,0 +1,61 @@
+import { isSameJson } from "#events";
+import { textAt } from "../json.ts";
+
+/** An object of the API, as its name and what is kept of it. */
+export type Row<T> = readonly [name: string, kept: T | undefined];
+
+/** What is kept of one collection, by `name` or `namespace/name`. */
+export interface Table<T> {
+  readonly path: string;
+  readonly rows: ReadonlyMap<string, T>;
+  convert(object: unknown): Row<T>;
+  /** Adds, replaces or removes one object. */
+  set(row: Row<T>): void;
+  /** Replaces all objects. Those that have not changed stay the same objects. */
+  replace(rows: readonly Row<T>[]): void;
+  /** The objects that have this key. */
+  find(key: string): T[];
+}
+
+/** Creates an empty table. */
+export function createTable<T>(options: {
+  path: string;
+  /** Returns `undefined` for an object that does not matter. */
+  keep(object: unknown): T | undefined;
+  /** The keys under which `find` returns an object. */
+  keys?(kept: T): readonly string[];
+  /** Called with the old and with the new value of an object that has changed. */
+  touched(kept: T, name: string): void;
+}): Table<T> {
+  const { keep, keys = () => [], path, touched } = options;
+  const rows = new Map<string, T>();
+  const index = new Map<string, Set<T>>();
+  const set = ([name, kept]: Row<T>) => {
+    const before = rows.get(name);
+    if (before !== undefined) {
+      if (kept !== undefined && isSameJson(before, kept)) return;
+      rows.delete(name);
+      for (const key of keys(before)) if (index.get(key)?.delete(before) && index.get(key)?.size === 0) index.delete(key);
+      touched(before, name);
+    }
+    if (kept === undefined) return;
+    rows.set(name, kept);
+    for (const key of keys(kept)) index.set(key, (index.get(key) ?? new Set<T>()).add(kept));
+    touched(kept, name);
+  };
+  return {
+    path,
+    rows,
+    set,
+    convert(object) {
+      const [namespace, name] = [textAt(object, "metadata", "namespace"), textAt(object, "metadata", "name")];
+      return [namespace ? `${namespace}/${name}` : name, name ? keep(object) : undefined];
+    },
+    replace(all) {
+      const names = new Set(all.map(([name]) => name));
+      for (const name of rows.keys()) if (!names.has(name)) set([name, undefined]);
+      for (const row of all) set(row);
+    },
+    find: (key) => [...(index.get(key) ?? [])],
+  };
+}

@@ -1,0 +1,21 @@
+# Only if a pool in lightsout.yaml has `scale:`, beside rbac.yaml.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: lightsout-scale
+rules:
+  # The Node of a sleeping machine is deleted, and created again before the machine wakes.
+  - { apiGroups: [""], resources: [nodes], verbs: [create, delete] }
+  # Which pods wait for a Node, which Nodes are empty, and where volumes can be mounted.
+  - { apiGroups: [""], resources: [pods], verbs: [get, watch] }
+  - { apiGroups: [""], resources: [persistentvolumes], verbs: [watch] }
+  # GPUs and other devices. Needed even in a cluster without dynamic resource allocation.
+  - { apiGroups: [resource.k8s.io], resources: [deviceclasses, resourceclaims, resourceslices], verbs: [list, watch] }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: lightsout-scale
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: lightsout-scale }
+subjects:
+  - { kind: ServiceAccount, name: lightsout, namespace: kube-system }
