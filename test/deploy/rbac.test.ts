@@ -46,7 +46,7 @@ function grantedBy(file: string): string[] {
 const base = "deploy/kubernetes/rbac.yaml";
 const approving = "deploy/kubernetes/rbac-approve.yaml";
 
-test.each([base, approving])("%s grants exactly the permissions that the doctor checks", (file) => {
+test.each([base, approving, "deploy/kubernetes/rbac-scale.yaml"])("%s grants exactly the permissions that the doctor checks", (file) => {
   expect(
     permissions
       .filter((one) => manifestOf(one) === file)
@@ -84,7 +84,7 @@ async function account(granted: readonly string[]) {
 }
 
 test("the account has exactly the permissions that Lightsout uses in a cluster", async () => {
-  const { api, approve, cluster } = await account(["rbac.yaml", "rbac-approve.yaml"]);
+  const { api, approve, cluster } = await account(["rbac.yaml", "rbac-approve.yaml", "rbac-scale.yaml"]);
   api.addPod({ name: "web", node: "w1", owner: "ReplicaSet" });
   api.addPod({ name: "data", node: "w1", owner: "StatefulSet", volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data" } }] });
   // Engines are only asked for where there are volumes.
@@ -107,6 +107,13 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
     healthy: true,
   });
   await cluster.report("w1", { reason: "Tested", message: "it", type: "Normal" });
+  const { scheduling } = cluster;
+  await scheduling.watch(() => undefined);
+  await expect.poll(api.watching, { timeout: 30_000 }).toBe(8);
+  await scheduling.pod("default/web");
+  const saved = (await scheduling.saveNode("w1")) ?? expect.unreachable();
+  await scheduling.deleteNode("w1", saved);
+  await scheduling.restoreNode("w1", saved);
   await stop();
 
   const done = api.requests.flatMap(({ method, path }) => attributesOf(method, path) ?? []);

@@ -6,7 +6,7 @@ import { createLabCertificate } from "./kube-cert.ts";
 import { createKubeCertificates } from "./kube-certificates.ts";
 import { createKubeHandler, type KubeRequest, withManager } from "./kube-handler.ts";
 import { createKubeNodes, type Member } from "./kube-nodes.ts";
-import type { KubeObject, SimNode, SimPod } from "./kube-objects.ts";
+import { type KubeObject, type SimNode, type SimPod, withDefaults } from "./kube-objects.ts";
 import { createKubePods, type PodSpec } from "./kube-pods.ts";
 import { mayByRoles } from "./kube-rbac.ts";
 import { type ApiMode, type ApiState, createKubeServer } from "./kube-server.ts";
@@ -99,7 +99,7 @@ export async function createKubeApi(options: {
   granted?: readonly string[];
 }): Promise<KubeApi> {
   const { clock, graceMs = 40_000, gcMs = 3000, state = () => "up" as const, cni } = options;
-  const { granted = ["rbac.yaml", "rbac-approve.yaml"] } = options;
+  const { granted = ["rbac.yaml", "rbac-approve.yaml", "rbac-scale.yaml"] } = options;
   const store = createKubeStore(clock);
   const watches = createKubeWatches(store, clock);
   const networked = () => cni === undefined || store.list("daemonsets").some(({ metadata }) => networks.test(metadata.name));
@@ -210,8 +210,7 @@ export async function createKubeApi(options: {
       store.put("persistentvolumes", { apiVersion: "v1", kind: "PersistentVolume", metadata: { name }, spec } as KubeObject);
     },
     put(resource, object) {
-      const status = { conditions: [], addresses: [], capacity: {}, allocatable: {}, nodeInfo: {} };
-      store.put(resource, resource === "nodes" ? ({ spec: {}, status, ...object } as KubeObject) : object);
+      store.put(resource, withDefaults(resource, object));
     },
     object: (resource, name, namespace) => structuredClone(store.get(resource, name, namespace)),
     remove: (resource, name, namespace) => void store.remove(resource, name, namespace),
@@ -265,7 +264,8 @@ function readManifests(file: string): readonly (readonly [resource: string, obje
   });
 }
 
-function kubeconfig(server: string, ca: string, token: string): string {
+/** A kubeconfig that logs in with a token. */
+export function kubeconfig(server: string, ca: string, token: string): string {
   return `apiVersion: v1
 kind: Config
 current-context: lab

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { evict } from "./kube-evict.ts";
 import type { KubeNodes } from "./kube-nodes.ts";
-import type { KubeObject, ManagedField, SimNode, SimPod } from "./kube-objects.ts";
+import { type KubeObject, type ManagedField, type SimNode, type SimPod, withDefaults } from "./kube-objects.ts";
 import { applyPatch, PatchRefused } from "./kube-patch.ts";
 import type { KubePods } from "./kube-pods.ts";
 import { type Attributes, attributesOf } from "./kube-rbac.ts";
@@ -118,12 +118,12 @@ function onResource(world: World, where: Route, { method, path, body }: KubeRequ
   }
   if (!where.name) {
     if (method === "GET") return { code: 200, body: list(store, where, query) };
-    if (method === "POST") return { code: 201, body: create(store, where, body) };
+    if (method === "POST") return create(store, where, body);
     return refusal(405, "MethodNotAllowed", "the server does not allow this method on the requested resource");
   }
   const found = store.get(where.resource, where.name, where.namespace);
   const applies = method === "PATCH" && request.headers["content-type"]?.startsWith("application/apply-patch+yaml");
-  if (!found && applies) return { code: 201, body: create(store, where, body) };
+  if (!found && applies) return create(store, where, body);
   if (!found) {
     return refusal(404, "NotFound", `${where.resource} "${where.name}" not found`, { name: where.name, kind: where.resource });
   }
@@ -134,6 +134,8 @@ function onResource(world: World, where: Route, { method, path, body }: KubeRequ
     return answer.code === 200 ? { code: 200, body: store.put(where.resource, answer.body as KubeObject) } : answer;
   }
   if (method === "PUT") return replace(store, where, found, body);
+  const uid = (parse(body) as { preconditions?: { uid?: string } } | undefined)?.preconditions?.uid ?? found.metadata.uid;
+  if (uid !== found.metadata.uid) return refusal(409, "Conflict", `Precondition failed: UID in precondition: ${uid}`);
   if (method === "DELETE" && where.resource === "pods") {
     const grace = (parse(body) as { gracePeriodSeconds?: number } | undefined)?.gracePeriodSeconds;
     return { code: 200, body: world.pods.terminate(found as SimPod, grace) };
@@ -163,11 +165,15 @@ function list(store: KubeStore, { resource, namespace }: Route, query: URLSearch
   return { kind: `${kind}List`, apiVersion, metadata, items: items.slice(from, to) };
 }
 
-function create(store: KubeStore, { resource, namespace }: Route, body: string): unknown {
-  const object = parse(body) as KubeObject;
+function create(store: KubeStore, { resource, namespace }: Route, body: string): Answer {
+  const object = withDefaults(resource, parse(body) as KubeObject);
   const { generateName } = object.metadata as { generateName?: string };
   const name = object.metadata.name ?? `${generateName ?? "x-"}${store.version().toString(36)}`;
-  return store.put(resource, { ...object, metadata: { ...object.metadata, name, ...(namespace ? { namespace } : {}) } });
+  if (store.get(resource, name, namespace)) return refusal(409, "AlreadyExists", `${resource} "${name}" already exists`);
+  return {
+    code: 201,
+    body: store.put(resource, { ...object, metadata: { ...object.metadata, name, ...(namespace ? { namespace } : {}) } }),
+  };
 }
 
 /** The whole object, or its approval alone; whoever read an older version is refused. */

@@ -42,6 +42,8 @@ export interface KubeNodes {
 
 const RENEW_MS = 10_000;
 const KUBELET_START_MS = 2000;
+/** How long a new Node may stay without a status (node-startup-grace-period). */
+const STARTUP_GRACE_MS = 60_000;
 const GPU_READY_MS = 5000;
 const CORDONED: Taint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
 const UNREACHABLE = "node.kubernetes.io/unreachable";
@@ -91,6 +93,12 @@ export function createKubeNodes(options: {
     cut: false,
   }));
 
+  /** When each Node that was deleted was last seen absent. */
+  const absentAt = new Map<string, number>();
+  store.onChange(({ object: { metadata }, resource, type }) => {
+    if (resource === "nodes" && type === "DELETED") absentAt.set(metadata.name, clock.mono());
+  });
+
   const nodeOf = (name: string) => store.get("nodes", name) as SimNode | undefined;
   const asking = (kubelet: Kubelet): LabKubelet | undefined => {
     const { member } = kubelet;
@@ -134,8 +142,15 @@ export function createKubeNodes(options: {
 
   const judge = (kubelet: Kubelet) => {
     const node = nodeOf(kubelet.name);
-    if (!node) return;
-    const stale = clock.mono() - Math.max(kubelet.renewedAt, judgedSince) > graceMs;
+    if (!node) {
+      if (!absentAt.has(kubelet.name)) return;
+      absentAt.set(kubelet.name, clock.mono());
+      // The Node owns its lease, so the garbage collector deletes it.
+      store.remove("leases", kubelet.name, "kube-node-lease");
+      return;
+    }
+    const starting = readyOf(node) === undefined && clock.mono() - (absentAt.get(kubelet.name) ?? -Infinity) < STARTUP_GRACE_MS;
+    const stale = !starting && clock.mono() - Math.max(kubelet.renewedAt, judgedSince) > graceMs;
     const wanted = (node.spec.taints ?? []).filter((taint) => !isOurs(taint));
     if (node.spec.unschedulable) wanted.push(CORDONED);
     if (stale) wanted.push(...both(UNREACHABLE));
@@ -188,7 +203,7 @@ export function createKubeNodes(options: {
 }
 
 /** The default kubelet of a machine. */
-function plainKubelet({ controlPlane = false, host, kubeletVersion, labels = {}, node, osImage }: Member): LabKubelet {
+export function plainKubelet({ controlPlane = false, host, kubeletVersion, labels = {}, node, osImage }: Member): LabKubelet {
   return {
     runs: host.osUp(),
     node,

@@ -72,7 +72,9 @@ export interface SimPod extends KubeObject {
     nodeName?: string;
     tolerations?: Toleration[];
     volumes?: Record<string, unknown>[];
-    containers: { name: string; image: string }[];
+    nodeSelector?: Record<string, string>;
+    schedulingGates?: { name: string }[];
+    containers: { name: string; image: string; resources?: { requests?: Record<string, string> } }[];
     terminationGracePeriodSeconds?: number;
   };
   status: { phase: string; conditions?: Condition[] };
@@ -85,6 +87,12 @@ export interface SimPdb extends KubeObject {
 export interface SimAttachment extends KubeObject {
   spec: { attacher: string; nodeName: string; source: { persistentVolumeName: string } };
   status: { attached: boolean };
+}
+
+/** Adds the empty parts that the API gives a new Node or pod. */
+export function withDefaults(resource: string, object: KubeObject): KubeObject {
+  const node = { spec: {}, status: { conditions: [], addresses: [], capacity: {}, allocatable: {}, nodeInfo: {} } };
+  return { ...(resource === "nodes" && node), ...(resource === "pods" && { status: { phase: "Pending" } }), ...object };
 }
 
 export const OUT_OF_SERVICE = "node.kubernetes.io/out-of-service";

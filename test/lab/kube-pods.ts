@@ -3,6 +3,7 @@ import type { Clock } from "#events";
 import { kubeTime } from "./kube-node.ts";
 import type { KubeNodes } from "./kube-nodes.ts";
 import { OUT_OF_SERVICE, type SimAttachment, type SimNode, type SimPod, type Toleration, tolerates } from "./kube-objects.ts";
+import { pending, schedulePods } from "./kube-scheduler.ts";
 import type { KubeStore } from "./kube-store.ts";
 
 export interface PodSpec {
@@ -16,6 +17,9 @@ export interface PodSpec {
   readonly labels?: Record<string, string>;
   readonly annotations?: Record<string, string>;
   readonly tolerations?: Toleration[];
+  readonly nodeSelector?: Record<string, string>;
+  /** Of its one container, such as `{ "nvidia.com/gpu": "1" }`. */
+  readonly requests?: Record<string, string>;
   /** As in `spec.volumes`. */
   readonly volumes?: Record<string, unknown>[];
   /** @default "Running" */
@@ -39,6 +43,8 @@ const STOP_MS = 2000;
 const START_MS = 2000;
 /** The default tolerationSeconds for unreachable nodes. */
 const EVICT_MS = 300_000;
+/** PodGC deletes the pods of a deleted Node after this time. */
+const ORPHAN_MS = 40_000;
 
 /** @param gcMs from the out-of-service taint until PodGC and the force detach have acted */
 export function createKubePods(options: { store: KubeStore; clock: Clock; nodes: KubeNodes; gcMs: number }): KubePods {
@@ -68,7 +74,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       ...pod,
       metadata: { ...metadata, name, uid: randomUUID() },
       spec: node ? { ...spec, nodeName: node } : spec,
-      status: pending(clock, node !== undefined),
+      status: node === undefined ? { phase: "Pending" } : pending(clock),
     } as SimPod);
   };
   const terminate = (pod: SimPod, graceSeconds = pod.spec.terminationGracePeriodSeconds ?? 30): SimPod => {
@@ -93,12 +99,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       missing.delete(key);
       replace(pod, pod.metadata.name, daemon ? node : undefined);
     }
-    for (const pod of pods()) {
-      if (pod.spec.nodeName || pod.metadata.deletionTimestamp) continue;
-      const target = (store.list("nodes") as SimNode[]).find((node) => fits(node, pod, nodes));
-      if (target)
-        store.put("pods", { ...pod, spec: { ...pod.spec, nodeName: target.metadata.name }, status: pending(clock, true) } as SimPod);
-    }
+    schedulePods(store, clock);
   };
   const live = (pod: SimPod) => {
     const node = pod.spec.nodeName;
@@ -130,10 +131,17 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       }
     }
   };
+  const deletedAt = new Map<string, number>();
+  store.onChange(({ object: { metadata }, resource, type }) => {
+    if (resource !== "nodes") return;
+    if (type === "DELETED") deletedAt.set(metadata.name, clock.mono());
+    else deletedAt.delete(metadata.name);
+  });
+  const isOrphan = (pod: SimPod) => clock.mono() - (deletedAt.get(pod.spec.nodeName ?? "") ?? Infinity) >= ORPHAN_MS;
 
   return {
     add(spec) {
-      const pod = store.put("pods", podObject(spec, clock)) as SimPod;
+      const pod = store.put("pods", podObject(spec)) as SimPod;
       if (spec.unevictable) unevictable.add(keyOf(pod));
       if (spec.sticky) sticky.add(keyOf(pod));
       const owner = pod.metadata.ownerReferences?.[0];
@@ -147,6 +155,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
     isUnevictable: (pod) => unevictable.has(keyOf(pod)),
     tick() {
       for (const node of store.list("nodes") as SimNode[]) collect(node);
+      for (const pod of pods().filter(isOrphan)) remove(terminate(pod));
       for (const pod of pods()) live(pod);
       schedule();
     },
@@ -157,20 +166,7 @@ function isOut(node: SimNode | undefined): boolean {
   return node?.spec.taints?.some((taint) => taint.key === OUT_OF_SERVICE) ?? false;
 }
 
-function fits(node: SimNode, pod: SimPod, nodes: KubeNodes): boolean {
-  if (!nodes.ready(node.metadata.name) || node.spec.unschedulable) return false;
-  return (node.spec.taints ?? []).every((taint) => taint.effect === "PreferNoSchedule" || tolerates(pod.spec.tolerations, taint));
-}
-
-function pending(clock: Clock, scheduled: boolean): SimPod["status"] {
-  const at = kubeTime(clock);
-  const condition = scheduled
-    ? { type: "PodScheduled", status: "True", reason: "", lastTransitionTime: at }
-    : { type: "PodScheduled", status: "False", reason: "Unschedulable", message: "0 nodes are available", lastTransitionTime: at };
-  return { phase: "Pending", conditions: [condition] };
-}
-
-function podObject(spec: PodSpec, clock: Clock): SimPod {
+function podObject(spec: PodSpec): SimPod {
   const { name, owner = "ReplicaSet", phase = "Running" } = spec;
   const managed = owner !== "none" && owner !== "mirror";
   const annotations = { ...(owner === "mirror" ? { "kubernetes.io/config.mirror": "static" } : {}), ...spec.annotations };
@@ -191,12 +187,13 @@ function podObject(spec: PodSpec, clock: Clock): SimPod {
         : {}),
     },
     spec: {
-      containers: [{ name: "main", image: "registry.example/main:1" }],
+      containers: [{ name: "main", image: "registry.example/main:1", ...(spec.requests && { resources: { requests: spec.requests } }) }],
+      ...(spec.nodeSelector && { nodeSelector: spec.nodeSelector }),
       terminationGracePeriodSeconds: 30,
       ...(spec.node ? { nodeName: spec.node } : {}),
       ...(spec.tolerations ? { tolerations: spec.tolerations } : {}),
       ...(spec.volumes ? { volumes: spec.volumes } : {}),
     },
-    status: spec.node ? { phase } : pending(clock, false),
+    status: { phase: spec.node ? phase : "Pending" },
   };
 }

@@ -32,6 +32,9 @@ export const resources: Readonly<Record<string, Resource>> = {
   rolebindings: of(rbac, "RoleBinding"),
   customresourcedefinitions: of("apiextensions.k8s.io", "CustomResourceDefinition", false),
   poddisruptionbudgets: of("policy", "PodDisruptionBudget"),
+  deviceclasses: of("resource.k8s.io", "DeviceClass", false),
+  resourceclaims: of("resource.k8s.io", "ResourceClaim"),
+  resourceslices: of("resource.k8s.io", "ResourceSlice", false),
   volumeattachments: of("storage.k8s.io", "VolumeAttachment", false),
 };
 

@@ -1,0 +1,134 @@
+import { expect, onTestFinished, test } from "vitest";
+import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
+import { explain, scaledClock, systemClock } from "#events";
+import { createHost } from "#test/lab/host.ts";
+import { createKubeApi } from "#test/lab/kube-api.ts";
+import type { SimNode } from "#test/lab/kube-objects.ts";
+
+const soon = <T>(read: () => T) => expect.poll(read, { timeout: 20_000, interval: 10 });
+const by = { run: "r1", inherited: [] };
+
+/** A cluster of the machine w1 with one GPU. */
+async function start(granted = ["rbac.yaml", "rbac-scale.yaml"]) {
+  const clock = scaledClock(100);
+  const host = createHost({ name: "w1", clock, gpus: 1, bootMs: 1000 });
+  const api = await createKubeApi({ hosts: [{ host, node: "w1" }], clock, granted });
+  const problems: string[] = [];
+  const cluster = createKubernetesCluster({
+    kubeconfig: { text: api.accountKubeconfig },
+    site: "lab",
+    nodeOf: String,
+    machineOf: String,
+    clock: systemClock,
+    timeouts: { maxBackoff: 50 },
+    onProblem: (error) => problems.push(explain(error)),
+  });
+  onTestFinished(async () => {
+    await cluster.close();
+    await api.close();
+  });
+  const { scheduling } = cluster;
+  const save = async () => (await scheduling.saveNode("w1")) ?? expect.unreachable();
+  const sleep = async () => {
+    host.press("force-off", "test");
+    await soon(host.power).toBe("off");
+    const saved = await save();
+    await scheduling.deleteNode("w1", saved);
+    return saved;
+  };
+  const taint = (...keys: string[]) =>
+    api.put("nodes", { ...api.node("w1"), spec: { taints: keys.map((key) => ({ key, effect: "NoSchedule" })) } } as SimNode);
+  return { api, cluster, host, problems, save, scheduling, sleep, taint };
+}
+
+test("pods wait while the machine sleeps, and the one that fits runs on the restored Node", async () => {
+  const { api, cluster, host, scheduling, sleep } = await start();
+  expect(api.requests).toEqual([]);
+  let told = scheduling.seen();
+  await scheduling.watch(() => {
+    told = scheduling.seen();
+  });
+  api.addPod({ name: "agent", node: "w1", owner: "DaemonSet" });
+  for (const key of ["public-ip", "public-ip-overwrite"]) api.annotate("w1", `flannel.alpha.coreos.com/${key}`, "10.0.0.1");
+  await cluster.cordon("w1", by);
+  const saved = await sleep();
+  await soon(() => api.pods()).toEqual([]);
+  for (const name of ["a", "b"]) api.addPod({ name, requests: { "nvidia.com/gpu": "1" } });
+  await soon(() => [told?.pending.length, told?.nodes.size]).toEqual([2, 0]);
+  await scheduling.restoreNode("w1", saved);
+  expect(Object.keys(api.node("w1").metadata.annotations ?? {})).toEqual([
+    "flannel.alpha.coreos.com/public-ip-overwrite",
+    "lightsout.dev/cordoned-by",
+  ]);
+  host.press("on", "test");
+  expect(await cluster.uncordon("w1", by)).toBe("ours");
+  await soon(() => told?.nodes.get("w1")).toMatchObject({ pods: [{ name: "default/a" }], free: { amounts: { pods: 108 } } });
+  expect(told?.pending).toEqual([await scheduling.pod("default/b")]);
+  expect(await scheduling.pod("default/a")).toBe("it is bound to the Node w1");
+  expect(await scheduling.pod("default/c")).toBeUndefined();
+});
+
+test("a Node that its kubelet has registered anew is not deleted or cordoned, and gets what it lacks", async () => {
+  const { api, cluster, host, scheduling, sleep, taint } = await start();
+  taint("gpu");
+  for (const key of ["lost", "changed"]) api.annotate("w1", key, "old");
+  await cluster.cordon("w1", by);
+  const saved = await sleep();
+  await soon(() => api.object("leases", "w1", "kube-node-lease")).toBeUndefined();
+  host.press("on", "test");
+  await soon(() => api.ready("w1")).toBe(true);
+  api.annotate("w1", "changed", "new");
+  await scheduling.deleteNode("w1", saved);
+  await scheduling.restoreNode("w1", saved);
+  expect(api.node("w1").metadata.annotations).toEqual({ lost: "old", changed: "new" });
+  expect(await cluster.node("w1")).toMatchObject({ unschedulable: false, taints: ["gpu:NoSchedule"] });
+});
+
+test("a Node that was never deleted only loses the taints of cluster-autoscaler", async () => {
+  const { api, save, scheduling, taint } = await start();
+  taint("removed-by-a-person");
+  const saved = await save();
+  taint("gpu", "ToBeDeletedByClusterAutoscaler");
+  await scheduling.restoreNode("w1", saved);
+  expect(api.node("w1").spec.taints).toMatchObject([{ key: "gpu" }]);
+});
+
+test("a Node that is still being deleted does not count as restored", async () => {
+  const { api, save, scheduling } = await start();
+  api.put("nodes", { ...api.node("w1"), metadata: { name: "w1", deletionTimestamp: "2026-01-01T00:00:00Z" } });
+  await expect(scheduling.restoreNode("w1", await save())).rejects.toThrow("still being deleted");
+});
+
+test("a person's cordon is still theirs after a restore", async () => {
+  const { api, cluster, scheduling, sleep } = await start();
+  await cluster.cordon("w1", by);
+  api.personUncordons("w1");
+  api.personCordons("w1");
+  await scheduling.restoreNode("w1", await sleep());
+  expect(await cluster.uncordon("w1", by)).toBe("theirs");
+});
+
+test("works without dynamic resource allocation, and knows nothing while the API fails", async () => {
+  const { api, problems, scheduling } = await start();
+  let down = false;
+  api.intercept(({ path }) => (down || path.includes("resource.k8s.io") ? { code: down ? 503 : 404, body: {} } : undefined));
+  const stop = await scheduling.watch(() => undefined);
+  await soon(() => [scheduling.seen()?.nodes.size, api.watching()]).toEqual([1, 3]);
+  expect(problems).toEqual([]);
+  down = true;
+  api.breakWatches("gone");
+  await soon(scheduling.seen).toBeUndefined();
+  api.remove("nodes", "w1");
+  down = false;
+  await soon(() => scheduling.seen()?.nodes.size).toBe(0);
+  await stop();
+  await soon(api.watching).toBe(0);
+});
+
+test("logs each missing permission once, with the file that grants it", async () => {
+  const { api, problems, scheduling } = await start(["rbac.yaml"]);
+  await scheduling.watch(() => undefined);
+  await soon(() => api.forbidden.length).toBeGreaterThan(20);
+  expect(problems).toEqual(Array(5).fill(expect.stringContaining("kubectl apply -f deploy/kubernetes/rbac-scale.yaml")));
+  expect(scheduling.seen()).toBeUndefined();
+});

@@ -1,0 +1,142 @@
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { field } from "#adapters/cluster/kubernetes/json.ts";
+import { createKubernetesCluster, type KubernetesCluster, permissions } from "#adapters/cluster/kubernetes/mod.ts";
+import { systemClock } from "#events";
+import { createHost } from "#test/lab/host.ts";
+import { deviceClass, gpu, judged, resourceClaim } from "#test/lab/kube-devices.ts";
+import { hasKubernetes, type Kubernetes, startKubernetes } from "./kubernetes.ts";
+
+const soon = <T>(read: () => T) => expect.poll(read, { timeout: 50_000, interval: 100 });
+const metadata = (name: string) => ({ name, namespace: "default" });
+const containers = (cpu: string) => [{ name: "main", image: "main", resources: { requests: { cpu } } }];
+const pod = (name: string, spec: object) => ({
+  apiVersion: "v1",
+  kind: "Pod",
+  metadata: metadata(name),
+  spec: { containers: containers("1"), ...spec },
+});
+
+describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
+  const sleeper = createHost({ name: "w2", clock: systemClock, bootMs: 10, offMs: 10 });
+  const problems: unknown[] = [];
+  let kube: Kubernetes;
+  let cluster: KubernetesCluster;
+  const pending = (prefix: string) => cluster.scheduling.seen()?.pending.filter(({ name }) => name.startsWith(`default/${prefix}`)) ?? [];
+  const load = (node: string) => cluster.scheduling.seen()?.nodes.get(node);
+
+  beforeAll(async () => {
+    const devices = judged.map((_, at) => gpu(`gpu-${at}`));
+    kube = await startKubernetes([{ host: createHost({ name: "w1", clock: systemClock }), devices }, { host: sleeper }]);
+    cluster = createKubernetesCluster({
+      kubeconfig: { text: kube.accountKubeconfig },
+      site: "lab",
+      nodeOf: String,
+      machineOf: String,
+      clock: systemClock,
+      onProblem: (error) => problems.push(error),
+    });
+    await cluster.scheduling.watch(() => undefined);
+  }, 300_000);
+  afterAll(async () => {
+    await cluster?.close();
+    await kube?.close();
+  });
+
+  test("grants what scaling needs with the shipped roles", async () => {
+    for (const one of permissions) expect(await cluster.may(one), `${one.verb} ${one.resource}`).toBe(one.only !== "approving");
+    await soon(() => load("w1")?.ready && load("w2")?.ready).toBe(true);
+    expect(problems).toEqual([]);
+  });
+
+  test("the unschedulable pods of a Deployment wait with one shape, and a gated pod does not wait", async () => {
+    const labels = { app: "big" };
+    const spec = {
+      replicas: 2,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers: containers("64") } },
+    };
+    await kube.apply(pod("gated", { schedulingGates: [{ name: "quota" }] }), {
+      apiVersion: "apps/v1",
+      kind: "Deployment",
+      metadata: metadata("big"),
+      spec,
+    });
+    await soon(() => pending("big")).toHaveLength(2);
+    const [one, other] = pending("big");
+    expect(one).toMatchObject({ workload: "default/Deployment/big", shape: { requests: { cpu: 64, pods: 1 } } });
+    expect(one?.shape).toBe(other?.shape);
+    expect(await cluster.scheduling.pod(one?.name ?? "")).toEqual(one);
+    expect(pending("gated")).toEqual([]);
+    expect(await cluster.scheduling.pod("default/gated")).toBe("it has scheduling gates: quota");
+  });
+
+  test("the scheduler binds exactly the pods whose selectors match a device for us", async () => {
+    await kube.apply(
+      deviceClass(),
+      ...judged.flatMap(([selector], at) => {
+        const name = `dra-${at}`;
+        const claim = resourceClaim(name, selector);
+        return [
+          { ...claim, kind: "ResourceClaimTemplate", spec: { spec: claim.spec } },
+          pod(name, { resourceClaims: [{ name: "gpu", resourceClaimTemplateName: name }] }),
+        ];
+      }),
+    );
+    const names = (matches: boolean) => judged.flatMap((one, at) => (one[1] === matches ? `default/dra-${at}` : [])).sort();
+    await soon(() =>
+      load("w1")
+        ?.pods.map(({ name }) => name)
+        .sort(),
+    ).toEqual(names(true));
+    await soon(() =>
+      pending("dra")
+        .map(({ name }) => name)
+        .sort(),
+    ).toEqual(names(false));
+    await soon(() => load("w1")?.free.devices).toHaveLength(names(false).length);
+    const { pods, template } = load("w1") ?? expect.unreachable();
+    const matching = [...pods, ...pending("dra")].filter(({ shape }) =>
+      template.room.devices.some((device) => shape.devices[0]?.[0]?.selectors.every((one) => cluster.scheduling.selects(one, device))),
+    );
+    expect(matching).toEqual(pods);
+  });
+
+  test("a restored Node gets a new pod range, keeps our cordon, is adopted by its kubelet and runs a pod", async () => {
+    const { scheduling } = cluster;
+    const [path, by] = ["/api/v1/nodes/w2", { run: "r1", inherited: [] }];
+    const range = async () => field(await kube.call("GET", path), "spec", "podCIDR");
+    await soon(() => load("w2")?.ready && range()).toMatch(/^10\.244\./);
+    // No kubelet may set this label.
+    const labels = { "node-role.kubernetes.io/gpu": "" };
+    const taints = ["gpu", "ToBeDeletedByClusterAutoscaler"].map((key) => ({ key, effect: "NoSchedule" }));
+    await kube.call("PATCH", path, { metadata: { labels }, spec: { taints, providerID: "lightsout://w2" } });
+    await cluster.cordon("w2", by);
+    await soon(() => load("w2")?.cordoned).toBe(true);
+    const before = { template: load("w2")?.template, range: await range() };
+
+    sleeper.press("force-off", "test");
+    await soon(sleeper.power).toBe("off");
+    const saved = (await scheduling.saveNode("w2")) ?? expect.unreachable();
+    await scheduling.deleteNode("w2", saved);
+    await scheduling.deleteNode("w2", saved);
+    await soon(() => load("w2")).toBeUndefined();
+    await soon(() => cluster.readObjects("/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases")).toHaveLength(1);
+    await kube.apply(pod("train", { nodeSelector: labels, tolerations: [{ key: "gpu", operator: "Exists" }] }));
+    await soon(() => pending("train")).toHaveLength(1);
+
+    await scheduling.restoreNode("w2", saved);
+    await scheduling.restoreNode("w2", saved);
+    await scheduling.deleteNode("w2", saved);
+    expect(await cluster.node("w2")).toMatchObject({ cordonedBy: "lab/r1" });
+    expect(await kube.call("GET", path)).toHaveProperty("spec.providerID", "lightsout://w2");
+    await soon(range).toMatch(/^10\.244\./);
+    expect(await range()).not.toBe(before.range);
+    sleeper.press("on", "test");
+    await soon(() => load("w2")).toMatchObject({ ready: true, template: before.template });
+    expect(await cluster.uncordon("w2", by)).toBe("ours");
+    await soon(() => cluster.pods("w2")).toMatchObject([{ name: "train", phase: "Running" }]);
+    await kube.call("DELETE", "/api/v1/namespaces/default/pods/train");
+    await soon(() => cluster.pods("w2")).toEqual([]);
+    await soon(() => load("w2")?.pods).toEqual([]);
+  });
+});

@@ -1,0 +1,141 @@
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { applyManifests } from "#adapters/cluster/kubernetes/apply.ts";
+import { createKubeClient } from "#adapters/cluster/kubernetes/client.ts";
+import type { ApiCall } from "#adapters/cluster/kubernetes/failures.ts";
+import { textAt } from "#adapters/cluster/kubernetes/json.ts";
+import { systemClock } from "#events";
+import { kubeconfig } from "#test/lab/kube-api.ts";
+import { createLabCertificate } from "#test/lab/kube-cert.ts";
+import { freePort } from "./free-port.ts";
+import { type StandIn, startKubelet } from "./kubelet.ts";
+import { peer } from "./peer.ts";
+
+const etcd = peer("etcd", "etcd-server");
+const apiserver =
+  process.env.KUBE_APISERVER ??
+  peer("kube-apiserver", "conda-forge: install kubernetes-server=1.34.3, and name its kube-apiserver in KUBE_APISERVER");
+
+/** Whether the programs are installed. */
+export const hasKubernetes = etcd !== undefined && apiserver !== undefined;
+
+/** Sends one request. A PATCH is a merge patch. */
+export type Call = (method: ApiCall["method"], path: string, body?: unknown) => Promise<unknown>;
+
+/** A real control plane on loopback. */
+export interface Kubernetes {
+  /** Of the account in `deploy/kubernetes`, with rbac.yaml and rbac-scale.yaml. */
+  readonly accountKubeconfig: string;
+  /** As an administrator. */
+  readonly call: Call;
+  /** Applies objects as an administrator. */
+  apply(...objects: readonly object[]): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Starts etcd, kube-apiserver, kube-scheduler and kube-controller-manager, and a stand-in kubelet for each machine. */
+export async function startKubernetes(machines: readonly StandIn[]): Promise<Kubernetes> {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-kubernetes-"));
+  const closers: (() => unknown)[] = [() => rmSync(folder, { recursive: true, force: true })];
+  const close = async () => {
+    for (const one of closers.splice(0).reverse()) await one();
+  };
+  const file = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text);
+    return join(folder, name);
+  };
+  let ended: string | undefined;
+  const start = (program: string, flags: Record<string, string | number | boolean>) => {
+    const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+    const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"], env: { ETCD_UNSUPPORTED_ARCH: process.arch } });
+    let log = "";
+    child.stderr.on("data", (chunk) => {
+      log = `${log}${chunk}`.slice(-2000);
+    });
+    const gone = once(child, "close")
+      .catch(String)
+      .then((how) => {
+        ended ??= `${program} has ended (${how}): ${log}`;
+      });
+    closers.push(() => child.kill("SIGKILL") && gone);
+  };
+  const until = async (work: () => Promise<unknown>) => {
+    for (let tries = 0; ; tries += 1) {
+      try {
+        return await work();
+      } catch (error) {
+        if (ended || tries === 600) throw new Error(ended ?? "the control plane did not start", { cause: error });
+        await pause(200);
+      }
+    }
+  };
+
+  const { ca, cert, key } = createLabCertificate("kube-apiserver");
+  const [store, members, port] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`, await freePort()];
+  const secret = randomUUID();
+  const configFor = (token: string) => kubeconfig(`https://127.0.0.1:${port}`, ca, token);
+  const login = (token: string) => {
+    const client = createKubeClient({ kubeconfig: { text: configFor(token) }, clock: systemClock, timeoutMs: 30_000 });
+    closers.push(client.close);
+    const call: Call = (method, path, body) => client.call({ method, path, body, target: path, operation: method });
+    return { call, apply: async (text: string) => void (await applyManifests(client, systemClock, text)) };
+  };
+  try {
+    start(etcd ?? "", {
+      "data-dir": join(folder, "etcd"),
+      "unsafe-no-fsync": true,
+      "listen-client-urls": store,
+      "advertise-client-urls": store,
+      "listen-peer-urls": members,
+    });
+    const keyFile = file("key.pem", key);
+    const kubelets = machines.map(({ host: { name } }) => `${secret}${name},system:node:${name},${name},system:nodes`);
+    start(apiserver ?? "", {
+      "etcd-servers": store,
+      "bind-address": "127.0.0.1",
+      "advertise-address": "127.0.0.1",
+      "secure-port": port,
+      "tls-cert-file": file("cert.pem", cert),
+      "tls-private-key-file": keyFile,
+      "token-auth-file": file("tokens.csv", [`${secret},admin,admin,system:masters`, ...kubelets].join("\n")),
+      "service-account-issuer": "https://kubernetes.default.svc",
+      "service-account-key-file": join(folder, "cert.pem"),
+      "service-account-signing-key-file": keyFile,
+      "service-cluster-ip-range": "10.96.0.0/16",
+      "authorization-mode": "Node,RBAC",
+      "enable-admission-plugins": "NodeRestriction",
+      "endpoint-reconciler-type": "none",
+    });
+    const { apply, call } = login(secret);
+    await until(() => call("GET", "/api/v1/namespaces/kube-node-lease"));
+    const common = { kubeconfig: file("kubeconfig", configFor(secret)), "secure-port": 0, "leader-elect": false, "kube-api-qps": 200 };
+    const programs = dirname(apiserver ?? "");
+    start(join(programs, "kube-scheduler"), common);
+    start(join(programs, "kube-controller-manager"), {
+      ...common,
+      "allocate-node-cidrs": true,
+      "cluster-cidr": "10.244.0.0/16",
+      "flex-volume-plugin-dir": join(folder, "plugins"),
+    });
+    // The controller manager creates this account, and no pod is admitted before.
+    await until(() => call("GET", "/api/v1/namespaces/default/serviceaccounts/default"));
+    for (const name of ["rbac.yaml", "rbac-scale.yaml"])
+      await apply(readFileSync(new URL(`../../deploy/kubernetes/${name}`, import.meta.url), "utf8"));
+    const token = await call("POST", "/api/v1/namespaces/kube-system/serviceaccounts/lightsout/token", { spec: {} });
+    for (const machine of machines) closers.push(startKubelet(login(`${secret}${machine.host.name}`).call, machine));
+    return {
+      accountKubeconfig: configFor(textAt(token, "status", "token")),
+      call,
+      apply: (...objects) => apply(objects.map((one) => JSON.stringify(one)).join("\n---\n")),
+      close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
