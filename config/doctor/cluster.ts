@@ -83,12 +83,16 @@ async function look(
   return { findings: [...login, ...api, rights, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 
-async function checkPermissions({ serving, storage }: Config, cluster: KubernetesCluster, signal: AbortSignal): Promise<Finding> {
+async function checkPermissions(
+  { scale = {}, serving, storage }: Config & { scale?: object },
+  cluster: KubernetesCluster,
+  signal: AbortSignal,
+): Promise<Finding> {
   const used = {
     ceph: ["auto", "ceph"].includes(storage),
     longhorn: ["auto", "longhorn"].includes(storage),
     approving: serving === "approve",
-    scale: false,
+    scale: Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));

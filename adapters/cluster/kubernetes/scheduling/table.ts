@@ -8,10 +8,11 @@ export type Row<T> = readonly [name: string, kept: T | undefined];
 export interface Table<T> {
   readonly path: string;
   readonly rows: ReadonlyMap<string, T>;
+  /** Returns the value that the table has, if the object has not changed. */
   convert(object: unknown): Row<T>;
   /** Adds, replaces or removes one object. */
   set(row: Row<T>): void;
-  /** Replaces all objects. Those that have not changed stay the same objects. */
+  /** Replaces all objects. */
   replace(rows: readonly Row<T>[]): void;
   /** The objects that have this key. */
   find(key: string): T[];
@@ -32,8 +33,8 @@ export function createTable<T>(options: {
   const index = new Map<string, Set<T>>();
   const set = ([name, kept]: Row<T>) => {
     const before = rows.get(name);
+    if (before === kept) return;
     if (before !== undefined) {
-      if (kept !== undefined && isSameJson(before, kept)) return;
       rows.delete(name);
       for (const key of keys(before)) if (index.get(key)?.delete(before) && index.get(key)?.size === 0) index.delete(key);
       touched(before, name);
@@ -49,7 +50,10 @@ export function createTable<T>(options: {
     set,
     convert(object) {
       const [namespace, name] = [textAt(object, "metadata", "namespace"), textAt(object, "metadata", "name")];
-      return [namespace ? `${namespace}/${name}` : name, name ? keep(object) : undefined];
+      const key = namespace ? `${namespace}/${name}` : name;
+      const [before, kept] = [rows.get(key), name ? keep(object) : undefined];
+      // Comparing here, page by page, keeps `replace` from blocking the process.
+      return [key, before !== undefined && isSameJson(before, kept) ? before : kept];
     },
     replace(all) {
       const names = new Set(all.map(([name]) => name));
