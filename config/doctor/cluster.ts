@@ -83,11 +83,16 @@ async function look(
   return { findings: [...login, ...api, rights, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 
-async function checkPermissions({ serving, storage }: Config, cluster: KubernetesCluster, signal: AbortSignal): Promise<Finding> {
+async function checkPermissions(
+  { scale, serving, storage }: Config,
+  cluster: KubernetesCluster,
+  signal: AbortSignal,
+): Promise<Finding> {
   const used = {
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),
     approving: serving === "approve",
+    scale: Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));

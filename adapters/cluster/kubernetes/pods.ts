@@ -141,7 +141,7 @@ function whyIrreplaceable(
 }
 
 /** Names of the claims that a pod mounts. The claim of a generic ephemeral volume is called `<pod>-<volume>`. */
-function claims(pod: unknown): string[] {
+export function claims(pod: unknown): string[] {
   return items(field(pod, "spec", "volumes")).flatMap((volume) => {
     const named = text(field(volume, "persistentVolumeClaim", "claimName"));
     const own =
@@ -150,9 +150,12 @@ function claims(pod: unknown): string[] {
   });
 }
 
+/** Whether a PersistentVolume is on the disk of one machine. */
+export const isLocal = (volume: unknown): boolean =>
+  field(volume, "spec", "local") !== undefined || field(volume, "spec", "hostPath") !== undefined;
+
 function localClaims(volumes: readonly unknown[]): Set<string> {
-  const local = volumes.filter((one) => field(one, "spec", "local") !== undefined || field(one, "spec", "hostPath") !== undefined);
-  return new Set(local.map(claimOf));
+  return new Set(volumes.filter(isLocal).map(claimOf));
 }
 
 const claimOf = (volume: unknown) =>
