@@ -30,6 +30,7 @@ import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
+import { openSupplies } from "./ups.ts";
 import { startWatchers } from "./watchers.ts";
 
 const { version } = createRequire(import.meta.url)("../package.json") as { version: string };
@@ -103,6 +104,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       world: {
         configs,
         power: powers,
+        supplies: await openSupplies(config),
         cluster: cluster.cluster,
         os,
         talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),

@@ -63,6 +63,8 @@ snapshots:                       # of etcd
 storage: auto                    # checked before a machine is taken out of service: auto, ceph, longhorn or none
 upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
+# ups:                           # shuts pools down on battery, and brings them back: docs/ups.md
+#   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }

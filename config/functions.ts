@@ -3,6 +3,8 @@ import { registerHooks } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type EventDefinition, type FunctionSpec, LightsoutError } from "#events";
+import batteryBack from "#functions/battery-back.ts";
+import batteryOff from "#functions/battery-off.ts";
 import bootstrap from "#functions/bootstrap.ts";
 import coldStart from "#functions/cold-start.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
@@ -35,6 +37,8 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerCycle,
   drill,
   coldStart,
+  batteryOff,
+  batteryBack,
   rebuild,
   install,
   bootstrap,

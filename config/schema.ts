@@ -14,6 +14,7 @@ import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
 import { present, type StoreConfig, store } from "./schema/store.ts";
 import { type TalosConfig, talos } from "./schema/talos.ts";
 import { asWritten } from "./schema/texts.ts";
+import { checkUpsNames, type UpsConfig, ups } from "./schema/ups.ts";
 
 export type { MachineConfig } from "./schema/merge.ts";
 export type { StoreConfig } from "./schema/store.ts";
@@ -45,6 +46,7 @@ export const writtenConfig = section({
   talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
   netboot: netboot.optional().describe("The boot server."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
+  ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
   ...policies,
   timezone: timezone.prefault("UTC").describe("Time zone of schedules."),
   defaults: machineDefaults.prefault({}).describe("Keys for every machine that does not set them itself."),
@@ -74,6 +76,7 @@ export interface Config extends Policies {
   readonly talos?: { readonly talosconfig?: string; readonly context?: string };
   readonly netboot?: NetbootConfig;
   readonly snapshots?: SnapshotsConfig;
+  readonly ups?: UpsConfig | undefined;
   /** The time zone of schedules. */
   readonly timezone: string;
   /** The folder with the user's own functions. */
@@ -140,6 +143,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
       );
     }
+    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere, report);
     for (const kind of unmeetable(rest.approvals, rest.http.tokens)) {
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);

@@ -22,6 +22,7 @@ import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import { precedence } from "#functions/precedence.ts";
 import { createRestrictions } from "#functions/restrictions.ts";
+import { createShed } from "#functions/ups/shed.ts";
 import { withAttestations } from "./attested.ts";
 import { workerOn } from "./functions.ts";
 import { policyOf, stormLimits } from "./policy.ts";
@@ -29,7 +30,7 @@ import type { Config } from "./schema.ts";
 import { stopFile } from "./stop-file.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
-type WorldPorts = Omit<Ports, "inventory" | "childRuns" | "drills" | "restrictions" | "history" | "policy">;
+type WorldPorts = Omit<Ports, "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "policy">;
 
 export interface SiteWorker {
   readonly worker: Worker;
@@ -65,6 +66,7 @@ export function createSiteWorker(
     inventory,
     power: withAttestations({ powers: world.power, os: world.os, settings, clock, site, accept: (incoming) => worker.accept(incoming) }),
     childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: workerOn(functions), now: () => clock.now() }),
+    shed: createShed(store, () => clock.now()),
     drills: createDrills(settings, clock),
     restrictions: createRestrictions({ store, inventory, now: () => clock.now() }),
     history: createHistory(store, () => clock.now()),

@@ -49,6 +49,8 @@ export async function startWatchers(
   const sources: Record<string, Source> = {
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
+    // Ends the entries of a UPS that was removed from the configuration.
+    ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
   started(forgetRemoved(worker, ports));
   started(await startRounds(runtime, runs));
@@ -75,6 +77,7 @@ export async function startWatchers(
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
   stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
+  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports));
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));

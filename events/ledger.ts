@@ -75,6 +75,8 @@ export interface DesiredPower {
   readonly want?: "on" | "off";
   /** Set with `want: "off"` if the machine only sleeps, so that whoever needs it may wake it. It stays set until a wake is proven. */
   readonly asleep?: true;
+  /** Set with `want: "off"` if the machine is off because of a battery: the desired power that counts again when it is back. */
+  readonly shed?: DesiredPower;
   readonly why?: string;
   readonly by?: string;
   readonly since?: string;
@@ -110,13 +112,28 @@ export function confirmDesired(entry: LedgerEntry, event: string): LedgerEntry {
   return { ...rest, ...confirmed(now, event) };
 }
 
+/**
+ * Records that a machine is off because of a battery, whoever wanted it on. Only a person's order replaces this. A machine that is meant to
+ * be off stays as it is.
+ *
+ * @param offBy the person whose order to switch it off was interrupted: it stays off for them
+ */
+export function setShed(entry: LedgerEntry, about: { readonly why: string; readonly since: string }, offBy?: string): LedgerEntry {
+  const [rest, { before: _, ...shed }] = split(entry);
+  if (shed.want === "off") return entry;
+  return { ...rest, want: "off", ...about, ...(offBy === undefined ? { by: "the UPS", shed } : { by: offBy }) };
+}
+
+/** Restores the desired power that a machine had before it was shed. */
+export const endShed = (entry: LedgerEntry): LedgerEntry => (entry.shed ? { ...split(entry)[0], ...entry.shed } : entry);
+
 /** Whether what the event has set can still be reverted. */
 export const isRevocable = (power: DesiredPower, event: string): boolean =>
   power.before !== undefined && (power.event === event || isRevocable(power.before, event));
 
 function split(entry: LedgerEntry): [Omit<LedgerEntry, keyof DesiredPower>, DesiredPower] {
-  const { want, asleep, why, by, since, event, partly, emitted, before, ...rest } = entry;
-  const power = { want, asleep, why, by, since, event, partly, emitted, before };
+  const { want, asleep, shed, why, by, since, event, partly, emitted, before, ...rest } = entry;
+  const power = { want, asleep, shed, why, by, since, event, partly, emitted, before };
   return [rest, Object.fromEntries(Object.entries(power).filter(([, value]) => value !== undefined))];
 }
 

@@ -13,6 +13,8 @@ import type { Drills } from "./drills.ts";
 import type { History } from "./history.ts";
 import type { Policy } from "./policy.ts";
 import type { MachineRestrictions } from "./restrictions.ts";
+import type { Shed } from "./ups/shed.ts";
+import type { Supply } from "./ups/supplies.ts";
 
 /** What functions may use. A function gets only the ports that its `uses` names. */
 export interface Ports {
@@ -27,6 +29,8 @@ export interface Ports {
   readonly storage: Storage;
   readonly kubeconfig: Kubeconfig;
   readonly cni: Cni;
+  readonly supplies: readonly Supply[];
+  readonly shed: Shed;
   readonly childRuns: ChildRuns;
   readonly drills: Drills;
   readonly restrictions: MachineRestrictions;

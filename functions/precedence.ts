@@ -1,4 +1,4 @@
-import { type Contender, type Entry, hasActed, type Precedence, tookAway, waitsFor } from "#events";
+import { type Contender, type Entry, hasActed, openObligations, type Precedence, tookAway, waitsFor } from "#events";
 import { incidentOf } from "./rules/acts.ts";
 
 /**
@@ -41,6 +41,8 @@ const recoveries = ["node-lost", "recover"];
  * what was ordered.
  */
 export const precedence: Precedence = (by, holder) => {
+  if (by.function === "battery-off") return yieldsToBattery(holder);
+  if (holder.function === "battery-back") return by.event.lsactor !== undefined && !clusterOnly.includes(by.function);
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
@@ -77,6 +79,12 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
  * hint, and the machine may be well.
  */
 const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
+
+/** A battery takes a machine from every run, except from an installation that is making progress: the machine could not start again. */
+function yieldsToBattery({ entries, function: name }: Contender): boolean {
+  const installs = openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
+  return name !== "battery-off" && (!installs || isHeldUp(entries));
+}
 
 /** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
 const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");

@@ -17,6 +17,7 @@ import { checkServer, findRunning, listenOf, readPins, servesSite } from "./serv
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStore } from "./store.ts";
 import { checkTalos, openTalosFor } from "./talos.ts";
+import { checkUps } from "./ups.ts";
 
 export interface DoctorOptions {
   readonly config: string;
@@ -71,6 +72,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("store", store.findings),
       ...of("cluster", cluster.findings),
       ...of("talos", talos.findings),
+      ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
       ...(await checkMachines(machines, { pinned, cluster, talos: talos.talos, withinMs, now })).flatMap(({ found, name }) =>

@@ -34,7 +34,8 @@ const unlessStarted = (act: Act, since: StartedSince): Act => ({
 /** The Talos roles that may shut a machine down. */
 const roles = ["os:admin", "os:operator"];
 
-async function channelOf(machine: string, { talos }: Switching, signal: AbortSignal): Promise<"Talos" | "BMC"> {
+/** Who can ask the operating system to shut down. */
+export async function channelOf(machine: string, { talos }: Switching, signal: AbortSignal): Promise<"Talos" | "BMC"> {
   try {
     if (!talos.credential().roles.some((role) => roles.includes(role))) return "BMC";
     return (await talos.of(machine).presence(signal)).is === "ours" ? "Talos" : "BMC";

@@ -13,7 +13,7 @@ import {
   UnsupportedError,
   uuidByteOrders,
 } from "#events";
-import { disrupts, isHardOrder, isNonDisruptive } from "../rules/acts.ts";
+import { disrupts, isHardOrder, isNonDisruptive, isShedding } from "../rules/acts.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -94,6 +94,7 @@ async function bmcIdentity(
     return await power.of(intent.machine).identity();
   } catch (error) {
     const silent = error instanceof DeviceError || error instanceof UnsupportedError;
+    if (silent && isShedding(intent) && intent.verb === "os-shutdown") return undefined;
     if (silent && (besideBmc.includes(intent.verb) || isNonDisruptive(intent) || (await attested(intent.machine)))) return undefined;
     throw error;
   }

@@ -2,6 +2,7 @@ import { type Clock, createStorms, type Guard, type GuardSources } from "#events
 import type { Ports } from "../define.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { againGuard } from "./again.ts";
+import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { cached } from "./cached.ts";
@@ -63,7 +64,7 @@ export function createGuards(
   const node = waitedForOnce((machine: string) => ports.cluster.node(machine), clock);
   const incident = (machine: string) => incidents.of(machine);
   const sources = { ...runtime, inventory: ports.inventory };
-  return [
+  const guards = [
     freezeGuard({ stopFile: options.stopFile, settings }),
     holdGuard({ settings, inventory: ports.inventory, now, node }),
     ledgerGuard((machine) => runtime.ledger.of(machine)),
@@ -107,4 +108,6 @@ export function createGuards(
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
     quorumGuard({ inventory: ports.inventory, talos: ports.talos, node, reservations, runs, now }),
   ];
+  if (ports.supplies.length === 0) return guards;
+  return [...guards.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
 }

@@ -1,4 +1,4 @@
-import { type ActIntent, isRecovery } from "#events";
+import { type ActIntent, batteryOffRequested, isRecovery } from "#events";
 
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
@@ -7,9 +7,15 @@ export const byOperator = (intent: Pick<ActIntent, "event" | "function">): strin
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isRecovery(on.type);
 
-/** Whether a person requested a hard power cut (`--hard`). Guards still ask the cluster's API, but do not need its answer. */
+/** Whether the function shuts a machine down because its UPS is on battery. */
+export const isShedding = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === batteryOffRequested.type;
+
+/**
+ * Whether a person requested a hard power cut (`--hard`), or a battery demands a shutdown. Guards still ask the cluster's API, but do not
+ * need its answer.
+ */
 export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): boolean =>
-  byOperator(intent) !== undefined && (intent.event.data as { hard?: boolean }).hard === true;
+  isShedding(intent) || (byOperator(intent) !== undefined && (intent.event.data as { hard?: boolean }).hard === true);
 
 /** Whether the person who requested this run has repeated the machine's name (`--confirm`). */
 export const isNamedAgain = (intent: ActIntent): boolean =>

@@ -1,9 +1,10 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Os } from "#adapters/os/port.ts";
-import { type Clock, type Duration, LightsoutError, UnsupportedError } from "#events";
+import { type Clock, createMemoryStore, type Duration, LightsoutError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { isDisk } from "../fragments/disks.ts";
+import { createShed } from "../ups/shed.ts";
 import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";
@@ -194,6 +195,8 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       netboot,
       snapshots,
       storage,
+      supplies: [],
+      shed: createShed(createMemoryStore({ clock }), () => clock.now()),
       childRuns: noChildRuns,
       drills,
       restrictions,

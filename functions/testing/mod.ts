@@ -10,3 +10,4 @@ export { type Did, type FakeMachine, type NodeMarks, nothingDone } from "./machi
 export type { FakeNetboot } from "./netboot.ts";
 export type { FakeCni, FakeKubeconfig } from "./new-cluster.ts";
 export type { FakeDisk, FakeSlot, FakeSystem, TalosFaults } from "./system.ts";
+export { createFakeUps, type FakeUps } from "./ups.ts";

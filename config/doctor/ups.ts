@@ -1,0 +1,57 @@
+import type { UpsReading } from "#adapters/ups/port.ts";
+import { listed, milliseconds } from "#events";
+import { readingText, supplyOf } from "#functions/rules/battery.ts";
+import type { Supply } from "#functions/ups/supplies.ts";
+import type { Config, MachineConfig } from "../schema.ts";
+import { openSupplies } from "../ups.ts";
+import { broken, type Finding, failure, ok, warning } from "./check.ts";
+
+/** Checks that each UPS can be read, that it reports what its stages need, and that the stages fit the machines. */
+export async function checkUps(config: Config, signal?: AbortSignal): Promise<readonly Finding[]> {
+  const check = async (supply: Supply) => [
+    ...(await supply.device.read(signal).then(
+      (reading) => [...judgeReading(supply, reading)],
+      (error: unknown) => [broken(supply.name, error)],
+    )),
+    ...judgeStages(supply, config.machines),
+  ];
+  return (await Promise.all((await openSupplies(config)).map(check))).flat();
+}
+
+function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Finding> {
+  const { charge, runtimeMs, status } = reading;
+  yield supplyOf(reading) === "mains"
+    ? ok(name, readingText(reading))
+    : warning(name, readingText(reading), "It does not report mains: check it");
+  if (status.includes("RB")) yield warning(name, "its battery is worn out", "Replace the battery");
+  if (charge === undefined) {
+    yield off.some((stage) => stage.charge !== undefined)
+      ? failure(name, "it reports no charge, which a stage needs", "Use after in that stage")
+      : warning(name, "it reports no charge, so back.charge has no effect", "Make back.after long enough to charge it");
+  }
+  const needed = off.flatMap(({ runtime }) => (runtime === undefined ? [] : milliseconds(runtime)));
+  if (runtimeMs === undefined && needed.length > 0)
+    yield failure(name, "it reports no runtime, which a stage needs", "Use after in that stage");
+  if (runtimeMs !== undefined && needed.some((ms) => ms >= runtimeMs))
+    yield warning(
+      name,
+      "it has less runtime than a stage demands, so that stage begins after 30s on battery",
+      "Lower runtime, or the load",
+    );
+}
+
+function judgeStages({ feeds, name, off }: Supply, machines: readonly MachineConfig[]): Finding[] {
+  const fed = machines.filter((machine) => feeds.has(machine.name) && !machine.carriesLightsout);
+  const stageOf = ({ pool }: MachineConfig) => off.findIndex(({ pools }) => pools.includes(pool));
+  const shed = fed.filter((machine) => stageOf(machine) >= 0);
+  const about = (found: readonly MachineConfig[], what: string, todo: string) =>
+    found.length === 0 ? [] : [warning(name, `${what}: ${listed(found.map((machine) => machine.name))}`, todo)];
+  const left = fed.filter((machine) => stageOf(machine) < 0);
+  const early = shed.filter((machine) => machine.role === "control-plane" && stageOf(machine) < off.length - 1);
+  const byHand = shed.filter(({ bmc }) => !bmc);
+  return [
+    ...about(left, "these machines run until the battery is empty", "Name their pools in a stage"),
+    ...about(early, "control planes go off before the last stage", "Move their pool to the last stage"),
+    ...about(byHand, "these machines have no BMC to switch them on again", "Set their firmware to start with mains"),
+  ];
+}

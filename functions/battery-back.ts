@@ -1,0 +1,39 @@
+import { batteryBackRequested, nodeReady, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
+import { clearNextStart } from "./fragments/boot.ts";
+import { powerOn, stayOffSince, switchOn } from "./fragments/power.ts";
+import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+
+/** Switch a machine on that was shut down because of a battery, and check that it serves. Until then it does not count as lost. */
+export default defineFunction(
+  {
+    id: "battery-back",
+    on: batteryBackRequested,
+    uses: ["inventory", "power", "cluster", "os", "netboot", "history", "shed"],
+    acts: ["power-on", "boot-once"],
+    overtakenBy: nodeReady,
+    timeout: "3h",
+  },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    const answers = async (signal: AbortSignal) => (await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered);
+    const end = () => step.run("it is no longer shed", () => ports.shed.end(machine));
+    await clearNextStart(machine, step, ports);
+    if (!(await step.read("see whether it has started by itself", answers))) {
+      await stayOffSince(machine, step, ports);
+      // After a blackout the BMC has to start too.
+      if (ports.inventory.machine(machine).bmc) await step.act("power on", { ...powerOn(machine, ports), patient: true });
+      else await switchOn(machine, step, ports);
+    }
+    try {
+      await untilTheClusterAnswers(step, ports);
+      await proveReturned(machine, step, ports, null);
+    } catch (error) {
+      // The battery no longer explains why the machine is away, so it is reported like any other.
+      if (error instanceof TerminalError) await end();
+      throw error;
+    }
+    await uncordon(machine, step, ports);
+    await end();
+  },
+);

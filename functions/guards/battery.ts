@@ -1,0 +1,72 @@
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { type ActIntent, batteryBackRequested, type Guard, type GuardSources } from "#events";
+import { isNamedAgain, isShedding } from "../rules/acts.ts";
+import { dueSince, supplyOf } from "../rules/battery.ts";
+import { onBattery, type Supply, upsSeen } from "../ups/supplies.ts";
+import { cached } from "./cached.ts";
+import { type Answer, allow, held, refuse, wait } from "./verdict.ts";
+
+const isReturn = ({ function: { on } }: ActIntent): boolean => on.type === batteryBackRequested.type;
+
+/**
+ * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats its
+ * name. A shutdown for the battery ends when mains is back, and a return ends when mains fails again.
+ */
+export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, runtime: GuardSources["runtime"]): Guard {
+  const { clock, ledger, store } = runtime;
+  const all = supplies.map((supply) => ({ ...supply, now: cached(clock, () => supply.device.read().then(supplyOf, () => "unknown")) }));
+  const feeding = (machine: string) => all.filter(({ feeds }) => feeds.has(machine));
+
+  const ofOthers = async (intent: ActIntent): Promise<Answer> => {
+    const { first, function: spec, machine, verb } = intent;
+    if (verb !== "power-on" && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
+    const reason = (await onBattery(feeding(machine), store))(machine);
+    if (reason === undefined) return allow("not on battery");
+    if (isNamedAgain(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);
+    const text = `${reason}. To switch it on anyway: lightsout power on ${machine} --confirm ${machine}`;
+    return spec.recovery ? wait(text) : held(intent, text);
+  };
+  const byStore = async (intent: ActIntent): Promise<Answer> => {
+    if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);
+    const [feeds, entry] = await Promise.all([upsSeen(feeding(intent.machine), store), ledger.of(intent.machine)]);
+    if (isShedding(intent)) {
+      const isDue = dueSince(inventory.machine(intent.machine), feeds, entry, clock.now()) !== undefined;
+      return isDue ? allow("its stage is reached") : refuse("the battery no longer needs it off");
+    }
+    if (!entry.shed) return refuse("it is no longer off because of a battery");
+    return feeds.some(({ steady }) => steady) ? allow("mains is steady") : refuse("mains is not steady");
+  };
+
+  return {
+    name: "battery",
+    atGate: byStore,
+    async check(intent) {
+      // Nothing will be sent, and the run must still record why the machine is off.
+      if (isShedding(intent) && intent.observed.is === "done") return allow("it is off already");
+      const stored = await byStore(intent);
+      if (stored.says !== "allow" || !(isShedding(intent) || isReturn(intent))) return stored;
+      // After a restart, the store may say what was true hours ago.
+      const hasMains = (await Promise.all(feeding(intent.machine).map(({ now }) => now()))).includes("mains");
+      return hasMains === isReturn(intent) ? stored : refuse(hasMains ? "mains is back" : "its UPS does not report mains");
+    },
+  };
+}
+
+/** The guards that judge a shutdown for a battery. What the others protect is lost anyway when the battery is empty. */
+const judgeShedding = ["freeze", "hold", "trust", "self-protection", "identity"];
+
+/** Makes a guard treat `ups` in the configuration as a person's order: it asks nobody, and most guards do not judge the shutdown. */
+export function obeyingBattery(guard: Guard): Guard {
+  const adapt =
+    (judge: Guard["check"]): Guard["check"] =>
+    async (intent) => {
+      if (!isShedding(intent) && !isReturn(intent)) return judge(intent);
+      if (isShedding(intent) && !judgeShedding.includes(guard.name)) return allow("the battery does not wait");
+      const answer = await judge(intent);
+      if (answer.says === "ask") return allow(`${answer.reason}; ups in the configuration orders it`);
+      // The run goes on as soon as the hold is released.
+      return guard.name === "hold" && answer.says === "refuse" ? wait(answer.reason) : answer;
+    };
+  const { atGate, check, preview } = guard;
+  return { ...guard, check: adapt(check), ...(atGate && { atGate: adapt(atGate) }), ...(preview && { preview: adapt(preview) }) };
+}

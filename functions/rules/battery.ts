@@ -1,0 +1,120 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { UpsReading } from "#adapters/ups/port.ts";
+import { type Duration, humanDuration, type LedgerEntry, milliseconds } from "#events";
+
+/** What the configuration says about one UPS. Charges are shares between 0 and 1. */
+export interface UpsPolicy {
+  readonly off: readonly {
+    readonly pools: readonly string[];
+    readonly after?: Duration | undefined;
+    readonly runtime?: Duration | undefined;
+    readonly charge?: number | undefined;
+  }[];
+  readonly back: { readonly after: Duration; readonly charge: number };
+}
+
+/** What was last seen of a UPS. Times are wall clock milliseconds. */
+export interface UpsSeen {
+  readonly name: string;
+  readonly on: "mains" | "battery" | "unknown";
+  /** Absent while the UPS cannot be read. */
+  readonly reading?: UpsReading;
+  /** Why `on` is unknown. */
+  readonly why?: string;
+  /** When `on` was last known. */
+  readonly at?: number;
+  /** Mains and charge are as `back` demands. */
+  readonly steady?: true;
+  /** Set from the first reading on battery until mains is back; if a stage was reached, until mains is steady. */
+  readonly outage?: {
+    /** For how long it was seen on battery since it last had mains. */
+    readonly batteryMs: number;
+    /** The pools that must be off, each with the time since when. Empty while there is mains. */
+    readonly due: readonly { readonly pool: string; readonly since: number }[];
+    readonly reachedStage: boolean;
+    readonly low: boolean;
+  };
+}
+
+/** `runtime` and `charge` count after this time on battery. A flicker is shorter, and so is a self-test that the UPS does not announce. */
+const flickerMs = 30_000;
+/** A shutdown goes on for this long after the last reading, because the NUT server itself shuts down when the battery is low. */
+const unreadMs = 15 * 60_000;
+
+/** What feeds the load. A self-test counts as mains, and a forced shutdown as battery. */
+export function supplyOf({ status }: UpsReading): UpsSeen["on"] {
+  if (status.includes("FSD")) return "battery";
+  if (status.includes("OB")) return status.includes("CAL") ? "mains" : "battery";
+  return status.includes("OL") && !status.includes("OFF") ? "mains" : "unknown";
+}
+
+/**
+ * The state of a UPS after a reading, or after the reason why there is none.
+ *
+ * @param time `sameMs`: for how long this process has seen the present supply without a break. `stepMs`: how much of that is new
+ */
+export function nextSeen(
+  { at, name, outage }: UpsSeen,
+  reading: UpsReading | string,
+  { back, off }: UpsPolicy,
+  time: { readonly now: number; readonly sameMs: number; readonly stepMs: number },
+): UpsSeen {
+  const unknown = { name, on: "unknown", ...(at !== undefined && { at }), ...(outage && { outage }) } as const;
+  if (typeof reading === "string") return { ...unknown, why: reading };
+  const { charge = Number.POSITIVE_INFINITY, runtimeMs = Number.POSITIVE_INFINITY, status } = reading;
+  const seen = { name, on: supplyOf(reading), reading, at: time.now };
+  if (seen.on === "unknown") return { ...unknown, reading, why: `its status is "${status.join(" ")}"` };
+  const isLow = status.includes("LB") || status.includes("FSD");
+  if (seen.on === "mains") {
+    if (time.sameMs >= milliseconds(back.after) && charge / 100 >= back.charge && !isLow) return { ...seen, steady: true };
+    return outage?.reachedStage ? { ...seen, outage: { batteryMs: 0, due: [], reachedStage: true, low: false } } : seen;
+  }
+  const batteryMs = (outage?.batteryMs ?? 0) + time.stepMs;
+  const isReached = (stage: UpsPolicy["off"][number]) =>
+    (stage.after !== undefined && batteryMs >= milliseconds(stage.after)) ||
+    (batteryMs >= flickerMs && stage.runtime !== undefined && runtimeMs <= milliseconds(stage.runtime)) ||
+    (batteryMs >= flickerMs && stage.charge !== undefined && charge / 100 <= stage.charge);
+  const pools = (isLow ? off : off.slice(0, off.findLastIndex(isReached) + 1)).flatMap((stage) => stage.pools);
+  // A stage stays reached although the runtime rises as machines go off. A low battery orders all stages anew.
+  const kept = isLow && !outage?.low ? [] : (outage?.due ?? []);
+  const due = [...kept, ...pools.filter((pool) => !kept.some((one) => one.pool === pool)).map((pool) => ({ pool, since: time.now }))];
+  return { ...seen, outage: { batteryMs, due, reachedStage: due.length > 0 || !!outage?.reachedStage, low: isLow || !!outage?.low } };
+}
+
+/**
+ * Since when a machine with these supplies must be off; `undefined` if it may run. It may run while one of them has not reached its stage,
+ * and if a person has switched it on since.
+ */
+export function dueSince({ pool }: Machine, feeds: readonly UpsSeen[], entry: LedgerEntry | undefined, now: number): number | undefined {
+  const times = feeds.flatMap(({ outage }) => outage?.due.find((one) => one.pool === pool)?.since ?? []);
+  if (times.length < feeds.length || !feeds.some(({ at = 0 }) => now - at < unreadMs)) return undefined;
+  const since = Math.max(...times);
+  return entry?.want === "on" && !entry.emitted && Date.parse(entry.since ?? "") > since ? undefined : since;
+}
+
+/** Why a machine with these supplies must not be switched on; `undefined` if none has an outage, or another one has mains. */
+export function batteryReason(feeds: readonly UpsSeen[]): string | undefined {
+  const failed = feeds.find(({ outage }) => outage);
+  return failed && !feeds.some(({ on, outage }) => on === "mains" && !outage) ? outageText(failed) : undefined;
+}
+
+/** Describes a UPS that has an outage. */
+export function outageText({ name, on }: UpsSeen): string {
+  if (on === "mains") return `UPS ${name} has mains again, but mains and charge are not steady yet`;
+  return on === "battery" ? `UPS ${name} is on battery` : `UPS ${name} lost mains, and its state is unknown now`;
+}
+
+/** Describes a reading: `OB DISCHRG, 80 %, 20m left, 900 W`. */
+export const readingText = ({ charge, runtimeMs, status, watts }: UpsReading): string =>
+  [
+    status.join(" ") || "no status",
+    ...(charge === undefined ? [] : [`${charge} %`]),
+    ...(runtimeMs === undefined ? [] : [`${humanDuration(runtimeMs)} left`]),
+    ...(watts === undefined ? [] : [`${watts} W`]),
+  ].join(", ");
+
+/** The names of the machines that a UPS feeds: those with the domain `ups:<name>`, or all if none has it. */
+export function fedBy(ups: string, machines: readonly Pick<Machine, "name" | "domains">[]): ReadonlySet<string> {
+  const named = machines.filter(({ domains }) => domains.includes(`ups:${ups}`));
+  return new Set((named.length > 0 ? named : machines).map(({ name }) => name));
+}

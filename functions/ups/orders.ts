@@ -1,0 +1,60 @@
+import { type EventDefinition, type RunSummary, runIdOf, stableId, type Worker } from "#events";
+
+/** The run that was last ordered for a machine. */
+export interface Order {
+  readonly run: string;
+  /** An order for another cause does not count. */
+  readonly cause: string;
+  readonly attempt: number;
+  /** Monotonic time at which it was ordered, last seen frozen, or seen to end. */
+  readonly at: number;
+  /** Absent until a worker has begun the run. */
+  readonly summary?: RunSummary | undefined;
+}
+
+/** Whether the order's run has ended, in any way. */
+export const hasEnded = ({ summary }: Order): boolean => summary?.status === "finished";
+/** Whether the order's run has ended with this status. */
+export const endedAs = (order: Order, status: string): boolean => hasEnded(order) && order.summary?.reason.split(":")[0] === status;
+/** Whether a freeze or the STOP file holds the order's run back. */
+export const isFrozen = ({ summary }: Pick<Order, "summary">): boolean => summary?.status === "waiting" && summary.guard === "freeze";
+
+/**
+ * Orders runs of one function, and follows them. This is kept in memory only: another worker finds the unfinished runs in the store, and a
+ * second run on a machine finds nothing left to do.
+ */
+export function createOrders<Data extends { machine: string }>(
+  { runs, runtime }: Worker,
+  name: string,
+  event: EventDefinition<string, Data>,
+) {
+  const { bus, clock, picture, site } = runtime;
+  const source = `lightsout/${site}/ups`;
+  const orders = new Map<string, Order>();
+  return {
+    of: (machine: string) => orders.get(machine),
+    /** Reads how far the runs are. `causes` has every machine that needs a run now; the others are forgotten. */
+    async update(causes: ReadonlyMap<string, string>): Promise<void> {
+      for (const [machine, { cause }] of orders) if (causes.get(machine) !== cause) orders.delete(machine);
+      if (causes.size === 0) return;
+      const open = await picture.records<RunSummary>("runs");
+      for (const { value } of open.values()) {
+        const cause = value.function === name && !orders.has(value.key) ? causes.get(value.key) : undefined;
+        if (cause !== undefined) orders.set(value.key, { run: value.run, cause, attempt: 0, at: clock.mono() });
+      }
+      for (const [machine, order] of orders) {
+        if (hasEnded(order)) continue;
+        const next = { ...order, summary: open.get(order.run)?.value ?? (await runs.get(order.run, machine)) };
+        orders.set(machine, hasEnded(next) || isFrozen(next) ? { ...next, at: clock.mono() } : next);
+      }
+    },
+    /** Whether the run ended long enough ago for another attempt. The pause doubles from 30 seconds to 16 minutes. */
+    mayRepeat: (order: Order): boolean => hasEnded(order) && clock.mono() - order.at >= 30_000 * 2 ** Math.min(order.attempt, 5),
+    async give(data: Data, cause: string): Promise<void> {
+      const id = stableId(name, data.machine, runtime.worker(), clock.mono());
+      await bus.publish(event, data, { id, source });
+      const attempt = (orders.get(data.machine)?.attempt ?? -1) + 1;
+      orders.set(data.machine, { run: runIdOf(site, name, source, id), cause, attempt, at: clock.mono() });
+    },
+  };
+}

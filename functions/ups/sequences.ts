@@ -1,0 +1,149 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import {
+  batteryBackRequested,
+  batteryOffRequested,
+  encodeToken,
+  forEachConcurrently,
+  type LedgerEntry,
+  milliseconds,
+  type PowerSeen,
+  powerKey,
+  type Worker,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { bootPatience } from "../lost.ts";
+import { batteryReason, dueSince, type UpsSeen } from "../rules/battery.ts";
+import { stagesOf } from "../rules/stages.ts";
+import { createOrders, endedAs, hasEnded, isFrozen, type Order } from "./orders.ts";
+
+/** What is known in one round of the watcher. */
+export interface Round {
+  readonly seen: readonly UpsSeen[];
+  feedsOf(machine: string): readonly UpsSeen[];
+  /** The machines that hold replicated storage. */
+  readonly storage: ReadonlySet<string>;
+  readonly ledger: ReadonlyMap<string, { readonly value: LedgerEntry }>;
+}
+
+/** A machine that is not switched as the UPS demands, and why. */
+export interface Stuck {
+  readonly machine: string;
+  readonly why: string;
+}
+
+/** How long the next group waits for a machine to go off; less if the battery is low. */
+const groupMs = { usual: 180_000, low: 45_000 };
+
+/** Why an order does not get on: a guard holds it back, or its run has ended without success. */
+function obstacle(order: Order): string | undefined {
+  const { guard, reason, status } = order.summary ?? {};
+  return (hasEnded(order) ? !endedAs(order, "ok") : status === "waiting" && guard !== undefined) ? reason : undefined;
+}
+
+/** Returns a function that orders the next shutdowns in each round: workers, then storage, then control planes. */
+export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inventory">): (round: Round) => Promise<Stuck[]> {
+  const { clock, picture } = worker.runtime;
+  const orders = createOrders(worker, "battery-off", batteryOffRequested);
+  return async ({ feedsOf, ledger, seen, storage }) => {
+    const entryOf = (name: string) => ledger.get(encodeToken(name))?.value;
+    const causes = new Map<string, string>();
+    for (const machine of seen.some(({ outage }) => outage) ? inventory.machines() : []) {
+      const since = dueSince(machine, feedsOf(machine.name), entryOf(machine.name), clock.now());
+      if (since !== undefined && !machine.carriesLightsout) causes.set(machine.name, String(since));
+    }
+    await orders.update(causes);
+    if (causes.size === 0) return [];
+    const [powers, claims] = await Promise.all([picture.records<PowerSeen>("seen"), picture.records("claims")]);
+    const needsOrder = (name: string) => {
+      const [order, entry, power] = [orders.of(name), entryOf(name), powers.get(powerKey(name))?.value];
+      // A shed machine is checked again, because it may have started with mains since its power was read.
+      if (!order) return !(entry?.want === "off" && !entry.shed && power?.state === "off" && !claims.has(encodeToken(name)));
+      const isOnAgain = power?.state === "on" && (power.since ?? "") > (order.summary?.updatedAt ?? "");
+      return orders.mayRepeat(order) && (!endedAs(order, "ok") || isOnAgain);
+    };
+    const give = (machine: string) => {
+      const { asleep, by, emitted, shed, want } = entryOf(machine) ?? {};
+      const stays = want === "off" && !shed && !asleep && !emitted && by !== undefined;
+      return orders.give(
+        { machine, reason: batteryReason(feedsOf(machine)) ?? "", ...(stays && { offBy: by }) },
+        causes.get(machine) ?? "",
+      );
+    };
+    const withinMs = seen.some(({ outage }) => outage?.low) ? groupMs.low : groupMs.usual;
+    const isLate = (order: Order) => !hasEnded(order) && (order.attempt > 0 || clock.mono() - order.at >= withinMs);
+    const isAwaited = (order?: Order) => order && (isFrozen(order) || !(hasEnded(order) || isLate(order) || obstacle(order)));
+    const rank = (name: string) => (inventory.machine(name).role === "control-plane" ? 2 : storage.has(name) ? 1 : 0);
+    const due = [...causes.keys()];
+    for (const group of [0, 1, 2].map((index) => due.filter((name) => rank(name) === index))) {
+      await forEachConcurrently(group.filter(needsOrder), 16, give);
+      if (group.some((name) => isAwaited(orders.of(name)))) break;
+    }
+    return due.flatMap((machine) => {
+      const order = orders.of(machine);
+      const why = order && (obstacle(order) ?? (isLate(order) ? (order.summary?.reason ?? "its run has not begun") : undefined));
+      return why === undefined ? [] : [{ machine, why }];
+    });
+  };
+}
+
+/** Returns a function that orders the next machine back in each round: storage first, then in the order of a cold start. */
+export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "policy">): (round: Round) => Promise<Stuck[]> {
+  const { inventory, policy } = ports;
+  const { clock } = worker.runtime;
+  const orders = createOrders(worker, "battery-back", batteryBackRequested);
+  let lastAt = Number.NEGATIVE_INFINITY;
+
+  const nextOf = (machines: readonly Machine[], storage: Round["storage"]): string | undefined => {
+    const stages = [true, false].flatMap((stores) =>
+      stagesOf(
+        machines.filter(({ name }) => storage.has(name) === stores),
+        policy.coldStart.pools,
+      ),
+    );
+    const etcdAt = stages.findLastIndex(({ etcd }) => etcd);
+    for (const [index, stage] of stages.entries()) {
+      const fresh = stage.machines.find((name) => !orders.of(name));
+      if (fresh !== undefined) return fresh;
+      const boots = (name: string) => {
+        const order = orders.of(name);
+        // Before the control planes run, no machine can be seen to serve. It only gets the time to boot.
+        const within = index < etcdAt ? inventory.machine(name).bootTime : bootPatience(name, ports);
+        return order?.attempt === 0 && !hasEnded(order) && !obstacle(order) && clock.mono() - order.at < milliseconds(within);
+      };
+      if (stage.machines.some(boots)) return undefined;
+    }
+    return machines.find(({ name }) => [orders.of(name)].some((order) => order && orders.mayRepeat(order)))?.name;
+  };
+
+  return async ({ feedsOf, ledger, storage }) => {
+    const causes = new Map<string, string>();
+    const stuck: Stuck[] = [];
+    for (const { value } of ledger.values()) {
+      const { machine, quarantine, shed, since = "" } = value;
+      if (!shed || !inventory.has(machine)) continue;
+      if (feedsOf(machine).length === 0) stuck.push({ machine, why: "no UPS in the configuration feeds it any more" });
+      if (!feedsOf(machine).some(({ steady }) => steady)) continue;
+      if (quarantine) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
+      else causes.set(machine, since);
+    }
+    await orders.update(causes);
+    for (const machine of causes.keys()) {
+      const order = orders.of(machine);
+      if (!order) continue;
+      // Otherwise all machines would start at once when the freeze ends.
+      if (isFrozen(order)) lastAt = clock.mono();
+      const isLate = order.attempt > 0 || clock.mono() - order.at > 2 * milliseconds(bootPatience(machine, ports));
+      const why = obstacle(order) ?? (isLate ? (order.summary?.reason ?? "its run has not begun") : undefined);
+      if (why !== undefined) stuck.push({ machine, why });
+    }
+    if (causes.size === 0 || clock.mono() - lastAt < milliseconds(policy.coldStart.stagger)) return stuck;
+    const machine = nextOf(
+      inventory.machines().filter(({ name }) => causes.has(name)),
+      storage,
+    );
+    if (machine === undefined) return stuck;
+    lastAt = clock.mono();
+    await orders.give({ machine }, causes.get(machine) ?? "");
+    return stuck;
+  };
+}

@@ -1,0 +1,28 @@
+import { createLedger, type EventStore, endShed, setShed } from "#events";
+
+/** Which machines are shed: off because of a battery, and to be switched on when mains is back. */
+export interface Shed {
+  /** Records that the machine is shed, unless it is meant to be off anyway. With `offBy`, it stays off for that person instead. */
+  begin(order: { readonly machine: string; readonly reason: string; readonly offBy?: string | undefined }): Promise<void>;
+  /** Gives the machine the desired power back that it had before. */
+  end(machine: string): Promise<void>;
+  /** Whether a run switched the machine off, and lost it to another run before it could switch it on again. */
+  wasLeftOff(machine: string): Promise<boolean>;
+}
+
+/** Keeps what is shed in the ledger. */
+export function createShed(store: EventStore, now: () => number): Shed {
+  const ledger = createLedger(store);
+  return {
+    async begin({ machine, offBy, reason }) {
+      await ledger.change(machine, (entry) => setShed(entry, { why: reason, since: new Date(now()).toISOString() }, offBy));
+    },
+    async end(machine) {
+      await ledger.change(machine, endShed);
+    },
+    async wasLeftOff(machine) {
+      const { anew, cut } = await ledger.of(machine);
+      return cut?.ended === "superseded" && cut.position > (anew?.position ?? -1);
+    },
+  };
+}

@@ -1,0 +1,109 @@
+import {
+  createRecords,
+  explain,
+  isSameJson,
+  type LedgerEntry,
+  type NewEntry,
+  type RuntimeContext,
+  type Stop,
+  startPolling,
+  type Worker,
+  workersOf,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { nextSeen, supplyOf, type UpsSeen } from "../rules/battery.ts";
+import { entriesOfStuck, entriesOfUps } from "./attention.ts";
+import { createReturn, createShutdown } from "./sequences.ts";
+import { feedsOf, type Supply, upsKey } from "./supplies.ts";
+
+const everyMs = 5000;
+/** After a longer pause between two readings, nobody knows what happened in between. */
+const gapMs = 60_000;
+/** While only the numbers of a reading change, it is stored this often. */
+const storeEveryMs = 60_000;
+const storageKey = "ups-storage";
+
+/**
+ * Reads every UPS, stores what it sees, and orders machines off and back. Only the worker whose lease comes first does this. Another one
+ * continues from the store: it has the stages that were reached, and the ledger has the machines that are shed.
+ */
+export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">): Stop {
+  const { runtime } = worker;
+  const { attention, clock, log, picture, store } = runtime;
+  const { inventory, supplies } = ports;
+  const readers = supplies.map((supply) => createReader(supply, runtime));
+  const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
+  const isOurTurn = async () => (await workersOf(store)).toSorted()[0] === runtime.worker();
+  let told: readonly NewEntry[] | undefined;
+  let trouble: string | undefined;
+
+  const look = async (signal: AbortSignal) => {
+    if (!(await isOurTurn())) {
+      told = undefined;
+      return;
+    }
+    const seen = await Promise.all(readers.map((read) => read(signal)));
+    const [ledger, capacity] = await Promise.all([picture.records<LedgerEntry>("ledger"), picture.records<string[]>("capacity")]);
+    const storage = new Set(capacity.get(storageKey)?.value);
+    const round = { seen, ledger, storage, feedsOf: (machine: string) => feedsOf(machine, supplies, seen) };
+    const entries = [
+      ...seen.flatMap((one) => entriesOfUps(one, clock.now())),
+      ...entriesOfStuck("off", await shutDown(round)),
+      ...entriesOfStuck("back", await bringBack(round)),
+    ];
+    if (!told || !isSameJson(told, entries)) await attention.settle("ups", entries);
+    [told, trouble] = [entries, undefined];
+  };
+  const warn = (error: unknown, signal: AbortSignal) => {
+    if (trouble !== explain(error) && !signal.aborted) log.note("warn", `trouble while watching the UPS: ${explain(error)}`);
+    trouble = explain(error);
+  };
+
+  /** The cluster cannot be asked for its storage nodes when they are needed, so they are stored while it runs. */
+  const noteStorage = async (signal: AbortSignal) => {
+    const found = [...(await ports.storage.nodes(signal)).keys()].flatMap((node) => inventory.byNode(node)?.name ?? []).toSorted();
+    if ([...(await picture.records<LedgerEntry>("ledger")).values()].some(({ value }) => value.shed)) return;
+    await createRecords<string[]>(store.kv, "capacity").change(storageKey, (now = []) => (isSameJson(now, found) ? undefined : found));
+  };
+
+  const stops = [
+    startPolling(
+      clock,
+      (signal) => look(signal).catch((error: unknown) => warn(error, signal)),
+      () => everyMs,
+    ),
+    startPolling(
+      clock,
+      (signal) => noteStorage(signal).catch((error: unknown) => warn(error, signal)),
+      () => 600_000,
+    ),
+  ];
+  return async () => void (await Promise.all(stops.map((stop) => stop())));
+}
+
+/** Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while it is read. */
+function createReader(supply: Supply, { clock, log, store }: RuntimeContext): (signal: AbortSignal) => Promise<UpsSeen> {
+  const { device, name } = supply;
+  const records = createRecords<UpsSeen>(store.kv, "capacity");
+  const unread: UpsSeen = { name, on: "unknown" };
+  const essence = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
+  let last: { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number } | undefined;
+  return async (signal) => {
+    const reading = await device.read(signal).catch(explain);
+    signal.throwIfAborted();
+    const on = typeof reading === "string" ? "unknown" : supplyOf(reading);
+    const at = clock.mono();
+    const same = last?.on === on && at - last.at < gapMs ? last : { since: at, at };
+    // A few missed readings do not start the count again.
+    if (on !== "unknown") {
+      if (last?.on !== on) log.note(on === "mains" ? "info" : "warn", `UPS ${name} is on ${on}`);
+      last = { on, since: same.since, at };
+    }
+    const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
+    const stored = await records.change(upsKey(name), (before = unread) => {
+      const next = nextSeen(before, reading, supply, time);
+      return isSameJson(essence(before), essence(next)) && Math.abs((next.at ?? 0) - (before.at ?? 0)) < storeEveryMs ? undefined : next;
+    });
+    return stored ?? unread;
+  };
+}
