@@ -1,4 +1,4 @@
-import { createLedger, type EventStore, endShed, setShed } from "#events";
+import { createLedger, type EventStore, endShed, offSince, switchedOffBy, setShed } from "#events";
 
 /** Which machines are shed: off because of a battery, and to be switched on when mains is back. */
 export interface Shed {
@@ -21,8 +21,9 @@ export function createShed(store: EventStore, now: () => number): Shed {
       await ledger.change(machine, endShed);
     },
     async wasLeftOff(machine) {
-      const { anew, cut } = await ledger.of(machine);
-      return cut?.ended === "superseded" && cut.position > (anew?.position ?? -1);
+      const entry = await ledger.of(machine);
+      const cut = switchedOffBy(entry, (await offSince(store, machine)) ?? now());
+      return cut?.ended === "superseded" && cut.position > (entry.anew?.position ?? -1);
     },
   };
 }

@@ -163,7 +163,7 @@ function guards(): string {
   const all = createGuards({
     runtime: { settings: nothing, incidents: nothing, reservations: nothing, clock: nothing },
     runs: nothing,
-    ports: nothing,
+    ports: { supplies: [nothing] },
     stopFile: () => undefined,
     storm: {},
   } as never);

@@ -1,0 +1,49 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { compose } from "#config/compose.ts";
+import { checkUps } from "#config/doctor/ups.ts";
+import { loadConfig } from "#config/load.ts";
+import { startNut } from "#test/lab/nut.ts";
+
+async function load(status: string, off: string, domain = "ups:eaton") {
+  const nut = await startNut("eaton", { "ups.status": status, "battery.charge": "90" });
+  const folder = mkdtempSync(join(tmpdir(), "ups-"));
+  onTestFinished(async () => {
+    await nut[Symbol.asyncDispose]();
+    rmSync(folder, { recursive: true });
+  });
+  const text = `ups:
+  eaton: { server: 127.0.0.1, port: ${nut.port}, off: [${off}] }
+defaults: { bmc: { kind: none }, domains: ["${domain}"] }
+machines:
+  one: { pool: gpu, serial: 7V53JN1 }
+  two: { pool: web, serial: 7V53JN2 }
+`;
+  writeFileSync(join(folder, "lightsout.yaml"), text, { mode: 0o600 });
+  return loadConfig(join(folder, "lightsout.yaml"), { env: {} }).config;
+}
+
+test("a typo in a pool or in a domain is refused", async () => {
+  await expect(load("OL", "{ pools: [gpus] }")).rejects.toThrow("No machine is in this pool");
+  await expect(load("OL", "{ pools: [gpu] }", "ups:eton")).rejects.toThrow("no UPS has that name");
+});
+
+test("the doctor finds a stage that cannot begin, and machines that no stage shuts down", async () => {
+  const found = await checkUps(await load("OL", "{ pools: [gpu], runtime: 10m }"));
+  expect(found.map(({ result, seen }) => `${result}: ${seen}`)).toEqual([
+    "ok: OL, 90 %",
+    "failure: it reports no runtime, which a stage needs",
+    "warning: these machines run until the battery is empty: two",
+    "warning: these machines have no BMC to switch them on again: one",
+  ]);
+});
+
+test("the whole program watches the UPS of its configuration", async () => {
+  const log = { note: () => undefined, entry: () => undefined };
+  const lightsout = await compose(await load("OB LB", "{ pools: [gpu] }"), { log, listen: "127.0.0.1:0" });
+  onTestFinished(() => lightsout.close());
+  await expect.poll(() => lightsout.worker.runtime.attention.all(), { timeout: 30_000 }).toContainEqual(expect.objectContaining({ id: "ups/eaton" }));
+  expect(JSON.stringify(await lightsout.machines())).toContain("UPS eaton is on battery");
+});
