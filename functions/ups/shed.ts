@@ -1,4 +1,4 @@
-import { createLedger, type EventStore, endShed, offSince, switchedOffBy, setShed } from "#events";
+import { createLedger, type EventStore, endShed, offSince, setShed, switchedOffBy } from "#events";
 
 /** Which machines are shed: off because of a battery, and to be switched on when mains is back. */
 export interface Shed {

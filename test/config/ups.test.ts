@@ -41,9 +41,11 @@ test("the doctor finds a stage that cannot begin, and machines that no stage shu
 });
 
 test("the whole program watches the UPS of its configuration", async () => {
-  const log = { note: () => undefined, entry: () => undefined };
+  const log = { note: () => undefined, fact: () => undefined };
   const lightsout = await compose(await load("OB LB", "{ pools: [gpu] }"), { log, listen: "127.0.0.1:0" });
   onTestFinished(() => lightsout.close());
-  await expect.poll(() => lightsout.worker.runtime.attention.all(), { timeout: 30_000 }).toContainEqual(expect.objectContaining({ id: "ups/eaton" }));
+  await expect
+    .poll(() => lightsout.worker.runtime.attention.all(), { timeout: 30_000 })
+    .toContainEqual(expect.objectContaining({ id: "ups/eaton" }));
   expect(JSON.stringify(await lightsout.machines())).toContain("UPS eaton is on battery");
 });

@@ -30,6 +30,10 @@ export async function startNut(name: string, variables: Readonly<Record<string, 
       });
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
-  const nut: NutServer = { port: (server.address() as AddressInfo).port, commands, [Symbol.asyncDispose]: () => server[Symbol.asyncDispose]() };
+  const nut: NutServer = {
+    port: (server.address() as AddressInfo).port,
+    commands,
+    [Symbol.asyncDispose]: () => server[Symbol.asyncDispose](),
+  };
   return nut;
 }

@@ -30,7 +30,8 @@ test.skipIf(!peer("upsd", "nut-server"))("reads mains, battery and failures from
   report("OL");
   const stopDriver = start("dummy-ups", "-a", "eaton");
   const stopServer = start("upsd");
-  const reads = (name = "eaton") => expect.poll(() => createNut({ name, server: "127.0.0.1", port }).read().catch(String), { timeout: 30_000, interval: 200 });
+  const reads = (name = "eaton") =>
+    expect.poll(() => createNut({ name, server: "127.0.0.1", port }).read().catch(String), { timeout: 30_000, interval: 200 });
 
   await reads().toEqual({ status: ["OL"], charge: 80, runtimeMs: 600_000, watts: 600 });
   report("OB LB");

@@ -89,6 +89,10 @@ const desiredPower = component<DesiredPower>()(
     .strictObject({
       want: want.exactOptional(),
       asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
+      shed: z
+        .lazy((): z.ZodType<DesiredPower> => desiredPower)
+        .exactOptional()
+        .describe("it is off because of a battery; this counts again when it is back"),
       why: text,
       by: text,
       since: text,

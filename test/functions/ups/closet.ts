@@ -30,7 +30,12 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}) {
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   const sent: { readonly what: string; readonly at: number }[] = [];
-  const machines = [{ name: "cp", role: "control-plane", pool: "control" }, { name: "gpu", ...gpu }, { name: "web" }, { name: "osd" }] as const;
+  const machines = [
+    { name: "cp", role: "control-plane", pool: "control" },
+    { name: "gpu", ...gpu },
+    { name: "web" },
+    { name: "osd" },
+  ] as const;
   const world = createFakeWorld(clock, {
     machines: machines.map((machine) => ({ trust: "ask", ...machine })),
     etcd: true,
@@ -71,8 +76,15 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}) {
       await clock.sleep(minutes * 60_000);
     },
     say: (type: string, data: unknown) => worker.accept({ type, data, origin: "operator", source: "test", actor: "alice" }),
-    on: () => world.machines().flatMap((machine) => (machine.power() === "on" ? machine.name : [])).join(" "),
+    on: () =>
+      world
+        .machines()
+        .flatMap((machine) => (machine.power() === "on" ? machine.name : []))
+        .join(" "),
     acts: () => sent.map(({ what }) => what),
-    urgent: async () => (await worker.runtime.attention.all()).flatMap(({ severity, what, why }) => (severity === "urgent" ? `${what}. ${why}` : [])).join("\n"),
+    urgent: async () =>
+      (await worker.runtime.attention.all())
+        .flatMap(({ severity, what, why }) => (severity === "urgent" ? `${what}. ${why}` : []))
+        .join("\n"),
   };
 }

@@ -26,7 +26,12 @@ function scenario(stored: string, reported = stored) {
     const supplies = [{ name: "eaton", device, feeds: new Set(["gpu"]), ...policy }];
     return { gpu: fake.machine("gpu"), ledger: createLedger(store), ports: { ...fake.ports, shed, supplies } };
   };
-  const whole: Scenario<ReturnType<typeof world>> = { world, ports: ({ ports }) => ports, guards: guardsOf, data: off ? { machine: "gpu" } : order };
+  const whole: Scenario<ReturnType<typeof world>> = {
+    world,
+    ports: ({ ports }) => ports,
+    guards: guardsOf,
+    data: off ? { machine: "gpu" } : order,
+  };
   return whole;
 }
 
