@@ -9,6 +9,7 @@ import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/ma
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
 import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
+import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
 import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
 import { present, type StoreConfig, store } from "./schema/store.ts";
@@ -48,7 +49,7 @@ export const writtenConfig = section({
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
   ...policies,
-  timezone: timezone.prefault("UTC").describe("Time zone of schedules."),
+  timezone: timezone.prefault("UTC").describe("Time zone of schedules and quiet hours."),
   defaults: machineDefaults.prefault({}).describe("Keys for every machine that does not set them itself."),
   pools: pools.default({}).describe("Keys for all machines of one pool, by the pool's name."),
   machines: z
@@ -72,6 +73,8 @@ export interface Config extends Policies {
   readonly grace: Duration;
   readonly guards: z.output<typeof guards>;
   readonly machines: readonly MachineConfig[];
+  /** The pools that scale, by name. */
+  readonly scale: Readonly<Record<string, ScaleConfig>>;
   /** How to log in to the Talos API. The other settings in `talos` are merged into the machines. */
   readonly talos?: { readonly talosconfig?: string; readonly context?: string };
   readonly netboot?: NetbootConfig;
@@ -155,6 +158,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
     return {
       ...rest,
       machines,
+      scale: Object.fromEntries(Object.entries(shared).flatMap(([name, { scale }]) => (scale ? [[name, scale]] : []))),
       ...present({ talos: site && login(site), netboot, snapshots, cni, functions, cluster: cluster && present(cluster) }),
     };
   });

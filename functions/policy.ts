@@ -1,4 +1,5 @@
 import type { Duration } from "#events";
+import type { WattsLimits } from "./rules/watts.ts";
 
 /** What the operator of a site has decided once for all functions that work on many machines. */
 export interface Policy {
@@ -20,4 +21,24 @@ export interface Policy {
   };
   /** Whether certificate requests of kubelets are approved if their machine confirms them, or only reported. */
   readonly serving: "approve" | "report";
+  /** The limits, and the price of a kWh. Empty if none is configured. */
+  readonly watts: WattsLimits & { readonly price?: number | undefined };
+  /** Whether any quiet hours are configured. */
+  readonly hasQuiet: boolean;
+  /** When the quiet hours end that include `now`; `undefined` outside them. Both are milliseconds since the epoch. */
+  readonly quietUntil: (now: number) => number | undefined;
+  /** The pools whose machines sleep when nobody needs them, by name. */
+  readonly scale: ReadonlyMap<string, Scale>;
+}
+
+/** How a pool scales. The keys are those of `scale:` in `lightsout.yaml`. */
+export interface Scale {
+  /** How many machines must be awake at this time, by `min` and the schedule. */
+  minAt(now: number): number;
+  readonly idle: Duration;
+  readonly airing: Duration;
+  readonly drain: boolean;
+  readonly node: "delete" | "keep";
+  /** Who decides when its machines wake and sleep. */
+  readonly by: "lightsout" | "autoscaler";
 }

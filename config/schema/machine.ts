@@ -3,6 +3,7 @@ import { choice, duration, flag, host, like, named, Refused, section, text, valu
 import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid } from "#events";
 import { mac } from "./address.ts";
 import { writtenBmc } from "./bmc.ts";
+import { scale } from "./scale.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
 
 const dns = /^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/;
@@ -47,6 +48,7 @@ const kindOfMachine = {
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),
   foundOff: choice(["ask", "power-on"]).optional().describe("What to do when it is off and Lightsout did not switch it off; default ask."),
+  watts: whole(1, 100_000).optional().describe("The most that it draws, in watts; if its BMC measures more, that counts."),
   pet: flag.optional().describe("Irreplaceable: Lightsout asks before it disrupts the machine; default false."),
   domains: z
     .array(text("the name of a switch or PDU, such as switch:tor-1"))
@@ -69,7 +71,11 @@ export const machineDefaults = section({
 });
 
 /** One of `pools`: the values that its machines share. */
-export const pool = section({ ...kindOfMachine, ...ofMachineOrPool });
+export const pool = section({
+  ...kindOfMachine,
+  ...ofMachineOrPool,
+  scale: scale.optional().describe("Its machines sleep when nobody needs them, and wake for pending pods."),
+});
 
 /** `pools`, by name. */
 export const pools = named(dns, pool.prefault({}));

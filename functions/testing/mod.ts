@@ -11,3 +11,4 @@ export type { FakeNetboot } from "./netboot.ts";
 export type { FakeCni, FakeKubeconfig } from "./new-cluster.ts";
 export type { FakeDisk, FakeSlot, FakeSystem, TalosFaults } from "./system.ts";
 export { createFakeUps, type FakeUps } from "./ups.ts";
+export type { FakeWorkload, FakeWorkloads } from "./workloads.ts";
