@@ -161,7 +161,7 @@ function guards(): string {
   const said = sentences("functions/guards", /export function \w+Guard\b(?:(?!\n}\n)[\s\S])*?\bname: "([\w-]+)"/);
   const nothing = new Proxy({}, { get: () => () => undefined });
   const all = createGuards({
-    runtime: { settings: nothing, incidents: nothing, reservations: nothing, clock: nothing },
+    runtime: { store: nothing, settings: nothing, incidents: nothing, reservations: nothing, clock: nothing },
     runs: nothing,
     ports: { supplies: [nothing], policy: { hasQuiet: true, watts: { limit: 1 } } },
     stopFile: () => undefined,
