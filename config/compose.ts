@@ -31,6 +31,7 @@ import { openSnapshots } from "./snapshots.ts";
 import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
+import { openSupplies } from "./ups.ts";
 import { startWatchers } from "./watchers.ts";
 
 const { version } = createRequire(import.meta.url)("../package.json") as { version: string };
@@ -104,6 +105,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       world: {
         configs,
         power: powers,
+        supplies: await openSupplies(config),
         cluster: cluster.cluster,
         scheduling: cluster.scheduling,
         os,

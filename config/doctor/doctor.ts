@@ -19,6 +19,7 @@ import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
 import { checkTalos, openTalosFor } from "./talos.ts";
+import { checkUps } from "./ups.ts";
 
 export interface DoctorOptions {
   readonly config: string;
@@ -75,6 +76,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("cluster", cluster.findings),
       ...of("storage", storage),
       ...of("talos", talos.findings),
+      ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
       ...(await checkMachines(machines, { pinned, cluster, talos: talos.talos, withinMs, now })).flatMap(({ found, name }) =>

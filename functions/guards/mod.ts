@@ -2,6 +2,7 @@ import { type Clock, createStorms, type Guard, type GuardSources } from "#events
 import type { Ports } from "../define.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { againGuard } from "./again.ts";
+import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { cached } from "./cached.ts";
@@ -67,7 +68,7 @@ export function createGuards(
   const incident = (machine: string) => incidents.of(machine);
   const sources = { ...runtime, inventory: ports.inventory };
   const { hasQuiet, watts } = ports.policy;
-  return [
+  const guards = [
     freezeGuard({ stopFile: options.stopFile, settings }),
     holdGuard({ settings, inventory: ports.inventory, now, node }),
     ledgerGuard((machine) => runtime.ledger.of(machine)),
@@ -115,4 +116,6 @@ export function createGuards(
     // It holds back only `power-on`, for which no run takes that slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
   ];
+  if (ports.supplies.length === 0) return guards;
+  return [...guards.map(obeyingBattery), batteryGuard(ports.supplies, ports.inventory, runtime)];
 }
