@@ -23,6 +23,7 @@ import { trustNow } from "../guards/trust.ts";
 import type { Policy, Scale } from "../policy.ts";
 import { leftAlone } from "../restrictions.ts";
 import { annotationText } from "../rules/holds.ts";
+import { onBattery, type Supply } from "../ups/supplies.ts";
 import { type Demand, isDemandKey, type Learned, learnedKey, type PlannedWake, type PlannedWakes, wakesKey } from "./records.ts";
 
 /**
@@ -49,7 +50,7 @@ export interface Member {
   /** The open run that switches it; a wake, if there are several. */
   readonly run: RunSummary | undefined;
   readonly planned: PlannedWake | undefined;
-  /** Why it must be left as it is: a freeze, a hold, a quarantine, or a person's *off*. */
+  /** Why it must be left as it is: a freeze, a hold, a quarantine, a person's *off*, or a battery. */
   readonly restricted: string | undefined;
   readonly observed: boolean;
 }
@@ -78,7 +79,12 @@ export interface Pool {
 
 export interface FleetSources {
   readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "specs">;
-  readonly ports: { readonly inventory: Inventory; readonly policy: Policy; readonly scheduling: Scheduling };
+  readonly ports: {
+    readonly inventory: Inventory;
+    readonly policy: Policy;
+    readonly scheduling: Scheduling;
+    readonly supplies: readonly Supply[];
+  };
   readonly stopFile: () => string | undefined;
 }
 
@@ -87,12 +93,13 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
   const { clock, picture, specs } = runtime;
   const { inventory, policy } = ports;
   const store = await picture.read();
-  const [records, ledger, seen, set, open] = await Promise.all([
+  const [records, ledger, seen, set, open, batteryOf] = await Promise.all([
     picture.records<unknown>("capacity"),
     picture.records<LedgerEntry>("ledger"),
     picture.records<PowerSeen>("seen"),
     picture.records<unknown>("settings"),
     createRuns(store).open(),
+    onBattery(ports.supplies, store),
   ]);
   const [now, load, settings] = [clock.now(), ports.scheduling.seen(), createSettings(store)];
   const { freeze, holds } = activeSettings(set, now);
@@ -123,12 +130,15 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
     const bootMs = learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime);
     const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;
+    const battery = entry.want === "off" ? batteryOf(name) : undefined;
+    // With mains, what a battery has switched off comes back by itself.
+    const comesBack = entry.shed && battery === undefined && !hold && !entry.quarantine && !waitsForPerson(run);
     members.set(name, {
       ...{ name, machine, scale, learned, drill, bootMs, ...facts },
-      state: stateOf(facts, returns),
+      state: comesBack ? "returning" : stateOf(facts, returns),
       power: seen.get(powerKey(name))?.value,
       watts: records.get(wattsKey(name))?.value as Watts | undefined,
-      restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken"),
+      restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,
       observed: trust?.set === "observe",
     });
   }
