@@ -100,6 +100,9 @@ export function setDesired(entry: LedgerEntry, next: DesiredPower & { readonly e
   return { ...rest, ...next, ...(revocable ? { before: without(now, next.event, now.before ?? {}) } : {}) };
 }
 
+/** Whether the machine sleeps, or slept when an order to switch it on was given whose run has not ended. */
+export const isAsleep = (power: DesiredPower | undefined): boolean => power?.asleep ?? (power?.want === "on" && isAsleep(power.before));
+
 /** Replaces the desired power, whoever set it. */
 export const replaceDesired = (entry: LedgerEntry, next: DesiredPower): LedgerEntry => ({ ...split(entry)[0], ...next });
 

@@ -55,7 +55,7 @@ export type { Json, StepResult } from "./json.ts";
 export { canonical, isSameJson } from "./json.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
-export { createLedger, endAsleep, endShed, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";
+export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";

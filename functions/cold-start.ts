@@ -1,20 +1,22 @@
 import { coldStartRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { allBack, etcdServes, planColdStart, switchOn, waitForStage } from "./fragments/blackout.ts";
+import { agreement, allBack, etcdServes, planColdStart, switchOn, waitForStage, wakeSleepers } from "./fragments/blackout.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
 export default defineFunction(
   {
     id: "cold-start",
     on: coldStartRequested,
-    uses: ["inventory", "power", "os", "talos", "restrictions", "childRuns", "policy"],
+    uses: ["inventory", "power", "os", "talos", "restrictions", "childRuns", "policy", "cluster", "capacity"],
     timeout: "24h",
   },
   async ({ step, ports }) => {
     const plan = await step.read("who is to come back", (signal) => planColdStart(ports, signal), { timeout: "2m" });
     const count = plan.stages.flatMap(({ machines }) => machines).length;
-    const ask = `Switch ${count} machines on, ${ports.policy.coldStart.stagger} apart, in this order?`;
-    await step.approve("agree to the order", { ask, plan, within: "24h", kinds: ["fleet"] });
+    const { asleep = [] } = plan;
+    const wakes = asleep.length === 0 ? "" : ` Then ${asleep.length} sleepers are woken and checked, although they may have lost mains.`;
+    const ask = `Switch ${count} machines on, ${ports.policy.coldStart.stagger} apart, in this order?${wakes}`;
+    await step.approve(agreement.asked, { ask, plan, within: "24h", kinds: ["fleet"] });
 
     const started: string[] = [];
     for (const stage of plan.stages) {
@@ -23,6 +25,6 @@ export default defineFunction(
       await waitForStage(stage, machines, step, ports);
       if (stage.etcd) await etcdServes(step, ports);
     }
-    await allBack(started, step, ports);
+    await allBack(started, await wakeSleepers(asleep, step, ports), step, ports);
   },
 );

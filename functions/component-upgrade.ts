@@ -1,6 +1,8 @@
 import { componentUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { demandNotNewer, demandNotOlder, proveComponent, withVersion } from "./fragments/component.ts";
+import { noteSleep } from "./fragments/sleeper.ts";
+import { wakeFirst } from "./fragments/wake-first.ts";
 
 /**
  * Bring one Kubernetes component on one machine to a version: change the machine's configuration without a reboot, then check what runs.
@@ -9,12 +11,13 @@ export default defineFunction(
   {
     id: "component-upgrade",
     on: componentUpgradeRequested,
-    uses: ["inventory", "cluster", "talos", "configs"],
-    acts: ["apply-config"],
+    uses: ["inventory", "cluster", "talos", "configs", "power", "scheduling", "capacity", "history", "netboot", "policy"],
+    acts: ["apply-config", "boot-once", "power-on"],
     timeout: "1h",
   },
-  async ({ event, step, ports }) => {
+  async ({ event, step: first, ports }) => {
     const { component, machine, version } = event.data;
+    const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
     await step.read("see that its Talos answers", async (signal) => (await ports.talos.of(machine).version(signal)).tag);
     await step.read("see that it gets no newer than the API server", (signal) => demandNotNewer(component, version, ports, signal));
     await step.read("see that it gets no older", (signal) => demandNotOlder(machine, component, version, ports, signal));

@@ -1,15 +1,20 @@
 import { servingRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { approveServing } from "./fragments/kubelet-certificates.ts";
+import { noteSleep } from "./fragments/sleeper.ts";
 
 /** Approve the serving certificate that a kubelet requests, if its machine confirms the request. Everything else is left to a person. */
 export default defineFunction(
   {
     id: "csr-approver",
     on: servingRequested,
-    uses: ["inventory", "cluster", "talos", "policy"],
+    uses: ["inventory", "cluster", "talos", "policy", "capacity"],
     acts: ["approve-serving"],
     timeout: "30m",
   },
-  async ({ event, step, ports }) => approveServing(event.data.machine, step, ports),
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    // A sleeper cannot confirm a request. Its wake approves it.
+    if (!(await noteSleep(machine, step, ports))) await approveServing(machine, step, ports);
+  },
 );

@@ -1,6 +1,7 @@
-import { canonical, driftCheckRequested, driftFound, driftGone, TerminalError } from "#events";
+import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { compare } from "./fragments/drift.ts";
+import { sleepNow } from "./fragments/sleeper.ts";
 import type { Drift } from "./history.ts";
 
 /**
@@ -11,7 +12,7 @@ export default defineFunction(
   {
     id: "drift-check",
     on: driftCheckRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy"],
+    uses: ["inventory", "cluster", "talos", "configs", "power", "netboot", "history", "policy", "capacity"],
     timeout: "12h",
   },
   async ({ event, step, ports }) => {
@@ -23,7 +24,10 @@ export default defineFunction(
     const newsIn = (drift: readonly Drift[]) => canonical(drift.map((one) => (mayRepair(one) ? { ...one, running: "" } : one)));
     const unread: Record<string, string> = {};
     for (const machine of machines) {
-      const found = await step.read(`compare ${machine}`, (signal) => compare(machine, ports, signal), { timeout: "2m" });
+      const ifAwake = async (signal: AbortSignal) => ((await sleepNow(machine, ports)) ? null : compare(machine, ports, signal));
+      const found = await step.read(`compare ${machine}`, ifAwake, { timeout: "2m" });
+      if (!found && only !== undefined) throw new RefusedError(`${machine} is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
+      if (!found) continue;
       const { before, drift } = found;
       const repairable = drift.some(mayRepair);
       const isNew = newsIn(drift) !== newsIn(before);

@@ -2,20 +2,21 @@ import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { agreeToEvict, evictsMore, unlessItEvictsMore } from "./fragments/evicting.ts";
 import { settleNode } from "./fragments/settle.ts";
+import { noteSleep } from "./fragments/sleeper.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
 export default defineFunction(
   {
     id: "drift-repair",
     on: driftFound,
-    uses: ["inventory", "cluster", "configs", "history", "policy"],
+    uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],
     acts: ["settle-node"],
     timeout: "30m",
   },
   async ({ event, step, ports }) => {
     const { drift, machine } = event.data;
     const allowed = ports.policy.drift.repair.filter((may) => drift.some(({ of }) => of === may));
-    if (allowed.length === 0) return;
+    if (allowed.length === 0 || (await noteSleep(machine, step, ports))) return;
     const repair = settleNode(machine, allowed, ports);
     const { is } = await step.read("see whether it still differs", async (signal) => ({ ...(await repair.observe(signal)) }));
     if (is === "done") return;

@@ -5,7 +5,9 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
+import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOff } from "./fragments/switch-off.ts";
+import { wakeFirst } from "./fragments/wake-first.ts";
 
 /**
  * After a person has agreed, drain a machine, switch it off and on, and measure how long that takes. This shows that the machine can be
@@ -15,16 +17,30 @@ export default defineFunction(
   {
     id: "drill",
     on: drillRequested,
-    uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "drills"],
+    uses: [
+      "inventory",
+      "power",
+      "cluster",
+      "storage",
+      "talos",
+      "netboot",
+      "drills",
+      "scheduling",
+      "capacity",
+      "history",
+      "configs",
+      "policy",
+    ],
     acts: ["cordon", "os-shutdown", "power-off", "boot-once", "power-on"],
     aim: "on",
     timeout: "3h",
   },
-  async ({ event, step, ports }) => {
+  async ({ event, step: first, ports }) => {
     const { machine } = event.data;
-    const hardware = await step.read("what it is", (signal) => hardwareOf(machine, ports, signal));
+    const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
-    await step.approve("agree", { ask, plan: { machine, hardware }, within: "24h" });
+    await first.approve("agree", { ask, plan: { machine, hardware }, within: "24h" });
+    const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
 
     if ((await takeOutOfService(machine, step, ports, false)).power !== "on")
       throw new TerminalError(`${machine} is not on, so nothing can be measured`);

@@ -1,4 +1,4 @@
-import { installRequested, type Step } from "#events";
+import { installRequested, RefusedError, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
@@ -8,13 +8,14 @@ import { demandIdle } from "./fragments/idle.ts";
 import { demandNoErrors, type Idle, installMachine, prepareBoot } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { uncordon } from "./fragments/service.ts";
+import { savedOf, scales } from "./fragments/sleeper.ts";
 
 /** Install a machine that is off or in maintenance and that the cluster does not know. Nothing that is in use is touched. */
 export default defineFunction(
   {
     id: "install",
     on: installRequested,
-    uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions"],
+    uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions", "capacity"],
     acts: ["boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
     timeout: "4h",
@@ -35,6 +36,7 @@ export default defineFunction(
       covers: (shown, now) => shown.is === now.is && isAsShown(shown.disks, now.disks),
     };
     const agreed = await step.read("see whether an agreed bootstrap asks for it", () => isAgreed(machine, first.disks, event, ports));
+    if (!agreed && scales(machine, ports)) await step.read("see that it is no sleeper", () => demandNoSleeper(machine, ports));
     const { disks, is, joins } = agreed ? first : await agreedTo(question, step, first);
     const found: Idle = is === "off" ? { is, profile: await prepareBoot(machine, false, step, ports) } : { is };
     await disarmEarlier(machine, step, ports);
@@ -47,6 +49,14 @@ export default defineFunction(
     await uncordon(machine, step, ports);
   },
 );
+
+/** A sleeper is off and has no Node, like a new machine. */
+async function demandNoSleeper(machine: string, ports: Pick<Ports, "capacity" | "inventory" | "policy">): Promise<void> {
+  if (!(await savedOf(machine, ports))) return;
+  throw new RefusedError(`${machine} is installed, and has no Node only because it fell asleep`, {
+    hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}`,
+  });
+}
 
 /**
  * Asks a person to agree to what is overwritten. For a machine that is declared disposable nobody is asked, unless the site demands a

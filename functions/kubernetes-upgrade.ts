@@ -12,7 +12,7 @@ export default defineFunction(
   {
     id: "kubernetes-upgrade",
     on: kubernetesUpgradeRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "drills"],
+    uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "drills", "capacity"],
     timeout: "48h",
   },
   async ({ event, step, ports }) => {
@@ -26,8 +26,8 @@ export default defineFunction(
 
     await untilItsTurn("kubernetes-upgrade", step, ports);
     if (!now) await afterQuiet("the upgrade", step, ports);
-    const asleep = await wake(plan.wake, step, ports);
-    const awake = plan.steps.filter(({ machine }) => !(machine in asleep));
+    const stillOff = await wake(plan.wake, step, ports);
+    const awake = plan.steps.filter(({ machine }) => !(machine in stillOff));
     const pull = (signal: AbortSignal) => pullImages(awake, version, ports, signal);
     const unpulled = await step.run("pull all images", pull, { timeout: "1h", planned: {} });
     demandControlPlanes(unpulled, ports);
@@ -37,6 +37,6 @@ export default defineFunction(
       const data = { component, machine, version, now: true };
       await mustDispatch({ name: `${component} on ${machine}`, event: componentUpgradeRequested, data, within: "2h" }, step, ports);
     }
-    await step.run("who is left for another time", () => ({ ...plan.later, ...asleep, ...unpulled }), { planned: {} });
+    await step.run("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }), { planned: {} });
   },
 );

@@ -1,10 +1,11 @@
-import { nodeLost, nodeReady, nodeRetired } from "#events";
+import { nodeLost, nodeReady, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { fence } from "./fragments/fence.ts";
 import { askIfFoundOff, collectEvidence, verifyLoss } from "./fragments/lost.ts";
 import { stayOff, switchOn } from "./fragments/power.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
+import { noteSleep } from "./fragments/sleeper.ts";
 
 /**
  * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC, bring it back and check it. If that is not
@@ -14,7 +15,7 @@ export default defineFunction(
   {
     id: "node-lost",
     on: nodeLost,
-    uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions"],
+    uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity"],
     acts: ["cordon", "force-off", "taint-out-of-service", "boot-once", "power-on"],
     // Only a person can restart a machine without a BMC, so it is not cordoned for a recovery that cannot happen.
     certain: ["force-off"],
@@ -27,6 +28,8 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { incident, machine, openedAt } = event.data;
+    if (await noteSleep(machine, step, ports))
+      throw new RefusedError(`${machine} is not lost: it is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
     if (await step.waitFor("give it a chance to return", nodeReady, { within: ports.inventory.patience(machine) }))
       return returnToService(machine, step, ports);
     if ((await verifyLoss(machine, incident, step, ports)) === "returned") return returnToService(machine, step, ports);

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { covers, filterAsync, type LedgerEntry, type RuntimeContext, readsOff } from "#events";
+import { covers, filterAsync, isAsleep, type LedgerEntry, type RuntimeContext, readsOff } from "#events";
 import { leftAlone } from "./restrictions.ts";
 import { disrupts, recovers } from "./rules/acts.ts";
 import { annotationText } from "./rules/holds.ts";
@@ -34,7 +34,8 @@ export async function readOutage(
     const node = nodeOf.get(machine.name);
     const annotated = annotationText(node?.hold, clock.now());
     const hold = holds.find((one) => covers(one, machine));
-    return node && leftAlone({ hold, annotated, entry: entryOf.get(machine.name) }) === undefined;
+    const entry = entryOf.get(machine.name);
+    return node && !isAsleep(entry) && leftAlone({ hold, annotated, entry }) === undefined;
   });
   const isQuarantined = ({ name }: Machine) => (entryOf.get(name)?.quarantine ? 1 : 0);
   const gone = meant

@@ -6,6 +6,7 @@ import { powerOn, stayOff } from "./fragments/power.ts";
 import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
+import { restoreIfAsleep } from "./fragments/waking.ts";
 
 /**
  * Switch a machine off, check that it is off, switch it on, and check that it returns. If the machine was restarted after the order was
@@ -15,7 +16,7 @@ export default defineFunction(
   {
     id: "power-cycle",
     on: powerCycle,
-    uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "history"],
+    uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "history", "policy", "capacity", "scheduling"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "boot-once", "power-on"],
     aim: "on",
     timeout: "2h",
@@ -34,7 +35,7 @@ export default defineFunction(
   },
 );
 
-type Switching = Pick<Ports, "inventory" | "power" | "cluster" | "storage" | "talos" | "netboot">;
+type Switching = Pick<Ports, "inventory" | "power" | "cluster" | "storage" | "talos" | "netboot" | "policy" | "capacity" | "scheduling">;
 
 /**
  * Returns what the person who gave the order should know: what could not be done, or who restarted the machine while a guard or a drain
@@ -51,6 +52,7 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
       await step.approve("switch it on again", { ask, plan: { machine }, within: "24h" });
     }
   }
+  await restoreIfAsleep(machine, step, ports);
   await clearNextStart(machine, step, ports);
   await stayOff(machine, step, ports);
   await step.act("power on", powerOn(machine, ports));

@@ -1,5 +1,5 @@
 import { type Contender, type Entry, hasActed, openObligations, type Precedence, tookAway, waitsFor } from "#events";
-import { incidentOf } from "./rules/acts.ts";
+import { incidentOf, isPlanned } from "./rules/acts.ts";
 import { keepsQuiet } from "./rules/quiet.ts";
 
 /**
@@ -24,6 +24,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
   wake: clusterOnly,
+  sleep: clusterOnly,
   "etcd-bootstrap": ["power-on", ...clusterOnly],
   "csr-approver": ["drift-repair"],
 };
@@ -51,6 +52,9 @@ export const precedence: Precedence = (by, holder) => {
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return tookAway(holder.entries) === undefined;
+  // The approval of a cold start answers what the planner's wake asks.
+  if (holder.function === "wake" && by.function === "wake")
+    return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
@@ -73,6 +77,8 @@ export const precedence: Precedence = (by, holder) => {
 function isOvertaken(by: Contender, holder: Contender): boolean {
   // An operator's order to switch the machine on wants the same result, and already asks a person if it cannot continue.
   if (holder.function === "power-on") return false;
+  // A machine that is waking is not lost.
+  if (holder.function === "wake") return false;
   // No machine can be seen to return before etcd runs.
   if (holder.function === "etcd-bootstrap") return false;
   if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && tookAway(holder.entries) === undefined;

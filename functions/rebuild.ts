@@ -5,6 +5,7 @@ import { demandNoErrors, installMachine, prepareBoot } from "./fragments/install
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId, uncordon } from "./fragments/service.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
+import { restoreIfAsleep } from "./fragments/waking.ts";
 import { agreeToWipe } from "./fragments/wipe-question.ts";
 
 /** Wipe a machine and reinstall it as declared. Everything is checked first, and a person agrees to what is wiped. */
@@ -25,6 +26,8 @@ export default defineFunction(
       "storage",
       "policy",
       "restrictions",
+      "capacity",
+      "scheduling",
     ],
     acts: ["cordon", "etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure", "approve-serving"],
     aim: "on",
@@ -40,6 +43,7 @@ export default defineFunction(
     const snapshot = isControlPlane ? await takeSnapshot(step, ports) : undefined;
 
     const bootBefore = await noteBootId(machine, step, ports);
+    await restoreIfAsleep(machine, step, ports);
     await decommission(machine, { found, profile, snapshot }, step, ports);
     await installMachine(machine, { is: "off", profile }, found.disks, step, ports);
     if (isControlPlane) await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));

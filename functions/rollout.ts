@@ -8,14 +8,15 @@ export default defineFunction(
   {
     id: "rollout",
     on: rolloutRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "drills"],
+    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "drills", "capacity"],
     timeout: "30d",
   },
   async ({ event, step, ports }) => {
     const plan = await step.read("who is to be upgraded", (signal) => planRollout(event.data, ports, signal), { timeout: "2m" });
     if (plan.order.length > 1) {
       const canaries = plan.order.filter(({ canary }) => canary).length;
-      const ask = `Upgrade ${plan.order.length} machines in this order, ${canaries} of them as canaries?`;
+      const wakes = plan.asleep ? ` ${plan.asleep.length} of them sleep, and are woken one at a time.` : "";
+      const ask = `Upgrade ${plan.order.length} machines in this order, ${canaries} of them as canaries?${wakes}`;
       await step.approve("agree to the order", { ask, plan, within: "24h", kinds: ["fleet"] });
     }
     await untilItsTurn("rollout", step, ports);

@@ -7,6 +7,7 @@ import {
   demandMaySleep,
   demandUnneeded,
   evict,
+  finishSleep,
   noteOff,
   orStayAwake,
   save,
@@ -31,8 +32,10 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine, drain, reason: why = "on request" } = event.data;
-    if (await step.read("see whether it sleeps", async () => (await ports.capacity.of(machine)).entry.asleep === true))
+    if (await step.read("see whether it sleeps", async () => (await ports.capacity.of(machine)).entry.asleep === true)) {
+      await step.run("finish its sleep", (signal) => finishSleep(machine, ports, signal));
       return "it sleeps already";
+    }
     const began = await step.read("see that it may sleep", (signal) => demandMaySleep(event.data, step.self.marks, ports, signal));
     const unneeded = (signal: AbortSignal) => demandUnneeded(event.data, began, ports, signal);
 

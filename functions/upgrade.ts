@@ -4,6 +4,7 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { forfeitLeadership } from "./fragments/leadership.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { empty, uncordon, untaint } from "./fragments/service.ts";
+import { noteSleep, ranBefore } from "./fragments/sleeper.ts";
 import { runningNow } from "./fragments/talos.ts";
 import {
   demandServing,
@@ -14,6 +15,7 @@ import {
   targetOf,
   waitForOutcome,
 } from "./fragments/upgraded.ts";
+import { wakeFirst } from "./fragments/wake-first.ts";
 
 /**
  * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.
@@ -22,18 +24,25 @@ export default defineFunction(
   {
     id: "upgrade",
     on: upgradeRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "history", "policy", "power", "netboot", "storage"],
-    acts: ["cordon", "boot-once", "upgrade", "os-reboot"],
+    uses: ["inventory", "cluster", "talos", "configs", "history", "policy", "power", "netboot", "storage", "scheduling", "capacity"],
+    acts: ["cordon", "boot-once", "upgrade", "os-reboot", "power-on"],
     certain: ["upgrade"],
     aim: "on",
     timeout: "4h",
   },
-  async ({ event, step, ports }) => {
+  async ({ event, step: first, ports }) => {
     const { machine, cold, confirm, schematic } = event.data;
-    const target = await step.read("what it should run", () => ({ ...targetOf(machine, event.data.version, ports) }));
+    const target = await first.read("what it should run", () => ({ ...targetOf(machine, event.data.version, ports) }));
+    const request = { target, again: confirm === machine, schematic };
+    const sleep = await noteSleep(machine, first, ports);
+    const saved = sleep && ranBefore(sleep);
+    if (saved) {
+      if (isThere(saved, target)) return cold ? notStartedCold : undefined;
+      await first.read("see that it is worth a wake", (signal) => demandUpgradable(machine, saved, { ...request, sleep }, ports, signal));
+    }
+    const step = await wakeFirst(event, sleep, first, ports);
     const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal));
     if (isThere(before, target)) return cold ? notStartedCold : undefined;
-    const request = { target, again: confirm === machine, schematic };
     await step.read("see that it may go there", (signal) => demandUpgradable(machine, before, request, ports, signal));
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
@@ -52,6 +61,8 @@ export default defineFunction(
       await uncordon(machine, step, ports);
     }
     await demandUpgraded(machine, outcome, target, step);
+    const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
+    if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
     return cold && started.restart !== "ours" ? notStartedCold : undefined;
   },
 );

@@ -5,6 +5,7 @@ import {
   explain,
   forEachConcurrently,
   type Incident,
+  isAsleep,
   isRecovery,
   type Loss,
   nextRounds,
@@ -252,7 +253,7 @@ export function watchCluster(options: {
       if (!underWay && healthyIn.has(machine)) await note(machine, offOnRequest);
       return undefined;
     }
-    if ((underWay && healthyIn.get(machine) === offOnRequest) || (await isTakenAway(machine, one))) {
+    if (isAsleep(underWay) || (underWay && healthyIn.get(machine) === offOnRequest) || (await isTakenAway(machine, one))) {
       one.lookAt = clock.mono() + heldMs;
       return undefined;
     }

@@ -1,5 +1,15 @@
 import { createHash } from "node:crypto";
-import { explain, forEachConcurrently, forgetMarks, type LedgerEntry, type RuntimeContext, type Stop, spread, startPolling } from "#events";
+import {
+  encodeToken,
+  explain,
+  forEachConcurrently,
+  forgetMarks,
+  type LedgerEntry,
+  type RuntimeContext,
+  type Stop,
+  spread,
+  startPolling,
+} from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
 
@@ -14,7 +24,7 @@ const atOnce = 16;
 export function watchTalos(options: {
   talos: TalosMachines;
   machines: () => readonly string[];
-  runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "site" | "store">;
+  runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "picture" | "site" | "store">;
   /** Machines with a declared configuration. Their running configuration is checked for changes too, which needs os:admin. */
   configs?: { has(machine: string): boolean };
   /** Default 30 seconds. */
@@ -73,9 +83,15 @@ export function watchTalos(options: {
     }
   };
 
-  const round = (signal: AbortSignal) =>
+  /** Each sleeper would delay the round by a timeout. */
+  const awake = async () => {
+    const ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
+    return machines().filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);
+  };
+
+  const round = async (signal: AbortSignal) =>
     forEachConcurrently(
-      machines(),
+      await awake(),
       atOnce,
       (machine) =>
         look(machine, signal).catch((error) => {

@@ -1,16 +1,34 @@
-import { DeviceError, type Duration, explain, milliseconds, powerOnRequested, type Step, TerminalError, UnsupportedError } from "#events";
+import {
+  DeviceError,
+  type Duration,
+  type EventDefinition,
+  explain,
+  filterAsync,
+  milliseconds,
+  powerOnRequested,
+  type Step,
+  TerminalError,
+  UnsupportedError,
+  wakeRequested,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
 import { type Stage, stagesOf } from "../rules/stages.ts";
 import { endsOf } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
+import { sleepNow } from "./sleeper.ts";
 
-type ColdStartPorts = Pick<Ports, "inventory" | "power" | "os" | "talos" | "restrictions" | "childRuns" | "policy">;
+type ColdStartPorts = Pick<
+  Ports,
+  "inventory" | "power" | "os" | "talos" | "restrictions" | "childRuns" | "policy" | "cluster" | "capacity"
+>;
 
 /** What to do after a blackout, as shown to a person. */
 export type ColdPlan = {
   /** Machines that are off, or whose BMC does not answer yet. */
   readonly stages: readonly { readonly name: string; readonly machines: readonly string[]; readonly etcd: boolean }[];
+  /** Sleepers that are off. They come last, so that the others get the watts first. Absent if there are none. */
+  readonly asleep?: readonly string[];
   readonly on: readonly string[];
   /** The machines that are left alone, and why. */
   readonly left: { readonly [machine: string]: string };
@@ -20,10 +38,13 @@ export type ColdPlan = {
 export async function planColdStart(ports: ColdStartPorts, signal: AbortSignal): Promise<ColdPlan> {
   const machines = ports.inventory.machines();
   const found = new Map(await Promise.all(machines.map(async ({ name }) => [name, await stateOf(name, ports, signal)] as const)));
-  const off = (name: string) => found.get(name)?.is === "off";
+  const isOff = (name: string) => found.get(name)?.is === "off";
+  const asleep = new Set(await filterAsync([...found.keys()].filter(isOff), async (name) => (await sleepNow(name, ports)) !== null));
+  const off = (name: string) => isOff(name) && !asleep.has(name);
   const stages = stagesOf(machines, ports.policy.coldStart.pools).map((stage) => ({ ...stage, machines: stage.machines.filter(off) }));
   return {
     stages,
+    ...(asleep.size > 0 && { asleep: [...asleep] }),
     on: [...found].flatMap(([name, { is }]) => (is === "on" ? [name] : [])),
     left: Object.fromEntries([...found].flatMap(([name, { is, why }]) => (is === "left" ? [[name, why]] : []))),
   };
@@ -46,6 +67,26 @@ async function stateOf(machine: string, ports: ColdStartPorts, signal: AbortSign
 }
 
 const childOf = (machine: string) => `switch ${machine} on`;
+const wakeOf = (machine: string) => `wake ${machine}`;
+
+/** The question that `cold-start` asks. It must not be renamed: `wake` looks it up in the journal of that run. */
+export const agreement = { function: "cold-start", asked: "agree to the order" };
+
+/** Whether this wake comes from a cold start that is still going, and whose plan a person has agreed to. */
+export const isColdStart = async (machine: string, event: Record<"source" | "id", string>, { childRuns }: Pick<Ports, "childRuns">) =>
+  (await childRuns.agreed(event, { ...agreement, emitted: wakeOf(machine) })) !== undefined;
+
+/** Starts a wake for each sleeper that was not restricted in the meantime, and returns those. The wakes keep the stagger themselves. */
+export async function wakeSleepers(asleep: readonly string[], step: Step, ports: ColdStartPorts): Promise<string[]> {
+  if (asleep.length === 0) return [];
+  const answers = (signal: AbortSignal) => ports.cluster.version(signal);
+  // If it never answers, each wake fails before it switches anything, and says why.
+  await step.until("the cluster's API answers", answers, { every: "15s", within: "2h", planned: "planned" });
+  const isFree = async (machine: string) => (await ports.restrictions.against(machine)) === undefined;
+  const free = await step.read("which sleepers may wake", () => filterAsync(asleep, isFree));
+  for (const machine of free) await step.emit(wakeOf(machine), wakeRequested, { machine, reason: "cold start" });
+  return free;
+}
 
 /**
  * Starts a power-on run for each machine of a stage, one after another. Skips machines that were restricted in the meantime, and returns
@@ -123,15 +164,18 @@ export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<voi
 }
 
 /** Waits for all machines that were switched on. Throws and names those that have not come back. */
-export async function allBack(machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<void> {
-  const children = machines.map((machine) => ({ name: childOf(machine), event: powerOnRequested }));
+export async function allBack(started: readonly string[], woken: readonly string[], step: Step, ports: ColdStartPorts): Promise<void> {
+  const children = [
+    ...started.map((machine) => ({ machine, name: childOf(machine), event: powerOnRequested as EventDefinition })),
+    ...woken.map((machine) => ({ machine, name: wakeOf(machine), event: wakeRequested as EventDefinition })),
+  ];
   const ends = await endsOf("everybody is back", children, "2h", step, ports);
-  const missing = machines.flatMap((machine) => {
-    const { reason, status } = ends[childOf(machine)] ?? { reason: "its run has not ended", status: "not yet" };
+  const missing = children.flatMap(({ machine, name }) => {
+    const { reason, status } = ends[name] ?? { reason: "its run has not ended", status: "not yet" };
     return status === "ok" ? [] : [`${machine} (${status}: ${reason})`];
   });
   if (missing.length === 0) return;
-  throw new TerminalError(`${missing.length} of ${machines.length} machines did not come back: ${missing.join("; ")}`, {
+  throw new TerminalError(`${missing.length} of ${children.length} machines did not come back: ${missing.join("; ")}`, {
     hint: "`lightsout why <machine>` shows for each what prevents its return",
   });
 }

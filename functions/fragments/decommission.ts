@@ -16,7 +16,19 @@ import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-questi
 
 type Wiping = Pick<
   Ports,
-  "inventory" | "power" | "cluster" | "os" | "talos" | "configs" | "history" | "netboot" | "snapshots" | "storage" | "restrictions"
+  | "inventory"
+  | "power"
+  | "cluster"
+  | "os"
+  | "talos"
+  | "configs"
+  | "history"
+  | "netboot"
+  | "snapshots"
+  | "storage"
+  | "restrictions"
+  | "policy"
+  | "capacity"
 >;
 
 /**

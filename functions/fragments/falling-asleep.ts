@@ -2,7 +2,7 @@ import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { whyNot } from "../rules/fit.ts";
-import { neverSleeps } from "../scaling/fleet.ts";
+import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import { stillAttached } from "./detached.ts";
 import { isServing, uncordon } from "./service.ts";
@@ -135,7 +135,7 @@ export async function save(
   ports: Sleeping,
   signal: AbortSignal,
 ): Promise<SavedNode> {
-  const [{ bootID, osImage }, node, channel, watts] = await Promise.all([
+  const [{ bootID, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
     servingNode(machine, ports, signal),
     ports.scheduling.saveNode(machine, signal),
     channelOf(machine, ports, signal),
@@ -150,10 +150,22 @@ export async function save(
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(
     machine,
-    { run: about.run, node, bootId: bootID, osImage, system },
+    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, system },
     { ...about, idleWatts: watts || undefined },
   );
   return node;
+}
+
+/** Does the last steps of a sleep for a machine that sleeps already. What was saved of its Node stays as it is. */
+export async function finishSleep(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const member = (await ports.capacity.fleet()).members.get(machine);
+  if (!member || !isSleepUnfinished(member)) return;
+  const node = await ports.scheduling.saveNode(machine, signal);
+  const { raw, state } = await ports.power.of(machine).state(signal);
+  if (state !== "off")
+    throw new RefusedError(`${machine} is meant to sleep, but its power is ${raw}`, { hint: `lightsout wake ${machine}` });
+  await ports.capacity.noteOff(machine, null);
+  if (node && member.scale?.node === "delete") await ports.scheduling.deleteNode(machine, node, signal);
 }
 
 /** Notes what the BMC has logged until now, so that a wake can tell what has happened since. */

@@ -4,8 +4,12 @@ import { explain, powerOnRequested, RefusedError, type Step, TerminalError } fro
 import type { Ports } from "../define.ts";
 import { kubernetesObstacle, oldestOf } from "../rules/kubernetes-path.ts";
 import { endsOf } from "./dispatch.ts";
+import { savedOf, sleepNow } from "./sleeper.ts";
 
-type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "power" | "restrictions" | "childRuns">;
+type Upgrading = Pick<
+  Ports,
+  "inventory" | "cluster" | "talos" | "configs" | "power" | "restrictions" | "childRuns" | "policy" | "capacity"
+>;
 
 /** What the upgrade will do, as shown to a person. */
 export type KubernetesPlan = {
@@ -14,6 +18,8 @@ export type KubernetesPlan = {
   readonly steps: readonly { readonly component: KubernetesComponent; readonly machine: string; readonly from: string }[];
   /** Machines that are off although nobody wants them off. They are switched on first. */
   readonly wake: readonly string[];
+  /** Sleepers, each of which is woken for its step. Absent if there are none. */
+  readonly asleep?: readonly string[];
   /** Machines that are skipped this time, and why. */
   readonly later: { readonly [machine: string]: string };
   readonly notCovered: readonly string[];
@@ -33,7 +39,7 @@ interface Found {
   readonly talos: string | null;
   readonly kubelet: string;
   readonly parts: ReadonlyMap<KubernetesComponent, string>;
-  readonly is: "there" | "off" | "later";
+  readonly is: "there" | "off" | "asleep" | "later";
   readonly why: string;
 }
 
@@ -45,10 +51,11 @@ export async function planKubernetes(to: string, ports: Upgrading, signal: Abort
   };
   const unlisted = nodes.find(({ controlPlane, machine }) => controlPlane && machine === undefined);
   if (unlisted) refuse(`the control plane ${unlisted.name} is not in the inventory`);
-  const found = await inTens(
-    nodes.filter(({ machine }) => machine !== undefined),
-    (node) => inspectMachine(node, ports, signal),
-  );
+  const sleepers = (await inTens(ports.inventory.machines(), ({ name }) => inspectSleeper(name, ports))).flat();
+  const slept = new Set(sleepers.map(({ name }) => name));
+  const others = nodes.filter(({ machine }) => machine !== undefined && !slept.has(machine));
+  const found = [...(await inTens(others, (node) => inspectMachine(node, ports, signal))), ...sleepers];
+  const asleep = sleepers.filter(({ is, kubelet }) => is === "asleep" && kubelet !== to).map(({ name }) => name);
   const controlPlanes = found.filter(({ controlPlane }) => controlPlane);
   if (controlPlanes.length === 0) refuse("no control plane of the cluster is in the inventory");
   const silent = controlPlanes.find(({ is }) => is !== "there");
@@ -60,6 +67,7 @@ export async function planKubernetes(to: string, ports: Upgrading, signal: Abort
     ...{ from, to, notCovered },
     steps: await stepsOf(found, to, ports, signal),
     wake: found.filter(({ is }) => is === "off").map(({ name }) => name),
+    ...(asleep.length > 0 && { asleep }),
     later: Object.fromEntries(found.filter(({ is }) => is === "later").map(({ name, why }) => [name, why])),
   };
 }
@@ -85,13 +93,25 @@ async function stepsOf(found: readonly Found[], to: string, ports: Upgrading, si
   return [...servers, ...proxies.flat(), ...steps.slice(servers.length)];
 }
 
+const talosOf = ({ osImage }: { readonly osImage: string }) => /\((v[^)]+)\)/.exec(osImage)?.[1] ?? null;
+
+/** A sleeper may have no Node, but its versions limit the upgrade too, even if it is left out. */
+async function inspectSleeper(name: string, ports: Upgrading): Promise<Found[]> {
+  const saved = await savedOf(name, ports);
+  if (!saved) return [];
+  const against = await ports.restrictions.against(name);
+  const about = { name, controlPlane: false, talos: talosOf(saved), kubelet: saved.kubelet, parts: new Map() };
+  if (against === undefined && (await sleepNow(name, ports))) return [{ ...about, is: "asleep", why: "it is asleep" }];
+  return [{ ...about, is: "later", why: against ?? "it has not served since its sleep" }];
+}
+
 async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSignal): Promise<Found> {
   const { name, role } = ports.inventory.machine(node.machine ?? "");
   const parts = new Map((await ports.cluster.components(name, signal)).map(({ component, version }) => [component, version]));
   const about = {
     ...{ name, parts, controlPlane: node.controlPlane || role === "control-plane" },
     kubelet: node.kubeletVersion,
-    talos: /\((v[^)]+)\)/.exec(node.osImage)?.[1] ?? null,
+    talos: talosOf(node),
   };
   const against = await ports.restrictions.against(name);
   if (against !== undefined) return { ...about, is: "later", why: against };
@@ -132,6 +152,8 @@ export async function pullImages(
 ): Promise<Record<string, string>> {
   const machines = [...new Set(steps.map(({ machine }) => machine))];
   const failed = await inTens(machines, async (machine) => {
+    // A sleeper pulls its image when its kubelet is upgraded.
+    if (await sleepNow(machine, ports)) return [];
     try {
       const talos = ports.talos.of(machine);
       const running = await talos.configuration(signal);

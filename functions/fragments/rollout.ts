@@ -1,4 +1,4 @@
-import { type Duration, explain, RefusedError, type Step, TerminalError, upgradeRequested } from "#events";
+import { type Duration, explain, filterAsync, milliseconds, RefusedError, type Step, TerminalError, upgradeRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
 import { type Placed, wavesOf } from "../rules/waves.ts";
@@ -6,12 +6,13 @@ import { dispatch } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 import { afterQuiet } from "./quiet.ts";
 import { isServing } from "./service.ts";
+import { ranBefore, scales, sleepNow } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
 import { demandFit, isThere, notStartedCold, targetOf } from "./upgraded.ts";
 
 type RolloutPorts = Pick<
   Ports,
-  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "drills"
+  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "drills" | "capacity"
 >;
 
 /** What a rollout will do, as shown to a person. */
@@ -22,6 +23,8 @@ export type RolloutPlan = {
     /** Absent in the journals of earlier versions. */
     readonly schematic?: string;
   })[];
+  /** The machines of `order` that sleep. Absent if none does. */
+  readonly asleep?: readonly string[];
   /** The machines that already run the version. */
   readonly there: readonly string[];
   /** The machines that are left alone, and why. */
@@ -57,7 +60,9 @@ export async function planRollout(
   const versions = new Map(
     due.map(({ from, machine, to }) => [machine, { from, to, schematic: ports.configs.declared(machine).schematic }]),
   );
+  const asleep = due.flatMap(({ machine, sleeps }) => (sleeps ? machine : []));
   return {
+    ...(asleep.length > 0 && { asleep }),
     order: order.map((one) => ({ ...one, ...(versions.get(one.machine) ?? { from: "", to: "" }) })),
     there: found.flatMap(({ is, machine }) => (is === "there" ? [machine] : [])),
     left: Object.fromEntries(found.flatMap(({ is, machine, why }) => (is === "left" ? [[machine, why]] : []))),
@@ -66,6 +71,7 @@ export async function planRollout(
 
 interface State {
   readonly is: "due" | "there" | "left" | "unfit";
+  readonly sleeps?: boolean;
   readonly why: string;
   readonly from: string;
   readonly to: string;
@@ -78,10 +84,12 @@ async function stateOf(machine: string, version: string | undefined, ports: Roll
   if (against !== undefined) return state("left", against);
   const target = targetOf(machine, version, ports);
   try {
-    const now = await runningNow(machine, ports, signal);
+    const sleep = await sleepNow(machine, ports);
+    const now = sleep ? ranBefore(sleep) : await runningNow(machine, ports, signal);
+    if (!now) return state("left", `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}`);
     if (isThere(now, target)) return state("there");
-    await demandFit(machine, now, { target, again: false }, ports, signal);
-    return state("due", "", now.version, target.version);
+    await demandFit(machine, now, { target, again: false, sleep }, ports, signal);
+    return { ...state("due", "", now.version, target.version), sleeps: sleep !== null };
   } catch (error) {
     return state("unfit", explain(error));
   }
@@ -155,7 +163,11 @@ async function unfitness(next: Planned, done: readonly Planned[], ports: Rollout
     if (etcd.is !== "whole") return etcd.why;
   }
   const nodes = await ports.cluster.nodes(signal);
-  const notReady = done.filter(({ machine }) => nodes.find((node) => node.machine === machine)?.ready !== "true");
+  const away = done.filter(({ machine }) => nodes.find((node) => node.machine === machine)?.ready !== "true");
+  const notReady = await filterAsync(away, async ({ machine }) => {
+    // A sleeper that is quarantined has failed to wake with the new version.
+    return !(await sleepNow(machine, ports)) || (await ports.capacity.of(machine)).entry.quarantine !== undefined;
+  });
   return notReady.length === 0 ? undefined : `already upgraded, but no longer Ready: ${list(notReady.map(({ machine }) => machine))}`;
 }
 
@@ -166,6 +178,11 @@ async function soaked({ machine, to }: Planned, step: Step, ports: RolloutPorts)
     const runs = now.version === to && now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
     return runs && isServing(machine, node, ports) ? { boot: now.bootId } : undefined;
   };
+  if (scales(machine, ports)) {
+    // The two checks around the soak take up to two minutes each.
+    const forMs = milliseconds(ports.policy.upgrade.soak) + 5 * 60_000;
+    await step.run(`keep ${machine} awake`, () => ports.capacity.keepAwake(machine, forMs, `it is a canary for ${to}`));
+  }
   const planned = { boot: "plan" };
   const look = { every: "5s", within: "2m", planned } as const;
   const before = await step.until(`${machine} is healthy`, (signal) => healthy(signal), look);

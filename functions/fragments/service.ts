@@ -177,7 +177,8 @@ export interface Before {
 export async function noteBefore(machine: string, step: Step, ports: Reading, options?: { unlessAway?: boolean }): Promise<Before> {
   const bootId = await noteBootId(machine, step, ports, options);
   if (bootId === null) return { bootId, system: null };
-  const read = async (signal: AbortSignal) => (await nodeOf(machine, ports, signal, options))?.osImage ?? null;
+  // The restored Node of a sleeper names no system until its kubelet reports.
+  const read = async (signal: AbortSignal) => (await nodeOf(machine, ports, signal, options))?.osImage || null;
   return { bootId, system: await step.read("note what it runs", read) };
 }
 

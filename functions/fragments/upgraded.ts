@@ -1,6 +1,7 @@
 import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
 import type { Ports } from "../define.ts";
 import { upgradeObstacle } from "../rules/upgrade-path.ts";
+import type { Sleep } from "../scaling/records.ts";
 import { untilItServes } from "./service.ts";
 import { type Running, runningNow } from "./talos.ts";
 
@@ -32,6 +33,8 @@ interface UpgradeRequest {
   readonly again: boolean;
   /** The schematic that was declared when the upgrade was planned. */
   readonly schematic?: string | undefined;
+  /** A sleeper is judged by what was saved of it. */
+  readonly sleep?: Sleep | null;
 }
 
 const notUpgraded = (machine: string, { version }: Target, why: string, hint: string): RefusedError =>
@@ -65,7 +68,7 @@ export async function demandUpgradable(
 export async function demandFit(
   machine: string,
   now: Running,
-  { again, target, schematic = target.schematic }: UpgradeRequest,
+  { again, sleep, target, schematic = target.schematic }: UpgradeRequest,
   ports: Pick<Ports, "inventory" | "cluster" | "configs" | "history">,
   signal: AbortSignal,
 ): Promise<void> {
@@ -74,9 +77,10 @@ export async function demandFit(
   };
   if (schematic !== target.schematic) refuse("another schematic has been declared since the plan was made", "Request it again");
   const { gpus } = ports.inventory.machine(machine);
-  const node = await ports.cluster.node(machine, signal);
+  const node = sleep ? undefined : await ports.cluster.node(machine, signal);
+  const kubernetes = sleep?.kubelet ?? node?.kubeletVersion;
   const { extensions } = ports.configs.declared(machine);
-  const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes: node?.kubeletVersion, gpus, extensions });
+  const obstacle = upgradeObstacle({ from: now.version, to: target.version, kubernetes, gpus, extensions });
   if (obstacle !== undefined) refuse(obstacle, "Upgrade Talos through every minor version, always to its latest patch");
   const before = (await ports.history.rolledBack(machine)).findLast(({ version }) => version === target.version);
   if (before && !again) {
@@ -88,7 +92,7 @@ export async function demandFit(
   }
   if (now.stage !== "running" || !now.ready)
     refuse(`its Talos is ${now.stage}${now.ready ? "" : ", not ready"}`, `talosctl -n ${machine} health`);
-  if (node?.ready !== "true") refuse("its Node is not Ready", `kubectl describe node ${node?.name ?? machine}`);
+  if (!sleep && node?.ready !== "true") refuse("its Node is not Ready", `kubectl describe node ${node?.name ?? machine}`);
 }
 
 /** What a machine ran before its restart, and who restarted it. `early`: it restarted before the installation was seen to be complete. */

@@ -1,13 +1,32 @@
 import type { LogEntry } from "#adapters/power/port.ts";
-import { DeviceError, type EventDefinition, listed, nodeReady, RefusedError, type Step, TerminalError, UnsupportedError } from "#events";
+import {
+  DeviceError,
+  type EventDefinition,
+  isSameJson,
+  listed,
+  nodeReady,
+  RefusedError,
+  type Step,
+  TerminalError,
+  UnsupportedError,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
+import { isTooOld } from "../rules/kubernetes-path.ts";
 import type { Sleep } from "../scaling/records.ts";
-import type { Condition } from "./agreed.ts";
+import { type Condition, onlyIf } from "./agreed.ts";
+import { clearNextStart } from "./boot.ts";
+import { approveServing } from "./kubelet-certificates.ts";
+import { powerOn, stayOffSince } from "./power.ts";
 import { isServing } from "./service.ts";
+import { savedOf, scales } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
 
-type Waking = Pick<Ports, "inventory" | "power" | "cluster" | "scheduling" | "talos" | "capacity" | "history">;
+/** The ports that a wake uses. */
+export type Waking = Pick<
+  Ports,
+  "inventory" | "power" | "cluster" | "scheduling" | "talos" | "capacity" | "history" | "netboot" | "configs" | "policy"
+>;
 
 /** What was saved when the machine fell asleep; `null` if it is awake. Refuses a machine that is away for another reason. */
 export async function sleepOf(machine: string, ports: Waking, signal: AbortSignal): Promise<Sleep | null> {
@@ -38,7 +57,7 @@ export async function disturbancesOf(machine: string, { power }: Pick<Ports, "po
 export const lineOf = ({ at, message }: LogEntry): string => (at === undefined ? message : `${at} ${message}`);
 
 /** What has happened to the machine since it fell asleep. Empty if it is on, because then nothing is switched. */
-async function happenedTo(machine: string, ports: Waking, signal: AbortSignal): Promise<string[]> {
+async function happenedTo(machine: string, isCold: boolean, ports: Waking, signal: AbortSignal): Promise<string[]> {
   const { sleep } = (await ports.capacity.of(machine)).learned;
   if (!sleep || (await ports.power.of(machine).state(signal)).state === "on") return [];
   // Entries are compared, not their times: the clocks of BMCs are often wrong.
@@ -49,7 +68,8 @@ async function happenedTo(machine: string, ports: Waking, signal: AbortSignal): 
     if (index !== -1) known.splice(index, 1);
     return index === -1;
   };
-  const isAllowed = ({ power }: LogEntry) => ports.inventory.machine(machine).foundOff === "power-on" && power?.startsWith("ac-");
+  const isAllowed = ({ power }: LogEntry) =>
+    (isCold || ports.inventory.machine(machine).foundOff === "power-on") && power?.startsWith("ac-");
   const logged = (await disturbancesOf(machine, ports, signal)).filter((entry) => isNew(entry) && !isAllowed(entry)).map(lineOf);
   return [sleep.disturbed ?? [], logged].flat().filter((line) => !sleep.excused?.includes(line));
 }
@@ -57,9 +77,11 @@ async function happenedTo(machine: string, ports: Waking, signal: AbortSignal): 
 /**
  * Asks a person about a sleeper that lost mains, or that somebody switched or opened. Returns a check that nothing more has happened, for
  * the moment in which it is switched on.
+ *
+ * @param isCold a person has agreed to a cold start of this machine, which covers lost mains
  */
-export async function askIfDisturbed(machine: string, step: Step, ports: Waking): Promise<Condition> {
-  const read = (signal: AbortSignal) => happenedTo(machine, ports, signal);
+export async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold = false): Promise<Condition> {
+  const read = (signal: AbortSignal) => happenedTo(machine, isCold, ports, signal);
   const happened = await step.read("see that nobody has touched it", read);
   if (happened.length > 0) {
     const ask = `Somebody may be working on ${machine}. While it slept: ${happened.slice(-3).join("; ")}. Wake it?`;
@@ -87,13 +109,42 @@ export async function isStillWanted(machine: string, run: string, ports: Waking)
   return planned?.run === run && (await ports.capacity.isNeeded(machine, planned));
 }
 
+/** Switches a sleeper on whose Node is restored, checks it, and ends its sleep. It stays cordoned. */
+export async function startSleeper(
+  machine: string,
+  { by, sleep, untouched, why }: { readonly sleep: Sleep; readonly untouched: Condition; readonly why: string; readonly by: string },
+  step: Step,
+  ports: Waking,
+): Promise<void> {
+  const { capacity, history } = ports;
+  const { run } = step.self;
+  await clearNextStart(machine, step, ports);
+  await stayOffSince(machine, step, ports);
+  const { result } = await step.act("power on", { ...onlyIf(untouched, powerOn(machine, ports)), within: "2m" });
+  if (result === "left-undone")
+    throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
+  const on = await step.run("note when it was on", () => history.now());
+  await proveAwake(machine, sleep, result === "done", step, ports);
+  await step.run("it is awake", () =>
+    capacity.wakeUp(machine, { run, why, by, bootMs: result === "done" ? history.now() - on : undefined }),
+  );
+}
+
+/** Approves the serving certificate that a kubelet requests after a long sleep. The machine serves without it, so the wake does not fail. */
+export async function certifyKubelet(machine: string, step: Step, ports: Waking): Promise<void> {
+  if (ports.policy.serving !== "approve") return;
+  await approveServing(machine, step, ports).catch((error: unknown) => {
+    if (!(error instanceof DeviceError)) throw error;
+  });
+}
+
 /**
- * Checks that the machine is what it was before it slept: Talos answers with the same version and schematic, and its Node is Ready with all
- * GPUs and devices. It is never switched again if not.
+ * Checks that Talos answers with the system that the machine served with, or one that an upgrade has proven on its hardware profile, and
+ * that its Node is Ready with a supported kubelet and all GPUs and devices. It is never switched again if not.
  *
  * @param booted this run has switched it on, so its Node must show a new boot
  */
-export async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
+async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
   const { node: name, gpus } = ports.inventory.machine(machine);
   const look = { every: "2s", within: bootPatience(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
   const failed = (what: string, hint = "Look at its console") =>
@@ -110,16 +161,29 @@ export async function proveAwake(machine: string, sleep: Sleep, booted: boolean,
     };
     const now = await step.until("Talos answers", isUp, { ...look, planned: system });
     if (!now) throw failed("its Talos has not started in time");
-    if (now.version !== system.version) throw unproven(now.version, system.version);
-    if (now.schematic !== system.schematic) throw unproven(`the schematic ${now.schematic}`, `${system.schematic}`);
+    const { capacity, configs } = ports;
+    const isProven = async () => configs.has(machine) && capacity.isProven({ ...now, profile: configs.declared(machine).profile });
+    if (!isSameJson(now, system) && !(await step.read("see whether an upgrade has proven that system", isProven))) {
+      if (now.version !== system.version) throw unproven(now.version, system.version);
+      throw unproven(`the schematic ${now.schematic}`, `${system.schematic}`);
+    }
   }
   const isReady = async (signal: AbortSignal) => {
     const node = await ports.cluster.node(machine, signal);
-    return node?.ready === "true" && !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage };
+    return (
+      node?.ready === "true" &&
+      !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage, kubelet: node.kubeletVersion }
+    );
   };
-  const ready = await step.until("Node Ready", isReady, { ...look, planned: { bootID: "plan", osImage: sleep.osImage } });
+  const ready = await step.until("Node Ready", isReady, {
+    ...look,
+    planned: { bootID: "plan", osImage: sleep.osImage, kubelet: sleep.kubelet },
+  });
   if (!ready) throw failed("its Node is not Ready in time", `kubectl describe node ${name}`);
   if (!system && ready.osImage !== sleep.osImage) throw unproven(ready.osImage, sleep.osImage);
+  const server = await step.read("what the API server runs", (signal) => ports.cluster.version(signal), { attempts: 8 });
+  if (isTooOld(ready.kubelet, server))
+    throw failed(`its kubelet ${ready.kubelet} is too old for the API server ${server}`, "Upgrade its kubelet with talosctl");
 
   const devices = await step.read(
     "count its devices",
@@ -153,8 +217,8 @@ export async function untilPodsArrive(machine: string, step: Step, ports: Waking
  * labels and taints later.
  */
 export async function restoreIfAsleep(machine: string, step: Step, ports: Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling">) {
-  if (!ports.policy.scale.has(ports.inventory.machine(machine).pool)) return;
-  const saved = await step.read("see whether it slept", async () => (await ports.capacity.of(machine)).learned.sleep?.node ?? null);
+  if (!scales(machine, ports)) return;
+  const saved = await step.read("see whether it slept", async () => (await savedOf(machine, ports))?.node ?? null);
   if (!saved) return;
   const restore = (signal: AbortSignal) =>
     ports.scheduling.restoreNode(machine, saved, signal).catch((error: unknown) => {

@@ -1,12 +1,14 @@
 import type { NodeView, PodView } from "#adapters/cluster/port.ts";
+import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Json, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { isOlder } from "../rules/versions.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
 import { findMember, type Member } from "./etcd.ts";
+import { savedOf } from "./sleeper.ts";
 
-type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions">;
+type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity">;
 
 /** What was found on a machine that is to be wiped. */
 export type Found = {
@@ -57,9 +59,11 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
   await ports.power.of(machine).state(signal);
   const disks = await (agreed ? demandAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
   const node = await ports.cluster.node(machine, signal);
-  if (node && !agreed) await demandNoOlderKubernetes(machine, ports, signal);
+  const saved = await savedOf(machine, ports);
+  if (saved && !agreed) await demandNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
+  else if (node && !agreed) await demandNoOlderKubernetes(machine, await ports.cluster.components(machine, signal), ports);
   const pods = await ports.cluster.pods(machine, signal);
-  const [runs] = /v\d[^\s)]*/.exec(node?.osImage ?? "") ?? [];
+  const [runs] = /v\d[^\s)]*/.exec(node?.osImage || saved?.osImage || "") ?? [];
   return {
     serves: reports(node),
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",
@@ -74,9 +78,13 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
 const podLine = ({ namespace, name, irreplaceable }: PodView) => `${namespace}/${name}${irreplaceable ? ` (${irreplaceable})` : ""}`;
 
 /** An upgrade of Kubernetes changes the running configuration, and people forget to declare its version too. */
-async function demandNoOlderKubernetes(machine: string, { cluster, configs }: Looking, signal: AbortSignal): Promise<void> {
+async function demandNoOlderKubernetes(
+  machine: string,
+  running: readonly { component: KubernetesComponent; version: string }[],
+  { configs }: Looking,
+): Promise<void> {
   const { text } = await configs.render(machine);
-  for (const { component, version } of await cluster.components(machine, signal)) {
+  for (const { component, version } of running) {
     const declared = configs.kubernetesVersion(text, component);
     if (declared === undefined || !isOlder(declared, version)) continue;
     throw new RefusedError(`${machine} runs ${component} ${version}, and a rebuild would install the older ${declared}`, {

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
-import { disrupts, isHardOrder, sleeps, wakes } from "../rules/acts.ts";
+import { disrupts, isHardOrder, sleeps, wakes, wakesFirst } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 import { allow, held, refuse, wait } from "./verdict.ts";
 
@@ -67,7 +67,7 @@ export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): Guar
 
 export function judgeLedger(
   entry: LedgerEntry,
-  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned">,
+  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb">>,
 ): ReturnType<typeof allow> {
   const { by, why, quarantine } = entry;
   // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
@@ -76,7 +76,8 @@ export function judgeLedger(
     return refuse(`quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`);
   }
   if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
-  if (sleeps(intent) || (wakes(intent) && entry.asleep)) return allow("no person has ordered it on or off");
+  if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
+  if (wakesFirst(intent) && intent.verb === "power-on" && want === "off") return refuse(`${by} wants it off (${why})`);
   if (entry.asleep && want === "off" && intent.function.aim === "on")
     return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`);
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {

@@ -12,7 +12,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
-import { isNamedAgain } from "../rules/acts.ts";
+import { isNamedAgain, wakesFirst } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
@@ -36,7 +36,7 @@ export function oldEtcdGuard(
     if (event.type === rebuildRequested.type || event.type === installRequested.type)
       return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
     if (event.type === powerOnRequested.type && isNamedAgain(intent)) return allow("a person has confirmed that it may start");
-    if (!spec.acts.includes("power-on")) return allow("it is not switched on");
+    if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("it is not switched on");
     return refuse(
       `${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: lightsout power on ${machine} --confirm ${machine}`,
     );

@@ -1,4 +1,12 @@
-import { type ActIntent, batteryOffRequested, isRecovery, sleepRequested, wakeRequested } from "#events";
+import {
+  type ActIntent,
+  batteryOffRequested,
+  componentUpgradeRequested,
+  isRecovery,
+  sleepRequested,
+  upgradeRequested,
+  wakeRequested,
+} from "#events";
 
 /** The authenticated person who requested this run; `undefined` for a recovery, and when no person requested it. */
 export const byOperator = (intent: Pick<ActIntent, "event" | "function">): string | undefined =>
@@ -10,6 +18,10 @@ export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boo
 /** Whether the function puts a machine to sleep, or wakes one. */
 export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === sleepRequested.type;
 export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === wakeRequested.type;
+
+/** Whether the function switches a machine on only if it sleeps, in order to upgrade it. */
+export const wakesFirst = ({ function: { on } }: Pick<ActIntent, "function">): boolean =>
+  on.type === upgradeRequested.type || on.type === componentUpgradeRequested.type;
 
 /** Whether Lightsout has decided on this wake or sleep by itself. */
 export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;

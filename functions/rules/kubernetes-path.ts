@@ -35,11 +35,15 @@ export function kubernetesObstacle({ from, machines, to }: KubernetesUpgrade): s
       return `${name} runs Talos ${talos}, which supports Kubernetes 1.${range[0]} to 1.${range[1]}`;
     const old = kubelet === null ? undefined : read(kubelet);
     if (old && old.minor > next.minor) return `the kubelet of ${name} runs ${kubelet}, newer than ${to}`;
-    if (old && old.minor < next.minor - kubeletBehind)
+    if (kubelet !== null && isTooOld(kubelet, to))
       return `the kubelet of ${name} runs ${kubelet}, more than ${kubeletBehind} minor versions behind ${to}: upgrade it first`;
   }
   return undefined;
 }
+
+/** Whether a kubelet is further behind an API server than Kubernetes supports. */
+export const isTooOld = (kubelet: string, server: string): boolean =>
+  (read(kubelet)?.minor ?? Number.POSITIVE_INFINITY) < (read(server)?.minor ?? 0) - kubeletBehind;
 
 /** Whether `one` belongs to an older minor release than `other`. A version that cannot be parsed is older than every other. */
 export const isOlderMinor = (one: string, other: string): boolean => (read(one)?.minor ?? -1) < (read(other)?.minor ?? 0);

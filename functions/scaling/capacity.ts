@@ -14,7 +14,18 @@ import {
 import { drillLapsed } from "../guards/drill.ts";
 import { type Fleet, readFleet } from "./fleet.ts";
 import { createPlanner, type Planner, type PlannerSources } from "./planner.ts";
-import { createScaleRecords, dayMs, type Learned, type PlannedWake, type Sleep, savingOf, withKeptAwake, withTemplate } from "./records.ts";
+import {
+  createScaleRecords,
+  dayMs,
+  type Learned,
+  type PlannedWake,
+  provenKey,
+  type Sleep,
+  type SystemOn,
+  savingOf,
+  withKeptAwake,
+  withTemplate,
+} from "./records.ts";
 
 /** What the store knows about sleeping machines, and about the causes that wake them. Every change may be repeated. */
 export interface Capacity extends Planner {
@@ -39,6 +50,9 @@ export interface Capacity extends Planner {
   wakeUp(machine: string, about: { run: string; why: string; by: string; bootMs: number | undefined }): Promise<void>;
   /** Ends the sleep of a machine that another run, such as a rebuild, has brought into the cluster. Its Node gets back what was saved. */
   adopt(machine: string): Promise<void>;
+  /** Notes that an upgrade has proven the system, so that sleepers with that hardware may wake with it. */
+  noteProven(system: SystemOn): Promise<void>;
+  isProven(system: SystemOn): Promise<boolean>;
 }
 
 /** @param sourcesOf is first called when the worker exists, which needs this port */
@@ -80,15 +94,24 @@ export function createCapacity(
       const { inventory, scheduling } = sourcesOf().ports;
       const template = scheduling.seen()?.nodes.get(inventory.machine(machine).node)?.template;
       const at = clock.now();
+      // A worker that was suspended may get here after the run has ended. So each write depends on the run still having its turn.
+      const earlier = (await records.learned(machine)).sleep?.run;
+      const ended = new RefusedError(`run ${sleep.run} no longer holds ${machine}`);
+      if ((await ledger.of(machine)).turn !== sleep.run) throw ended;
       await records.learn(machine, (now) => {
+        if (now.sleep && (now.sleep.run === sleep.run || now.sleep.run !== earlier)) return {};
         if (!template && !now.template) throw new RefusedError(`Lightsout has not seen what ${machine} offers, so no pod could wake it`);
         return { ...withTemplate(now, template, at), sleep: { ...sleep, at }, idleWatts: idleWatts ?? now.idleWatts };
       });
-      await ledger.change(machine, (now) => {
-        if (now.event === sleep.run) return now;
+      const entry = await ledger.change(machine, (now) => {
+        if (now.event === sleep.run || now.turn !== sleep.run) return now;
         if (now.before || now.want === "off") throw new RefusedError(`${now.by} wants ${machine} ${now.want} (${now.why})`);
         return replaceDesired(now, { want: "off", asleep: true, emitted: true, why, by, since: since(), event: sleep.run });
       });
+      if (entry.event === sleep.run) return;
+      if (entry.want !== "off" && !entry.before)
+        await records.learn(machine, (now) => (now.sleep?.run === sleep.run && !now.sleep.off ? { sleep: undefined } : {}));
+      throw ended;
     },
     noteOff: (machine, log) => records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {})),
     excuse: (machine, happened) =>
@@ -109,6 +132,10 @@ export function createCapacity(
       await ledger.change(machine, (now) => endAsleep(now, { why, by, since: since(), event: run }));
       await endSleep(machine, learned.sleep, planned?.run === run ? planned.causes : [], bootMs);
     },
+    async noteProven(system) {
+      await createRecords<SystemOn>(store.kv, "capacity").change(provenKey(system), (known) => (known ? undefined : system));
+    },
+    isProven: async (system) => (await store.kv.get("capacity", provenKey(system))) !== undefined,
     async adopt(machine) {
       const { ports, runtime } = sourcesOf();
       // In this order, so that a sleep that begins meanwhile is not ended.

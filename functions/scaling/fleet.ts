@@ -178,6 +178,16 @@ function stateOf({ entry, node, planned, run }: Pick<Member, "entry" | "node" | 
 export const isSwitchedOn = ({ learned: { sleep }, power }: Member): boolean =>
   power?.state === "on" && sleep?.off !== undefined && Date.parse(power.since ?? "") > sleep.off.at;
 
+/** Whether a sleeper that is off has a Node again, or was never noted as off: a wake or a sleep has ended early, or etcd was restored. */
+export const isSleepUnfinished = ({ entry, learned: { sleep }, node, observed, power, restricted, scale }: Member): boolean =>
+  entry.asleep === true &&
+  sleep !== undefined &&
+  restricted === undefined &&
+  !observed &&
+  power?.state === "off" &&
+  !power.silent &&
+  (!sleep.off || (scale?.node === "delete" && node?.ready === false));
+
 /** Why a sleeping machine is not woken by itself now; `undefined` if it can be. */
 export function whyNotWoken(member: Member, now: number): string | undefined {
   const { learned, node, observed, power, restricted, run } = member;

@@ -39,6 +39,7 @@ export type Sleep = {
   readonly node: SavedNode;
   readonly bootId: string;
   readonly osImage: string;
+  readonly kubelet: string;
   /** What Talos ran; `null` if Lightsout cannot ask Talos. */
   readonly system: { readonly version: string; readonly schematic: string | null } | null;
   /** When it was seen off, and what its BMC had logged about mains, buttons and its case by then; `null` if the log could not be read. */
@@ -94,6 +95,9 @@ export type PlannedWakes = Readonly<Record<string, PlannedWake>>;
 export const learnedKey = (machine: string): string => `machine.${encodeToken(machine)}`;
 export const isDemandKey = (key: string): boolean => key.startsWith("demand.");
 const demandKey = (cause: string): string => `demand.${stableId(cause)}`;
+/** A system on a hardware profile. */
+export type SystemOn = { readonly profile: string; readonly version: string; readonly schematic: string | null };
+export const provenKey = ({ profile, schematic, version }: SystemOn): string => `proven.${stableId(profile, version, schematic ?? "")}`;
 export const wakesKey = "wakes";
 
 export const airingCause = "airing";

@@ -16,7 +16,7 @@ import {
 import type { Ports } from "../define.ts";
 import { createAges, createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft, type Verdict } from "./down.ts";
-import { type Fleet, isSwitchedOn, type Member } from "./fleet.ts";
+import { type Fleet, isSleepUnfinished, isSwitchedOn, type Member } from "./fleet.ts";
 import { createScaleRecords, dayMs, type Learned, withTemplate } from "./records.ts";
 import { planWakes } from "./up.ts";
 
@@ -131,6 +131,11 @@ function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports:
     }
 
     const members = [...fleet.members.values()].filter(({ learned, scale }) => scale ?? learned.sleep);
+    for (const { learned, name: machine, run, state } of members.filter(isSleepUnfinished)) {
+      if (run || state !== "asleep" || (learned.backoff?.of === "sleep" && learned.backoff.until > fleet.now)) continue;
+      const data = { machine, drain: false, reason: "its sleep is not complete", planned: true } as const;
+      await once(`sleep ${machine}`, (about) => bus.publish(sleepRequested, data, about));
+    }
     const steadyFor = templates(members.map(({ node }) => node?.template));
     await forEachConcurrently(members, 16, (one) => learn(one, verdicts.get(one.name), steadyFor(one.node?.template), fleet.now));
     const isBusy = plan.wakes.length > 0 || plan.onServing.size > 0 || Object.keys(fleet.wakes).length > 0;

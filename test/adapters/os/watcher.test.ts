@@ -51,6 +51,15 @@ test("publishes nothing for the first known state", async () => {
   expect(await told()).toEqual([]);
 });
 
+test("does not ask a machine that is asleep", async () => {
+  const { clock, restarted, runtime, start, told } = watching();
+  start();
+  await clock.sleep(120_000);
+  await runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", asleep: true }));
+  await restarted();
+  expect(await told()).toEqual([]);
+});
+
 test("publishes one event when a machine boots, with what it runs", async () => {
   const { box, clock, start, told } = watching();
   start();

@@ -1,3 +1,5 @@
+import { onTestFinished } from "vitest";
+import { watchPower } from "#adapters/power/watcher.ts";
 import { loadFunctions } from "#config/functions.ts";
 import type { Policy, Scale } from "#functions/policy.ts";
 import type { FakeWorldOptions } from "#functions/testing/mod.ts";
@@ -36,6 +38,8 @@ export async function startSite({ scale, policy, ...options }: Options): Promise
     functions: await loadFunctions(undefined),
     policy: { ...policy, scale: scaleOf(scale) },
   });
+  const { ports, runtime, world } = rig;
+  onTestFinished(watchPower({ power: ports.power, machines: () => world.machines().map(({ name }) => name), runtime }));
   return Object.assign(rig, {
     on: () => rig.world.machines().flatMap((machine) => (machine.power() === "on" ? machine.name : [])),
     wakes: () => rig.world.machines().reduce((sum, { did }) => sum + did.on, 0),

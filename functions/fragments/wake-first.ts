@@ -1,0 +1,39 @@
+import type { Step } from "#events";
+import type { Sleep } from "../scaling/records.ts";
+import { uncordon } from "./service.ts";
+import { askIfDisturbed, startSleeper, untilItsTurn, type Waking } from "./waking.ts";
+
+/**
+ * Wakes a sleeper for a run that holds it, with the checks of `wake`. The machine then serves, so it sleeps again when it is idle, also if
+ * the run is refused. Returns the steps with which the run goes on: they no longer count the cordon of the sleep as inherited.
+ */
+export async function wakeFirst(
+  event: { readonly type: string; readonly lsactor?: string | undefined; readonly data: { readonly machine: string } },
+  sleep: Sleep | null,
+  step: Step,
+  ports: Waking,
+): Promise<Step> {
+  if (!sleep) return step;
+  const { machine } = event.data;
+  const waking = prefixed("wake: ", step);
+  const untouched = await askIfDisturbed(machine, waking, ports);
+  await untilItsTurn(waking, ports);
+  const restore = (signal: AbortSignal) => ports.scheduling.restoreNode(machine, sleep.node, signal);
+  await waking.run("restore its Node", restore, { guarded: true, attempts: 8 });
+  await startSleeper(machine, { sleep, untouched, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
+  await uncordon(machine, waking, ports);
+  // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.
+  const isReady = async (signal: AbortSignal) => (await ports.talos.of(machine).status(signal)).ready;
+  if (sleep.system) await waking.until("Talos is ready", isReady, { every: "2s", within: "2m" });
+  return { ...step, self: { ...step.self, marks: step.self.marks.filter((kind) => kind !== "cordon") } };
+}
+
+/** A run may use a step's name only once, and it may switch the machine on and uncordon it again later. */
+const prefixed = (prefix: string, step: Step): Step => ({
+  ...step,
+  read: (name, ...rest) => step.read(prefix + name, ...rest),
+  run: (name, ...rest) => step.run(prefix + name, ...rest),
+  act: (name, ...rest) => step.act(prefix + name, ...rest),
+  until: (name, ...rest) => step.until(prefix + name, ...rest),
+  sleep: (name, ...rest) => step.sleep(prefix + name, ...rest),
+});

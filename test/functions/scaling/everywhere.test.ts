@@ -1,0 +1,149 @@
+import { expect, test } from "vitest";
+import {
+  createLedger,
+  createMemoryStore,
+  createRuns,
+  createWorker,
+  type EventStore,
+  type FunctionSpec,
+  type GuardSources,
+  type RuntimeContext,
+} from "#events";
+import { createChildRuns } from "#functions/child-runs.ts";
+import scaleUp from "#functions/scale-up.ts";
+import { createCapacity } from "#functions/scaling/capacity.ts";
+import { createScaleRecords } from "#functions/scaling/records.ts";
+import sleep from "#functions/sleep.ts";
+import { crashEverywhere, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
+import wake from "#functions/wake.ts";
+import { devices, notTheSameLookAgain } from "../everywhere.ts";
+import { guardsOf } from "../rig.ts";
+import { alike, scaleOf } from "./site.ts";
+
+const machine = "gpu-1";
+
+/** The ports and guards of one worker. Its capacity port uses the worker's own store, so a worker is also hit between two of its writes. */
+function partsOf(world: FakeWorld, store: EventStore, clock: FakeClock) {
+  const childRuns = createChildRuns({ site: "test", runs: createRuns(store), store, functionOf: () => "wake", now: () => clock.now() });
+  const ports = { ...world.ports, childRuns, capacity: { ...world.ports.capacity } };
+  const guards = ({ runtime }: Pick<GuardSources, "runtime">) => {
+    const sources = { runtime: runtime as RuntimeContext, ports, stopFile: () => undefined };
+    Object.assign(
+      ports.capacity,
+      createCapacity(() => sources, { store: runtime.store, clock, needsDrills: false }),
+    );
+    return guardsOf(runtime, { ports });
+  };
+  return { ports, guards };
+}
+
+async function createScene(clock: FakeClock, asleep: readonly string[]) {
+  const store = createMemoryStore({ clock });
+  const world = createFakeWorld(clock, { machines: alike(2) });
+  world.policy.scale = scaleOf();
+  world.api.watchMs = 10_000;
+  for (const { host, node } of world.machines()) {
+    Object.assign(host, { bootMs: 4000, readyMs: 0 });
+    node.labels.team = "vision";
+  }
+  await world.ports.scheduling.watch(() => undefined);
+  if (asleep.length === 0) return { store, world };
+  const worker = createWorker({ site: "test", store, clock, functions: [sleep], ...partsOf(world, store, clock) });
+  await worker.start();
+  for (const machine of asleep) await worker.accept({ type: "sleep-requested", data: { machine }, origin: "operator", source: "test" });
+  await clock.sleep(20_000);
+  await worker.stop();
+  return { store, world };
+}
+
+interface Story {
+  readonly spec: FunctionSpec;
+  readonly data: unknown;
+  readonly asleep?: readonly string[];
+  readonly prepare?: (world: FakeWorld) => void;
+}
+
+/** Hits the worker at every point, and returns how each history has left the site. */
+async function everywhere({ asleep = [], data, prepare, spec }: Story, device: keyof typeof devices, how: "crash" | "stop") {
+  let scene: Awaited<ReturnType<typeof createScene>>;
+  let parts: ReturnType<typeof partsOf>;
+  const histories = await crashEverywhere(
+    spec,
+    {
+      async store(clock) {
+        scene = await createScene(clock, asleep);
+        for (const { bmc } of scene.world.machines()) Object.assign(bmc, devices[device]);
+        prepare?.(scene.world);
+        return scene.store;
+      },
+      world: () => scene,
+      ports({ store, world }, clock) {
+        parts = partsOf(world, store, clock);
+        return parts.ports;
+      },
+      guards: (runtime) => parts.guards({ runtime }),
+      others: spec === scaleUp ? [wake] : [],
+      data,
+    },
+    ({ world }) => expect(world.world.violations()).toEqual([]),
+    { how, at: notTheSameLookAgain(1, /after .*append|put/) },
+  );
+  expect(histories.length).toBeGreaterThan(20);
+  return Array.fromAsync(histories, async ({ hit, reason, status, world: { store, world } }) => {
+    const { asked, did, node, power, writes } = world.machine(machine);
+    const { asleep = false, quarantine } = await createLedger(store).of(machine);
+    return {
+      ...{ status, asleep, quarantine, power: asked() ?? power(), where: `hit ${hit?.index} ${hit?.label}, ended ${status}: ${reason}` },
+      isSaved: (await createScaleRecords(store).learned(machine)).sleep !== undefined,
+      node: node.exists && { cordoned: node.unschedulable, team: node.labels.team },
+      ons: world.machines().flatMap(({ writes }) => writes.filter(({ verb }) => verb === "power-on")).length,
+      offs: did.shutdown + writes.filter(({ verb }) => verb !== "power-on").length,
+    };
+  });
+}
+
+const serves = { power: "on", asleep: false, isSaved: false, quarantine: undefined, node: { cordoned: false, team: "vision" } };
+const sleeps = { power: "off", asleep: true, isSaved: true, quarantine: undefined, node: false };
+const slow = { timeout: 180_000 };
+
+test.each([
+  ["honest", "stop"],
+  ["lying", "crash"],
+  ["answer-losing", "crash"],
+] as const)("wake, %s BMC, %s at every point: the machine is switched on once, and serves", slow, async (device, how) => {
+  for (const end of await everywhere({ spec: wake, data: { machine }, asleep: [machine] }, device, how))
+    expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 1 });
+});
+
+test.each([
+  ["honest", "stop"],
+  ["lying", "crash"],
+  ["answer-losing", "crash"],
+] as const)("sleep, %s BMC, %s at every point: the machine is shut down once, or a person is asked", slow, async (device, how) => {
+  // The BMC gets the request only if Talos does not answer.
+  const prepare = (world: FakeWorld) => Object.assign(world.machine(machine).system.faults, { silent: device !== "honest" });
+  const ends = await everywhere({ spec: sleep, data: { machine }, prepare }, device, how);
+  expect(ends[0]?.status).toBe("ok");
+  for (const end of ends) {
+    const unsent = { power: "on", offs: 0, node: { cordoned: true } };
+    expect(end, end.where).toMatchObject(end.status === "parked" ? unsent : { ...sleeps, status: "ok", offs: 1 });
+  }
+});
+
+test.each(["crash", "stop"] as const)("a sleep that a late pod calls off, %s at every point: the machine serves", slow, async (how) => {
+  const prepare = (world: FakeWorld) => {
+    const { scheduling } = world.ports;
+    const { saveNode } = scheduling;
+    scheduling.saveNode = async (name) => {
+      world.machine(name).pods = [{ name: "debug" }];
+      return saveNode(name);
+    };
+  };
+  for (const end of await everywhere({ spec: sleep, data: { machine }, prepare }, "honest", how))
+    expect(end, end.where).toMatchObject({ ...serves, status: "refused", offs: 0 });
+});
+
+test.each(["crash", "stop"] as const)("scale-up, %s at every point: one of two sleepers is woken", slow, async (how) => {
+  for (const end of await everywhere({ spec: scaleUp, data: { pool: "workers", add: 1 }, asleep: [machine, "gpu-2"] }, "honest", how))
+    expect(end, end.where).toMatchObject({ ...serves, status: "ok", ons: 1 });
+});
