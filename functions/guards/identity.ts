@@ -134,7 +134,9 @@ export function identityGuard(options: {
         if (!disrupts(intent) || isHardOrder(intent)) return undefined;
         throw error;
       });
-      return settled(bmc ? judgeIdentity(machine, bmc, node) : judgeNode(machine, node), intent);
+      // No kubelet has reported to the restored Node of a sleeper yet, so there is nothing to compare.
+      const isBlank = node?.bootID === "" && node.systemUUID === "";
+      return settled(bmc ? judgeIdentity(machine, bmc, isBlank ? undefined : node) : judgeNode(machine, node), intent);
     },
   };
 }
