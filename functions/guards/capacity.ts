@@ -58,7 +58,11 @@ export function capacityGuard({
   const sleepEnded = async (machine: string, run: string, entries: readonly Entry[]) => {
     if (tookAway(entries) === undefined) {
       const since = new Date(clock.now()).toISOString();
-      await ledger.change(machine, (now) => endAsleep(now, { why: "its sleep was called off", by: "Lightsout", since }, run));
+      await ledger.change(machine, (now) => {
+        // Without the run's turn, a worker that was suspended cannot write *asleep* afterwards.
+        const { turn, ...rest } = now;
+        return endAsleep(turn === run ? rest : now, { why: "its sleep was called off", by: "Lightsout", since }, run);
+      });
       await records.learn(machine, ({ sleep }) => (sleep?.run === run ? { sleep: undefined } : {}));
     }
     if (ports.inventory.has(machine)) await reservations.giveBack(listOf(machine), run);
