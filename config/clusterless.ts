@@ -42,5 +42,7 @@ export const noScheduling: Scheduling = {
   selects: () => false,
   saveNode: async () => undefined,
   deleteNode: noCluster,
+  setProviderId: noCluster,
+  undoAutoscaler: noCluster,
   restoreNode: noCluster,
 };

@@ -152,6 +152,10 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       started,
       stopAfterWorker: (stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop),
     });
+    if (config.autoscaler) {
+      const { serveAutoscaler } = await import("./autoscaler.ts");
+      await serveAutoscaler(config.autoscaler, { runtime: worker.runtime, ports, operator, listeners, started });
+    }
     const close = () => closeAll(stops, log);
     return {
       worker,

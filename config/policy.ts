@@ -3,11 +3,12 @@ import type { StormLimits } from "#functions/guards/mod.ts";
 import type { Policy, Scale } from "#functions/policy.ts";
 import { readCron } from "./cron.ts";
 import { createQuietUntil } from "./quiet.ts";
+import { scalerOf } from "./schema/autoscaler.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import type { Config } from "./schema.ts";
 
 /** The configured settings for functions that work on many machines. */
-export const policyOf = ({ upgrade, coldStart, drift, serving, scale, watts, quiet = [], timezone }: Config): Policy => ({
+export const policyOf = ({ autoscaler, upgrade, coldStart, drift, serving, scale, watts, quiet = [], timezone }: Config): Policy => ({
   upgrade,
   coldStart,
   drift: { repair: drift.repair },
@@ -15,10 +16,10 @@ export const policyOf = ({ upgrade, coldStart, drift, serving, scale, watts, qui
   watts: watts ?? {},
   hasQuiet: quiet.length > 0,
   quietUntil: createQuietUntil(quiet, timezone),
-  scale: new Map(Object.entries(scale).map(([pool, written]) => [pool, scaleOf(written, timezone)])),
+  scale: new Map(Object.entries(scale).map(([pool, written]) => [pool, scaleOf(written, scalerOf(written, autoscaler), timezone)])),
 });
 
-function scaleOf({ min, schedule, ...rest }: ScaleConfig, timezone: string): Scale {
+function scaleOf({ min, schedule, ...rest }: ScaleConfig, by: Scale["by"], timezone: string): Scale {
   const minimums = schedule.map((one) => {
     const times = readCron(one.at, timezone);
     // Finding these takes a millisecond, and the scaler asks many times a second.
@@ -28,7 +29,7 @@ function scaleOf({ min, schedule, ...rest }: ScaleConfig, timezone: string): Sca
       return now - last < milliseconds(one.for) ? one.min : 0;
     };
   });
-  return { ...rest, by: "lightsout", minAt: (now) => Math.max(min, ...minimums.map((at) => at(now))) };
+  return { ...rest, by, minAt: (now) => Math.max(min, ...minimums.map((at) => at(now))) };
 }
 
 /** The limits above which the network is the likely cause of lost machines. */

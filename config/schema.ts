@@ -2,6 +2,7 @@ import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import type { Duration } from "#events";
+import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autoscaler.ts";
 import { findings } from "./schema/findings.ts";
 import { guards } from "./schema/guards.ts";
 import { http } from "./schema/http.ts";
@@ -46,6 +47,7 @@ export const writtenConfig = section({
   guards: guards.prefault({}).describe("The limits on recoveries; they can be changed, but not turned off."),
   talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
   netboot: netboot.optional().describe("The boot server."),
+  autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler decide about the pools with scale."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
   ...policies,
@@ -77,6 +79,7 @@ export interface Config extends Policies {
   readonly scale: Readonly<Record<string, ScaleConfig>>;
   /** How to log in to the Talos API. The other settings in `talos` are merged into the machines. */
   readonly talos?: { readonly talosconfig?: string; readonly context?: string };
+  readonly autoscaler?: AutoscalerConfig | undefined;
   readonly netboot?: NetbootConfig;
   readonly snapshots?: SnapshotsConfig;
   readonly ups?: UpsConfig | undefined;
@@ -147,6 +150,10 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       );
     }
     if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere, report);
+    for (const [name, { scale }] of Object.entries(shared)) {
+      const problem = scale && scalerProblem(scale, rest.autoscaler);
+      if (problem) report(["pools", name, "scale", ...problem.path], problem.message, problem.fix);
+    }
     for (const kind of unmeetable(rest.approvals, rest.http.tokens)) {
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);

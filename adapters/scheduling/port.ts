@@ -20,6 +20,10 @@ export interface Scheduling {
    * was never deleted. Idempotent.
    */
   restoreNode(machine: string, saved: SavedNode, signal?: AbortSignal): Promise<void>;
+  /** Gives the Node a provider id, unless it has one or waits for a cloud controller, which will set one. It can never be changed. */
+  setProviderId(machine: string, id: string, signal?: AbortSignal): Promise<void>;
+  /** Removes what cluster-autoscaler has set on a Node that it wants deleted. Anybody else's cordon stays. Idempotent, also without a Node. */
+  undoAutoscaler(machine: string, what: "cordon" | "cordon and taint", signal?: AbortSignal): Promise<void>;
 }
 
 /** A Node object without its status, and without what controllers assign anew. */
@@ -48,6 +52,7 @@ export interface NodeLoad {
 export type Template = {
   /** The name of the Node. */
   readonly node: string;
+  readonly providerId?: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Without those that come and go with the Node's state, such as `node.kubernetes.io/*` and those of cluster-autoscaler. */
   readonly taints: readonly Taint[];

@@ -7,6 +7,7 @@ import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { gateNames } from "../storage.ts";
+import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
@@ -75,6 +76,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("store", store.findings),
       ...of("cluster", cluster.findings),
       ...of("storage", storage),
+      ...of("autoscaler", await checkAutoscaler(config, now())),
       ...of("talos", talos.findings),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("netboot", netboot),

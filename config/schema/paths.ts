@@ -5,6 +5,7 @@ import type { BmcTls } from "#adapters/power/tls.ts";
 import { hasTls } from "../api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "../file-access.ts";
 import type { Config } from "../schema.ts";
+import type { AutoscalerConfig } from "./autoscaler.ts";
 import type { ApiTls } from "./http.ts";
 import type { Finding } from "./problem.ts";
 import type { SnapshotsConfig } from "./snapshots.ts";
@@ -33,6 +34,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     })),
     ...present({
       talos: config.talos && withFile(config.talos, "talosconfig", given),
+      autoscaler: config.autoscaler && ofAutoscaler(config.autoscaler, given),
       netboot: config.netboot && { ...withFile(config.netboot, "programs", given), assets: kept(config.netboot.assets) },
       snapshots: config.snapshots && { ...config.snapshots, to: ofTarget(config.snapshots.to, kept) },
       cni: config.cni && ("manifests" in config.cni ? { manifests: config.cni.manifests.map(given) } : config.cni),
@@ -77,6 +79,11 @@ const ofTalos = ({ base, patches, ...talos }: MachineTalos, absolute: Absolute):
   ...talos,
   ...(base !== undefined && { base: absolute(base) }),
   patches: patches.map(absolute),
+});
+
+const ofAutoscaler = ({ tls, ...rest }: AutoscalerConfig, absolute: Absolute): AutoscalerConfig => ({
+  ...rest,
+  ...(tls && { tls: { cert: absolute(tls.cert), key: absolute(tls.key), ca: absolute(tls.ca) } }),
 });
 
 function withFile<Key extends string, T extends { readonly [K in Key]?: string | undefined }>(section: T, key: Key, absolute: Absolute): T {
@@ -124,6 +131,8 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   else
     for (const [key, path] of Object.entries(store.tls ?? {}))
       add(["store", "nats", "tls", key], path, `store.tls.${key}`, { secret: key === "key", needed: "start" });
+  for (const [key, path] of Object.entries(config.autoscaler?.tls ?? {}))
+    add(["autoscaler", "tls", key], path, `autoscaler.tls.${key}`, { secret: key === "key", needed: "start" });
   add(["netboot", "programs"], netboot?.programs, "the folder of boot programs", tree);
   add(["netboot", "assets"], netboot?.assets, "the folder of kernels", { kind: "folder", needed: "made" });
   if (snapshots && "folder" in snapshots.to)

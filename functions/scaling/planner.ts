@@ -142,7 +142,8 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
   };
 }
 
-const unseen = () =>
+/** The error while the watch knows nothing. */
+export const unseen = () =>
   new LightsoutError("LO_CAPACITY_UNKNOWN", "the cluster's pods and Nodes cannot be read, so nothing can be planned", {
     hint: "lightsout doctor",
   });

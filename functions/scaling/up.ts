@@ -61,14 +61,7 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
   const chosen = new Map<string, Wake>();
   const isFree = (member: Member) =>
     (member.state === "asleep" || member.state === "leaving") && !chosen.has(member.name) && whyNotWoken(member, now) === undefined;
-  const budget = createWattsBudget(
-    policy.watts,
-    members.map((member) => ({
-      ...member.machine,
-      most: mostOf(member.machine.watts, member.watts?.most),
-      isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)),
-    })),
-  );
+  const budget = wattsBudgetOf(members, policy);
   const vetoed = new Map<string, string>();
   const admit = (machine: string) => {
     const veto = budget(machine);
@@ -128,6 +121,17 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
   return { wakes, onServing, placing, placement, vetoed };
 }
 
+/** Returns a function that counts a machine as on, or says which limit of watts that would break. */
+export const wattsBudgetOf = (members: readonly Member[], policy: Planning["policy"]) =>
+  createWattsBudget(
+    policy.watts,
+    members.map((member) => ({
+      ...member.machine,
+      most: mostOf(member.machine.watts, member.watts?.most),
+      isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)),
+    })),
+  );
+
 /** Places pods on the Nodes that take pods now, but for those in `except`. Returns the Node of each pod that fits. */
 export function placeOnServing(
   pods: readonly Pod[],
@@ -158,13 +162,15 @@ function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, sca
 const isKnownOff = (member: Member): boolean =>
   member.state === "asleep" && member.learned.sleep?.off !== undefined && !isSwitchedOn(member);
 
-function asHost({ learned, name, node, state }: Member): Host[] {
+/** The room that a machine has, or will have when it serves. */
+export function asHost({ learned, name, node, state }: Member): Host[] {
   if (node && (state === "serving" || state === "leaving")) return [{ machine: name, ...node }];
   const template = learned.template ?? node?.template;
   return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
 }
 
-const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
+/** What a sleeper offers and costs; nothing if it has no template. */
+export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
   template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
 
 /** The order in which machines are woken if any of them will do: those that are still on come first. */

@@ -100,6 +100,7 @@ export interface NodeMarks {
   reported: boolean;
   /** The uuid that the Node reports, if it is not the one in the inventory. */
   systemUUID: string | undefined;
+  providerId: string | undefined;
   unschedulable: boolean;
   cordonedBy: string | undefined;
   taintedAt: number | undefined;
@@ -111,6 +112,7 @@ export interface NodeMarks {
 
 /** The marks of a Node that a kubelet has just registered. */
 export const unmarked = () => ({
+  providerId: undefined,
   unschedulable: false,
   cordonedBy: undefined,
   taintedAt: undefined,

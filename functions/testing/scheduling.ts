@@ -44,7 +44,14 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
     const room = beside(machine.pods.filter(staysWithNode));
     const old = shown?.nodes.get(facts.node);
     return kept(old, {
-      template: kept(old?.template, { node: facts.node, labels: labelsOf(machine), taints, allocatable: beside([]).amounts, room }),
+      template: kept(old?.template, {
+        node: facts.node,
+        ...(node.providerId && { providerId: node.providerId }),
+        labels: labelsOf(machine),
+        taints,
+        allocatable: beside([]).amounts,
+        room,
+      }),
       free: beside(machine.pods),
       pods: machine.pods.filter((pod) => !staysWithNode(pod)).map(boundOf),
       ready: readyOf(machine, clock.mono()) === "true",
@@ -104,10 +111,20 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       return host ? `it runs on ${host.facts.node}` : shown?.pending.find((pod) => pod.name === name);
     },
     selects: () => false,
+    async setProviderId(name, id) {
+      const { node } = of(name, "set provider id");
+      if (node.exists) node.providerId ??= id;
+    },
+    async undoAutoscaler(name, what) {
+      const { node } = of(name, `remove the ${what} of cluster-autoscaler`);
+      if (node.taints.ToBeDeletedByClusterAutoscaler === undefined) return;
+      if (node.cordonedBy === undefined) node.unschedulable = false;
+      if (what !== "cordon") node.taints = Object.fromEntries(Object.entries(node.taints).filter(([key]) => !ofAutoscaler(key)));
+    },
     async saveNode(name) {
       const machine = of(name, "save node");
-      const { exists, labels, taints, hold, unschedulable, cordonedBy } = machine.node;
-      const object: Json = JSON.parse(JSON.stringify({ labels, taints, hold, unschedulable, cordonedBy }));
+      const { exists, labels, taints, hold, unschedulable, cordonedBy, providerId } = machine.node;
+      const object: Json = JSON.parse(JSON.stringify({ labels, taints, hold, unschedulable, cordonedBy, providerId }));
       return exists ? { uid: uidOf(machine), object } : undefined;
     },
     async deleteNode(name, saved) {
@@ -121,6 +138,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
       const { node } = of(name, "restore node");
       const marks = saved.object as Partial<NodeMarks>;
       if (!node.exists) Object.assign(node, marks, { exists: true, reported: false });
+      node.providerId ??= marks.providerId;
       node.hold ??= marks.hold;
       node.labels = { ...marks.labels, ...node.labels };
       node.taints = Object.fromEntries(Object.entries({ ...marks.taints, ...node.taints }).filter(([key]) => !ofAutoscaler(key)));
@@ -172,6 +190,7 @@ function createChangeDetector({ clock, machines, api }: Parameters<typeof create
       note(node.exists);
       note(node.reported);
       note(node.unschedulable);
+      note(node.providerId);
       note(node.taintedAt);
       note(gpusOf(machine));
       machine.pods.forEach(note);

@@ -84,11 +84,15 @@ export function isUnschedulable(node: unknown): boolean {
 export function cordonOwner(node: unknown): string | undefined {
   const by = text(field(node, "metadata", "annotations", CORDONED_BY));
   if (!isUnschedulable(node) || by === undefined || by === "") return undefined;
-  const managers = items(field(node, "metadata", "managedFields")).filter(
-    (one) => field(one, "fieldsV1", "f:spec", "f:unschedulable") !== undefined,
-  );
-  return managers.length === 0 || managers.some((one) => field(one, "manager") === FIELD_MANAGER) ? by : undefined;
+  const managers = cordonManagers(node);
+  return managers.length === 0 || managers.includes(FIELD_MANAGER) ? by : undefined;
 }
+
+/** The field managers that have cordoned a Node. */
+export const cordonManagers = (node: unknown): string[] =>
+  items(field(node, "metadata", "managedFields"))
+    .filter((one) => field(one, "fieldsV1", "f:spec", "f:unschedulable") !== undefined)
+    .map((one) => text(field(one, "manager")) ?? "");
 
 /** The field managers that have written a Node's labels or taints, without ours and the kubelet, which writes its own labels. */
 export function writersOf(node: unknown, what: "labels" | "taints"): string[] {

@@ -40,6 +40,8 @@ export function createScheduling(access: NodeAccess, options: WatchOptions, stop
     seen: () => watch?.seen(),
     pod: async (name, signal) => (await import("./read-pod.ts")).readPod(access.client, name, signal),
     selects,
+    setProviderId: async (...given) => (await import("./autoscaler.ts")).setProviderId(access, ...given),
+    undoAutoscaler: async (...given) => (await import("./autoscaler.ts")).undoAutoscaler(access, ...given),
     saveNode: async (...given) => (await import("./saved-node.ts")).saveNode(access, ...given),
     deleteNode: async (...given) => (await import("./saved-node.ts")).deleteNode(access, ...given),
     restoreNode: async (...given) => (await import("./saved-node.ts")).restoreNode(access, ...given),

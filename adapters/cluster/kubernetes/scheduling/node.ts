@@ -28,6 +28,7 @@ export const lastingTaints = (node: unknown): Taint[] =>
 export const nodeFacts = (node: unknown): NodeFacts => ({
   offer: {
     node: textAt(node, "metadata", "name"),
+    ...(textAt(node, "spec", "providerID") && { providerId: textAt(node, "spec", "providerID") }),
     labels: strings(field(node, "metadata", "labels")),
     taints: lastingTaints(node),
     allocatable: Object.fromEntries(

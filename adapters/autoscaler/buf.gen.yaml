@@ -1,0 +1,7 @@
+# Makes gen/ from proto/, without a network: `npm run proto`. A test checks that gen/ is current.
+version: v2
+clean: true
+plugins:
+  - local: protoc-gen-es
+    out: gen
+    opt: [target=ts, import_extension=ts, erasable_syntax=true]

@@ -1,0 +1,56 @@
+import type { Template } from "../scheduling/port.ts";
+
+/**
+ * The pools that cluster-autoscaler scales. A change is stored whole or not at all, and the next `view` shows it. Calls throw
+ * `RefusedError` for what must not be done; any other error may pass.
+ */
+export interface NodeGroups {
+  /** Lets the next `view` read the fleet again. */
+  refresh(): void;
+  /** Many calls share one view. It asks no device and no API. */
+  view(): Promise<GroupsView>;
+  /** Wakes so many more machines. */
+  increase(group: string, count: number, signal: AbortSignal): Promise<void>;
+  /** Takes back so many wakes that have failed, or that have no Node yet. */
+  decrease(group: string, count: number, signal: AbortSignal): Promise<void>;
+  /** Puts machines to sleep, or takes back their wakes. Idempotent. */
+  remove(group: string, nodes: readonly NodeName[], signal: AbortSignal): Promise<void>;
+}
+
+/** For an instance without a Node, cluster-autoscaler sends the provider id as the name too. */
+export type NodeName = { readonly providerId: string; readonly name: string };
+
+/** All groups at one moment. */
+export interface GroupsView {
+  readonly groups: ReadonlyMap<string, Group>;
+  /** `undefined` for a Node that cluster-autoscaler must leave alone. */
+  groupOf(node: NodeName): Group | undefined;
+}
+
+/** A pool, without the machines that never sleep. */
+export interface Group {
+  readonly id: string;
+  readonly min: number;
+  /** `target`, and the sleepers that can be woken now. */
+  readonly max: number;
+  /** The instances that are not being deleted. */
+  readonly target: number;
+  /** Sleepers are no instances. */
+  readonly instances: readonly Instance[];
+  /** How long a machine must be unneeded before it sleeps, and how long a wake may take. */
+  readonly unneededMs: number;
+  readonly provisionMs: number;
+  /** What each machine offers. */
+  readonly templates: readonly Template[];
+  /** What the machine offers that would wake next. `undefined` if no machine was ever seen to serve. */
+  next(): Template | undefined;
+}
+
+/** A machine that has a Node, or will have one. */
+export interface Instance {
+  /** The provider id of its Node. */
+  readonly id: string;
+  readonly state: "running" | "creating" | "deleting";
+  /** Why it will not come up. */
+  readonly failure?: string | undefined;
+}

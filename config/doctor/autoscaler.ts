@@ -1,0 +1,29 @@
+import { X509Certificate } from "node:crypto";
+import { listed } from "#events";
+import { readMutualTls } from "../autoscaler-tls.ts";
+import { type AutoscalerConfig, scalerOf } from "../schema/autoscaler.ts";
+import type { Config } from "../schema.ts";
+import { broken, type Finding, judgeExpiry, ok, warning } from "./check.ts";
+
+/** Checks the certificates for cluster-autoscaler, and the pools that it scales. */
+export async function checkAutoscaler({ autoscaler, machines, scale }: Config, now: number): Promise<readonly Finding[]> {
+  if (!autoscaler) return [];
+  const byPool = Map.groupBy(machines, ({ pool }) => pool);
+  const pools = Object.entries(scale).flatMap(([name, written]) => {
+    if (scalerOf(written, autoscaler) !== "autoscaler") return [];
+    const counts = [...new Set(byPool.get(name)?.map(({ gpus }) => `${gpus}`))];
+    if (counts.length <= 1) return ok(`pool ${name}`, "cluster-autoscaler scales it");
+    const seen = `its machines differ in their GPUs (${listed(counts)}), but cluster-autoscaler takes them for alike`;
+    return warning(`pool ${name}`, seen, "Make a pool for each kind of machine, or write scale.by: lightsout");
+  });
+  if (pools.length === 0) pools.push(warning("pools", "cluster-autoscaler scales no pool", "Write scale: { min: 1 } in a pool"));
+  return [...(await checkTls(autoscaler, now).catch((error: unknown) => [broken("TLS", error)])), ...pools];
+}
+
+async function checkTls({ tls }: AutoscalerConfig, now: number): Promise<Finding[]> {
+  if (!tls) return [warning("TLS", "every user of this host can wake machines and put them to sleep", "Write autoscaler.tls")];
+  const texts = await readMutualTls(tls);
+  return (["cert", "ca"] as const).map((part) =>
+    judgeExpiry("TLS", tls[part], Date.parse(new X509Certificate(texts[part]).validTo), now, "Renew it; no restart is needed"),
+  );
+}

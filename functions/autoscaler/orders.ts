@@ -1,0 +1,115 @@
+import {
+  createRecords,
+  type Entry,
+  encodeToken,
+  forEachConcurrently,
+  isSameJson,
+  journalSubject,
+  type RuntimeContext,
+  runCancelRequested,
+  runIdOf,
+  sleepRequested,
+  stableId,
+  wakeRequested,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { type Fleet, type Member, waitsForPerson } from "../scaling/fleet.ts";
+import { isInGroup, type Order, poolsOf, providerIdOf } from "./group.ts";
+
+/** Sends an event as an operator. */
+export type Submit = (event: { type: string; data: unknown; source: string; id: string }) => Promise<unknown>;
+
+/** An order is given up if its run has not begun after this long. */
+const beginsMs = 10 * 60_000;
+
+/** The orders of each pool are one record, so that a call is stored whole, and two calls cannot choose the same machine. */
+export function createOrders({ store }: Pick<RuntimeContext, "store">) {
+  const records = createRecords<Record<string, Order>>(store.kv, "capacity");
+  const keyOf = (pool: string) => `autoscaler.${encodeToken(pool)}`;
+  return {
+    of: async (pool: string) => new Map(Object.entries((await records.get(keyOf(pool)))?.value ?? {})),
+    /** `edit` changes the map, or throws. It is called again if another writer was first. */
+    async change(pool: string, edit: (orders: Map<string, Order>) => void): Promise<void> {
+      await records.change(keyOf(pool), (now = {}) => {
+        const orders = new Map(Object.entries(now));
+        edit(orders);
+        const next = Object.fromEntries(orders);
+        return isSameJson(now, next) ? undefined : next;
+      });
+    },
+  };
+}
+
+/**
+ * Returns the work that follows the calls of cluster-autoscaler: it sends the events of stored orders, ends those that are over, and gives
+ * Nodes their provider ids. Any worker may repeat any of it. It returns what has failed.
+ */
+export function createOrderKeeper(
+  runtime: RuntimeContext,
+  { capacity, scheduling }: Pick<Ports, "capacity" | "scheduling">,
+  submit: Submit,
+) {
+  const { ledger, site, store } = runtime;
+  const stored = createOrders(runtime);
+  const source = `lightsout/${site}/autoscaler`;
+
+  /** Returns what is left of the order. */
+  const advance = async (order: Order, member: Member, { now, open }: Fleet, signal: AbortSignal): Promise<Order | undefined> => {
+    const { entry, name: machine, state } = member;
+    const { at, failed, to, withdrawn } = order;
+    if (failed !== undefined) return entry.asleep && state !== "waking" && !withdrawn ? order : undefined;
+    const id = stableId(machine, to, at);
+    const run = runIdOf(site, to, source, id);
+    if (open.has(run)) {
+      if (!withdrawn) return order;
+      // A question about the machine stays open for a person.
+      if (waitsForPerson(member.run)) return undefined;
+      await submit({ type: runCancelRequested.type, data: { run, reason: "it is no longer needed" }, source, id: stableId(id, "cancel") });
+      return order;
+    }
+    const last = (await store.log.last("journal", journalSubject(to, run)))?.data as Entry | undefined;
+    if (!last && Math.abs(now - at) < beginsMs) {
+      // The sleep must set a cordon of its own, which the next wake removes. Until then the taint keeps pods away.
+      if (to === "sleep") await scheduling.undoAutoscaler(machine, "cordon", signal);
+      const [{ type }, reason] = to === "wake" ? [wakeRequested, "its pool needs another machine"] : [sleepRequested, "it was not needed"];
+      if (!withdrawn) await submit({ type, data: { machine, reason }, source, id });
+      return order;
+    }
+    if ((last && last.is !== "finished") || !isSameJson(await ledger.of(machine), entry)) return order;
+    // cluster-autoscaler takes the Node for deleted, and would leave its taint for ever.
+    if (to === "sleep") await scheduling.undoAutoscaler(machine, "cordon and taint", signal);
+    if (to === "sleep" || withdrawn || !entry.asleep || last?.status === "ok") return undefined;
+    return { ...order, failed: (last ? `${last.status}: ${last.reason}` : "its wake has not begun").slice(0, 200) };
+  };
+
+  return async (signal: AbortSignal): Promise<unknown[]> => {
+    const fleet = await capacity.fleet();
+    const errors: unknown[] = [];
+    const each = <Item>(items: readonly Item[], work: (item: Item) => Promise<void>) =>
+      forEachConcurrently(items, 16, async (item) => {
+        if (!signal.aborted) await work(item).catch((error: unknown) => errors.push(error));
+      });
+    for (const pool of fleet.load ? poolsOf(fleet) : []) {
+      const before = await stored.of(pool.name);
+      const changed = new Map<string, Order | undefined>();
+      await each([...before], async ([machine, order]) => {
+        const member = fleet.members.get(machine);
+        const next = member && (await advance(order, member, fleet, signal));
+        if (next !== order) changed.set(machine, next);
+      });
+      const write = (orders: Map<string, Order>) => {
+        for (const [machine, next] of changed) {
+          if (!isSameJson(orders.get(machine), before.get(machine))) continue;
+          if (next) orders.set(machine, next);
+          else orders.delete(machine);
+        }
+      };
+      if (changed.size > 0) await stored.change(pool.name, write);
+      await each(pool.members.filter(needsId), (member) => scheduling.setProviderId(member.name, providerIdOf(member, site), signal));
+    }
+    return errors;
+  };
+}
+
+const needsId = (member: Member): boolean =>
+  member.node !== undefined && member.node.template.providerId === undefined && isInGroup(member) && !member.observed && !member.restricted;
