@@ -72,6 +72,7 @@ coldStart: { pools: [], stagger: 15s }            # the order of pools after a p
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
+# autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler decides about the pools with scale (docs/autoscaler.md)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }
 
 defaults:                        # keys for every machine that does not set them itself

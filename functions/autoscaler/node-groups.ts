@@ -1,5 +1,5 @@
 import type { GroupsView, NodeGroups, NodeName } from "#adapters/autoscaler/port.ts";
-import { createControl, explain, filterAsync, listed, RefusedError, type RuntimeContext, type Stop } from "#events";
+import { createControl, explain, listed, RefusedError, type RuntimeContext, type Stop } from "#events";
 import type { Ports } from "../define.ts";
 import { staysAwake } from "../fragments/falling-asleep.ts";
 import { cached } from "../guards/cached.ts";
@@ -50,6 +50,11 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
   let view = cached(clock, readView, sharedMs);
   const refresh = () => {
     view = cached(clock, readView, sharedMs);
+  };
+  /** The fleet shows no incidents, and only the runs that switch power. */
+  const whyBusy = async (machine: string) => {
+    const [loss, holder] = await Promise.all([ports.history.loss(machine), runtime.claims.holder(machine)]);
+    return loss ? "it has an open incident" : holder && `${holder.function} (run ${holder.run}) works on it`;
   };
   const change = async (pool: Pool, signal: AbortSignal, edit: (orders: Map<string, Order>) => void) => {
     try {
@@ -105,11 +110,9 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
       const members = membersNamed(nodes, pool, site);
       const awake = members.filter(({ entry }) => !entry.asleep);
       const storage = awake.length > 0 ? await ports.storage.nodes(signal) : undefined;
-      const lost = new Set(await filterAsync(awake, async (one) => Boolean(await ports.history.loss(one.name))));
+      const busy = new Map(await Promise.all(awake.map(async (one) => [one, await whyBusy(one.name)] as const)));
       const demandMaySleep = (member: Member) => {
-        const why = lost.has(member)
-          ? "it has an open incident"
-          : (storage?.get(member.machine.node) ?? whyItStays(member, fleet.now, ports));
+        const why = busy.get(member) ?? storage?.get(member.machine.node) ?? whyItStays(member, fleet.now, ports);
         if (why !== undefined) throw staysAwake(member.name, why, `lightsout why ${member.name}`);
       };
       await change(pool, signal, (orders) => {

@@ -14,11 +14,14 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, type Member, waitsForPerson } from "../scaling/fleet.ts";
+import { createScaleRecords } from "../scaling/records.ts";
 import { isInGroup, type Order, poolsOf, providerIdOf } from "./group.ts";
 
 /** Sends an event as an operator. */
 export type Submit = (event: { type: string; data: unknown; source: string; id: string }) => Promise<unknown>;
 
+/** Longer than cluster-autoscaler leaves a group alone after a failure, so that its next try gets another machine. */
+const backoffMs = 3_600_000;
 /** An order is given up if its run has not begun after this long. */
 const beginsMs = 10 * 60_000;
 
@@ -79,7 +82,12 @@ export function createOrderKeeper(
     // cluster-autoscaler takes the Node for deleted, and would leave its taint for ever.
     if (to === "sleep") await scheduling.undoAutoscaler(machine, "cordon and taint", signal);
     if (to === "sleep" || withdrawn || !entry.asleep || last?.status === "ok") return undefined;
-    return { ...order, failed: (last ? `${last.status}: ${last.reason}` : "its wake has not begun").slice(0, 200) };
+    const why = last ? `its last wake ended ${last.status}: ${last.reason}` : "its last wake has not begun";
+    const until = now + backoffMs;
+    await createScaleRecords(store).learn(machine, ({ backoff }) =>
+      (backoff?.until ?? 0) > until ? {} : { backoff: { of: "wake", until, why } },
+    );
+    return { ...order, failed: why.slice(0, 200) };
   };
 
   return async (signal: AbortSignal): Promise<unknown[]> => {

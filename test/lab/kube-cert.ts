@@ -8,14 +8,14 @@ export interface LabCertificate {
   readonly key: string;
 }
 
-/** Makes a CA and a server certificate for 127.0.0.1 and localhost. */
-export function createLabCertificate(name: string): LabCertificate {
+/** Makes a CA and a server certificate for 127.0.0.1 and localhost, or a client certificate. */
+export function createLabCertificate(name: string, usage: "client" | "server" = "server"): LabCertificate {
   const authority = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const server = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const issued = { issuer: [commonName(`${name} CA`)], issuerKey: authority.privateKey, days: [-1, 3650] } as const;
   return {
     ca: makeCertificate({ ...issued, subject: issued.issuer, subjectKey: authority.publicKey }),
-    cert: makeCertificate({ ...issued, subject: [commonName(name)], subjectKey: server.publicKey, usage: "server" }),
+    cert: makeCertificate({ ...issued, subject: [commonName(name)], subjectKey: server.publicKey, usage }),
     key: keyPem(server.privateKey),
   };
 }

@@ -139,4 +139,20 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     await soon(() => cluster.pods("w2")).toEqual([]);
     await soon(() => load("w2")?.pods).toEqual([]);
   });
+
+  test.each(["cluster-autoscaler", "kubectl"])("only the cordon of cluster-autoscaler is removed with its taint: %s", async (manager) => {
+    const taints = [{ key: "ToBeDeletedByClusterAutoscaler", effect: "NoSchedule" }];
+    const marks = async () => {
+      const node = await cluster.node("w1");
+      return [node?.unschedulable, node?.taints.some((taint) => taint.startsWith("ToBeDeleted"))];
+    };
+    await soon(() => load("w1")?.ready).toBe(true);
+    await cluster.scheduling.setProviderId("w1", "lightsout://lab/w1");
+    await soon(() => load("w1")?.template.providerId).toBe("lightsout://lab/w1");
+    await kube.call("PATCH", `/api/v1/nodes/w1?fieldManager=${manager}`, { spec: { taints, unschedulable: true } });
+    await cluster.scheduling.undoAutoscaler("w1", "cordon");
+    expect(await marks()).toEqual([manager === "kubectl", true]);
+    await cluster.scheduling.undoAutoscaler("w1", "cordon and taint");
+    expect(await marks()).toEqual([manager === "kubectl", false]);
+  });
 });

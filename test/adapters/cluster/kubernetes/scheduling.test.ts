@@ -132,3 +132,12 @@ test("logs each missing permission once, with the file that grants it", async ()
   expect(problems).toEqual(Array(5).fill(expect.stringContaining("kubectl apply -f deploy/kubernetes/rbac-scale.yaml")));
   expect(scheduling.seen()).toBeUndefined();
 });
+
+test("a Node gets a provider id once, and not while it waits for a cloud controller", async () => {
+  const { api, scheduling, taint } = await start();
+  taint("node.cloudprovider.kubernetes.io/uninitialized");
+  await scheduling.setProviderId("w1", "early");
+  taint();
+  for (const id of ["first", "second"]) await scheduling.setProviderId("w1", id);
+  expect(api.node("w1")).toHaveProperty("spec.providerID", "first");
+});

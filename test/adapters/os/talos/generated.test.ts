@@ -5,14 +5,13 @@ import { delimiter, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 
-const folder = resolve(import.meta.dirname, "../../../../adapters/os/talos");
-
 async function files(directory: string): Promise<Record<string, string>> {
   const names = (await readdir(directory)).sort();
   return Object.fromEntries(await Promise.all(names.map(async (name) => [name, await readFile(join(directory, name), "utf8")])));
 }
 
-test("gen/ is up to date with proto/", async () => {
+test.each(["os/talos", "autoscaler"])("gen/ is up to date with proto/ in %s", async (adapter) => {
+  const folder = resolve(import.meta.dirname, "../../../../adapters", adapter);
   const out = await mkdtemp(join(tmpdir(), "lightsout-buf-"));
   onTestFinished(() => rm(out, { recursive: true }));
   const bin = resolve(import.meta.dirname, "../../../../node_modules/.bin");
