@@ -114,7 +114,7 @@ test("a sleep that is refused later leaves neither taint nor cordon", async () =
 test("a sleep that is refused after its own cordon leaves neither taint nor cordon", async () => {
   const { group, mark, pass, remove, site } = await start({ machines: alike(1) });
   const node = mark("gpu-1");
-  site.world.workloads.set("train", { replicas: 1, gpus: 1 });
+  site.world.machine("gpu-1").volumes = ["pvc-1"];
   await remove("gpu-1");
   await site.until("the cordon is ours", () => node.cordonedBy).then(() => pass(20));
   expect([site.on(), node.taints, node.unschedulable, (await group()).target]).toEqual([["gpu-1"], {}, false, 1]);
