@@ -40,5 +40,5 @@ export interface Scale {
   readonly drain: boolean;
   readonly node: "delete" | "keep";
   /** Who decides when its machines wake and sleep. */
-  readonly by: "lightsout" | "autoscaler";
+  readonly by: "lightsout" | "autoscaler" | "orders";
 }

@@ -13,6 +13,8 @@ import type {
   Verdict,
 } from "#events";
 
+export type * from "./capacity.ts";
+
 /** What the HTTP API, and the CLI on top of it, can read and request. The composition root builds it from the worker and the ports. */
 export interface OperatorApi {
   readonly site: string;

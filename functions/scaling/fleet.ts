@@ -197,3 +197,9 @@ export function neverSleeps({ bmc, carriesLightsout, pet, pool, role }: Machine,
   if (carriesLightsout) return "it runs Lightsout";
   return bmc ? undefined : "it has no BMC that could wake it";
 }
+
+const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on orders" };
+
+/** Says who decides about a machine of this pool, unless Lightsout does. */
+export const otherScaler = (scale: Scale | undefined): string | undefined =>
+  scale && scale.by !== "lightsout" ? otherScalers[scale.by] : undefined;

@@ -164,7 +164,8 @@ function asHost({ learned, name, node, state }: Member): Host[] {
   return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
 }
 
-const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
+/** A machine as the placement compares it; nothing if its template is unknown. */
+export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
   template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
 
 /** The order in which machines are woken if any of them will do: those that are still on come first. */

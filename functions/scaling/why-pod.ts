@@ -1,0 +1,98 @@
+import type { WhyPod } from "#adapters/operator/port.ts";
+import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
+import { humanDuration, listed, type RunSummary } from "#events";
+import { whyNot } from "../rules/fit.ts";
+import { whyNotOthers } from "../rules/placement.ts";
+import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "./fleet.ts";
+import { asSleeper, heldCauses, type Plan } from "./up.ts";
+
+type Other = { readonly machine: string; readonly why: string; readonly is?: "blocked" | "full" };
+
+/**
+ * Says why a pending pod waits, which machine it waits for, and why not for the others. Reads and changes nothing.
+ *
+ * @param plan what `planWakes` returns for this fleet
+ */
+export function whyPod(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): WhyPod {
+  const { delayMs, name, workload } = pod;
+  const says = (reason: WhyPod["reason"], answer: string, more?: Partial<WhyPod>) => ({ pod: name, reason, answer, others: [], ...more });
+  const demand = fleet.demands.get(workload);
+  if (!demand || !load.pending.some((one) => one.name === name)) {
+    const wait = delayMs ? `its annotation pod-scale-up-delay asks for ${humanDuration(delayMs)}` : "more pods of its workload may follow";
+    return says("settling", `It has not been pending long enough to wake a machine: ${wait}`);
+  }
+  const held = heldCauses(fleet).get(workload);
+  if (held !== undefined) {
+    const next = demand.stopped ? `scale retry ${workload}` : "questions";
+    return says("stopped", `No more machines are woken for ${workload}: ${held}. Next: lightsout ${next}`);
+  }
+  const node = plan.onServing.get(name);
+  const hasRoom = (where: string) => `${where} is awake and has room for it, so it waits for the scheduler`;
+  if (node !== undefined) {
+    return says("has-room", hasRoom(node), { machine: fleet.members.values().find(({ machine }) => machine.node === node)?.name });
+  }
+
+  const target = fleet.members.get(plan.placement.on.get(name) ?? "");
+  const all = othersOf(pod, fleet, plan, target);
+  const others = grouped(all);
+  if (target) {
+    const { bootMs, name: machine, planned, run, state } = target;
+    const more = { machine, why: planned?.why ?? plan.wakes.find((wake) => wake.machine === machine)?.why, others };
+    if (state === "serving") return says("has-room", hasRoom(machine), more);
+    if (!isAwake(target) || !run) return says("chosen", `${machine} is chosen for it, and its wake begins next`, more);
+    const began = `${humanDuration(Math.max(0, fleet.now - Date.parse(run.startedAt)))} ago`;
+    const boot = `A boot takes about ${humanDuration(bootMs)}`;
+    return says("waking", `It waits for ${machine}, whose ${run.function} began ${began} and ${progressOf(run)}. ${boot}`, more);
+  }
+  const blocked = all.find(({ is }) => is === "blocked");
+  if (blocked) return says("blocked", `No machine may be woken for it: ${blocked.machine} ${blocked.why}`, { others });
+  const full = all.filter(({ is }) => is === "full").map(({ machine }) => machine);
+  if (full.length > 0) return says("full", `No sleeper is left for it: it fits only on ${listed(full)}`, { others });
+  return says("nothing-fits", "It fits on no machine of the pools that scale", { others });
+}
+
+/** What a run does or waits for, as the end of a sentence. */
+export function progressOf(run: RunSummary): string {
+  if (waitsForPerson(run)) return `waits for a person (lightsout show ${run.run})`;
+  return run.guard === undefined && run.step !== undefined ? `is at the step "${run.step}"` : `waits (${run.reason})`;
+}
+
+/** Why a machine takes no pods although it does not sleep. */
+export const whyAway = ({ node, restricted, run }: Member): string =>
+  restricted ??
+  (run && `${run.function} ${progressOf(run)}`) ??
+  (node ? `its Node is ${node.ready ? "cordoned" : "not Ready"}` : "it has no Node");
+
+function othersOf(pod: PendingPod, { members, now }: Fleet, { placement, placing, vetoed }: Plan, target: Member | undefined): Other[] {
+  // A machine that already wakes for this pod is compared as the sleeper that it was.
+  const woken = target?.planned?.causes.includes(pod.workload) && target.state !== "asleep" ? asSleeper(target) : [];
+  const compared = whyNotOthers(pod, { ...placing, sleepers: [...placing.sleepers, ...woken] }, placement);
+  const sleepers = new Map(compared.map(({ machine, why }) => [machine, why]));
+  const judge = (member: Member): Omit<Other, "machine"> => {
+    const { learned, name, node, scale, state } = member;
+    const serving = state === "serving" ? node : undefined;
+    const template = serving?.template ?? learned.template ?? node?.template;
+    if (!template) return { why: "has never been seen to serve, so what it offers is unknown" };
+    const misfit = whyNot(pod.shape, template, template.room, placing.selects);
+    if (misfit !== undefined) return { why: `does not fit: ${misfit}` };
+    if (serving) {
+      const hasRoom = whyNot(pod.shape, template, serving.free, placing.selects) === undefined;
+      return { is: "full", why: `is awake, but ${hasRoom ? "the scheduler does not put the pod there" : "other pods use its room"}` };
+    }
+    const forOthers = "fits, but it wakes for other pods";
+    if (isAwake(member)) return { is: "full", why: forOthers };
+    const block = state === "away" ? whyAway(member) : (whyNotWoken(member, now) ?? otherScaler(scale) ?? vetoed.get(name));
+    return block === undefined ? { is: "full", why: sleepers.get(name) ?? forOthers } : { is: "blocked", why: `fits, but ${block}` };
+  };
+  return [...members.values()].filter((one) => one.scale && one !== target).map((one) => ({ machine: one.name, ...judge(one) }));
+}
+
+/** Machines that fit come first. Reasons that differ only in the machine's name or in figures in brackets are one group. */
+function grouped(others: readonly Other[]): WhyPod["others"] {
+  const sorted = others.toSorted((a, b) => Number(!a.is) - Number(!b.is));
+  const general = ({ machine, why }: Other) => why.replace(`but ${machine} `, "but it ").replace(/ \([^()]* against [^()]*\)$/, "");
+  return [...Map.groupBy(sorted, general)].map(([why, same]) => ({
+    machines: same.map(({ machine }) => machine),
+    why: same[0] && same.every((one) => one.why === same[0]?.why) ? same[0].why : why,
+  }));
+}
