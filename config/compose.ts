@@ -21,6 +21,7 @@ import { limited, loadFunctions } from "./functions.ts";
 import { ingressName, openNatsIngress } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { openNetboot } from "./netboot.ts";
+import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openTalos } from "./os.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
@@ -135,6 +136,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
     if (certificate) started(certificate.follow((pair) => http.renew(pair)));
+    if (config.nightwatch) started(await serveNightwatch(config.nightwatch, { operator, listeners, certificate, log }));
     const boot = await netboot.listen((request) => void publishBootRefused(worker.runtime, request));
     if (boot) opened(boot);
     await worker.start();

@@ -93,6 +93,7 @@ pools:
     bootTime: 12m                # time from power on to Ready; large machines take long to check their memory
     # offFor: 30s                # how long a machine stays off, at least, in a power cycle; default 10s
     patience: 15m
+    # scale: { min: 1 }          # so many stay awake; the others sleep until a pod needs them (docs/scaling.md)
     talos:
       schematic:
         customization:

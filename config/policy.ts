@@ -28,7 +28,7 @@ function scaleOf({ min, schedule, ...rest }: ScaleConfig, timezone: string): Sca
       return now - last < milliseconds(one.for) ? one.min : 0;
     };
   });
-  return { ...rest, by: "lightsout", minAt: (now) => Math.max(min, ...minimums.map((at) => at(now))) };
+  return { ...rest, by: rest.by ?? "lightsout", minAt: (now) => Math.max(min, ...minimums.map((at) => at(now))) };
 }
 
 /** The limits above which the network is the likely cause of lost machines. */

@@ -8,6 +8,7 @@ import { http } from "./schema/http.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
+import { type NightwatchConfig, nightwatch } from "./schema/nightwatch.ts";
 import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
@@ -34,6 +35,7 @@ export const writtenConfig = section({
   site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
   http: http.prefault({}).describe("The API."),
+  nightwatch: nightwatch.optional().describe("Serves the HTTP API of nightwatch, so that its clients change only a URL."),
   cluster: section({
     kubeconfig: path.describe("File with the login to the cluster."),
     context: text("the name of a context").optional().describe("Context of the kubeconfig; default: its current context."),
@@ -65,6 +67,7 @@ export interface Config extends Policies {
   readonly site: string;
   readonly store: StoreConfig;
   readonly http: z.output<typeof http>;
+  readonly nightwatch?: NightwatchConfig | undefined;
   readonly cluster?: { readonly kubeconfig: string; readonly context?: string };
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;

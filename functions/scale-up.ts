@@ -12,13 +12,13 @@ export default defineFunction(
     const target = machine ?? pool;
     const requested = target && requestCause(target, named, event.lsactor);
     const cause = requested ?? named;
-    if (requested)
-      await step.run("record the request", () => capacity.request(requested, run, { ...event.data, forMs: milliseconds(lasts) }), {
-        attempts: 6,
-      });
+    const request = { ...event.data, forMs: milliseconds(lasts) };
+    // A plan skips the steps that write, so it works out their results here.
+    const preview = run === "plan" ? await capacity.preview(cause, requested ? request : undefined) : undefined;
+    if (requested) await step.run("record the request", () => capacity.request(requested, run, request), { attempts: 6 });
     if (cause && event.lsactor !== undefined) await step.run("a person asks, so try again", () => capacity.retry(cause));
 
-    const wakes = await step.run("choose machines", () => capacity.reserve(run, cause), { attempts: 6, planned: [] });
+    const wakes = await step.run("choose machines", () => capacity.reserve(run, cause), { attempts: 6, planned: preview?.wakes ?? [] });
     for (const { causes, machine, why } of wakes) {
       const reason = causes.length === 0 ? why : `for ${listed(causes)}: ${why}`;
       await step.emit(wakeStep(machine), wakeRequested, {
@@ -30,7 +30,7 @@ export default defineFunction(
     }
     if (!requested) return wakes.length === 0 ? "no machine needs to wake" : `wakes ${listed(wakes.map(({ machine }) => machine))}`;
 
-    const planned = { isMet: true, text: "planned" };
+    const planned = { isMet: preview?.lacks === undefined, text: preview?.lacks ?? "planned" };
     const outcome = await step.until("the machines serve", () => capacity.outcomeOf(requested), { every: "5s", within: "3h", planned });
     if (outcome?.isMet) return outcome.text;
     throw new RefusedError(outcome?.text ?? "the machines do not serve yet", {

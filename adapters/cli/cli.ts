@@ -5,6 +5,7 @@ import { createClient } from "./client.ts";
 import { approveCommand, questionsCommand } from "./commands/approve.ts";
 import { attentionCommand } from "./commands/attention.ts";
 import { attestCommand } from "./commands/attest.ts";
+import { capacityCommand } from "./commands/capacity.ts";
 import { clusterCommands } from "./commands/cluster.ts";
 import { completionCommands } from "./commands/completion.ts";
 import { configCommand } from "./commands/config.ts";
@@ -25,6 +26,7 @@ import { openapiCommand } from "./commands/openapi.ts";
 import { powerCommand } from "./commands/power.ts";
 import { recoverCommand } from "./commands/recover.ts";
 import { cancelCommand, resumeCommand, runsCommand, showCommand } from "./commands/runs.ts";
+import { scaleCommands } from "./commands/scale.ts";
 import { demoCommand, serveCommand } from "./commands/serve.ts";
 import { shadowCommand } from "./commands/shadow.ts";
 import { snapshotCommands } from "./commands/snapshot.ts";
@@ -57,6 +59,8 @@ const commands = [
   machinesCommand,
   identifyCommand,
   powerCommand,
+  capacityCommand,
+  scaleCommands,
   maintenanceCommands,
   upgradeCommand,
   clusterCommands,

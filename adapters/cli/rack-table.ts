@@ -46,7 +46,7 @@ const wideCells = (machine: MachineRow) => [
   readiness(machine),
   machine.bmc,
   machine.power,
-  machine.want,
+  machine.asleep ? "asleep" : machine.want,
   identityText(machine),
   machine.canProveOff ? "✔" : "✘",
   drillText(machine.drill),
@@ -57,7 +57,8 @@ const wideCells = (machine: MachineRow) => [
 ];
 
 const words: Readonly<Record<string, string>> = { true: "Ready", false: "NotReady", unknown: "Unknown", missing: "no status" };
-const readiness = ({ left, ready }: MachineRow): string => {
+const readiness = ({ asleep, left, powerState, ready }: MachineRow): string => {
+  if (asleep && powerState !== "on") return "asleep";
   const word = words[ready] ?? (ready.startsWith("unknown") ? "?" : ready);
   return left.some((mark) => mark.startsWith("cordon")) ? `${word}, cordoned` : word;
 };

@@ -37,6 +37,10 @@ export function table(heads: readonly string[], rows: readonly (readonly (string
   return [paint("bold", line(heads).trimEnd()), ...cells.map((row) => line(row).trimEnd())];
 }
 
+/** The first `most` lines, and the option that shows the others. */
+export const firstOf = (lines: readonly string[], most: number, option: string): readonly string[] =>
+  lines.length <= most + 1 ? lines : [...lines.slice(0, most), paint("dim", `${lines.length - most} more lines: ${option} shows them`)];
+
 /** A terminal that reports fewer columns does not know its real width. */
 const leastColumns = 40;
 

@@ -5,7 +5,7 @@ import { ProblemError } from "./problem.ts";
 const mostDepth = 64;
 
 /** The body of a request as text; empty if there is none. Throws `LO_HTTP_TOO_LARGE` as soon as the body exceeds `limit` bytes. */
-async function readText(request: Request, limit: number): Promise<string> {
+export async function readText(request: Request, limit: number): Promise<string> {
   const tooLarge = new ProblemError(413, "LO_HTTP_TOO_LARGE", `The body is larger than ${limit} bytes`, {
     hint: "Events contain names and reasons, not files",
   });

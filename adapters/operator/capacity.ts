@@ -24,7 +24,7 @@ interface PoolRow {
   /** Who decides when its machines wake and sleep. */
   readonly by: string;
   readonly size: number;
-  readonly awake: number;
+  readonly awake?: number | undefined;
   readonly asleep: number;
   readonly minimum: number;
 }

@@ -12,6 +12,7 @@ import type {
   StoreHealth,
   Verdict,
 } from "#events";
+import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 
 export type * from "./capacity.ts";
 
@@ -44,6 +45,10 @@ export interface OperatorApi {
   outage(): Promise<Outage>;
   /** Why Lightsout did or did not act on a machine: ledger, holds, incident, recent runs and their verdicts. Throws LO_UNKNOWN_MACHINE. */
   why(machine: string): Promise<Why>;
+  /** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
+  capacity(pool?: string): Promise<CapacityView>;
+  /** Why a machine does or does not wake for a pod, `namespace/name`. Throws LO_UNKNOWN_POD. */
+  whyPod(pod: string): Promise<WhyPod>;
   /** What each function would do for this event now: its steps, every guard's verdict, and why it would stop. Nothing is done or stored. */
   plan(incoming: Incoming): Promise<readonly PlannedRun[]>;
   /** Dead letters, newest first: at most `limit`, and only those whose number is below `before`. */
@@ -105,6 +110,8 @@ export interface Scorecard {
   };
   /** Oldest first. */
   readonly rows: readonly ShadowRow[];
+  /** Absent if no machine would have slept. */
+  readonly sleep?: SleepShadow | undefined;
 }
 
 /** One decision that was not carried out. */
@@ -282,6 +289,8 @@ export interface MachineRow extends Trusted {
   readonly drill?: DrillRow;
   readonly gpus: string;
   readonly want?: string;
+  /** It is off, and whoever needs it may wake it. */
+  readonly asleep?: true;
   /** Every hold on the machine. */
   readonly holds: readonly string[];
   readonly quarantine?: string;

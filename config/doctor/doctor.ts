@@ -14,7 +14,8 @@ import { checkConfig, readConfig } from "./configuration.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
-import { checkServer, findRunning, listenOf, readPins, servesSite } from "./server.ts";
+import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
+import { checkServer, findRunning, listenOf, readPins, readSleepers, servesSite } from "./server.ts";
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
@@ -66,6 +67,9 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   ]);
   const pinned = store.pinned ?? (servesSite(running, config.site) ? await readPins(running, env.LIGHTSOUT_TOKEN) : undefined);
   const storage = await findings("gates", withinMs, () => checkStorage(config, { inventory, nodes: cluster.nodes, pinned: store.pinned }));
+  const runs = servesSite(running, config.site);
+  const asleep = runs && Object.keys(config.scale).length > 0 ? await readSleepers(running, env.LIGHTSOUT_TOKEN) : undefined;
+  const sleepers = findSleepers(config, cluster, asleep);
   const talos = openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
   try {
     return [
@@ -75,11 +79,12 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("store", store.findings),
       ...of("cluster", cluster.findings),
       ...of("storage", storage),
+      ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),
       ...of("talos", talos.findings),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
-      ...(await checkMachines(machines, { pinned, cluster, talos: talos.talos, withinMs, now })).flatMap(({ found, name }) =>
+      ...(await checkMachines(machines, { pinned, cluster, sleepers, talos: talos.talos, withinMs, now })).flatMap(({ found, name }) =>
         of(name, found),
       ),
     ];
@@ -102,6 +107,7 @@ async function checkMachines(
   scene: {
     pinned: ReadonlyMap<string, string> | undefined;
     cluster: ClusterSeen;
+    sleepers: ReadonlyMap<string, Finding>;
     talos: ReturnType<typeof openTalosFor>["talos"];
     withinMs: number;
     now: () => number;
@@ -118,11 +124,12 @@ async function checkMachines(
   const worker = async () => {
     for (let next = waiting.shift(); next; next = waiting.shift()) {
       const [index, machine] = next;
+      const sleeps = scene.sleepers.get(machine.name);
       const [bmc, os] = await Promise.all([
         checkBmc(machine, bmcs).catch((error: unknown) => [broken("BMC", error)]),
-        talos ? checkTalos(machine, talos, withinMs) : [],
+        talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
       ]);
-      results[index] = { name: machine.name, found: [...bmc, ...checkNode(machine, cluster), ...os] };
+      results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os] };
     }
   };
   try {

@@ -2,7 +2,7 @@ import { createServer } from "node:net";
 import { fingerprintOf } from "#adapters/http/certificate.ts";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
-import type { MachineRow } from "#adapters/operator/port.ts";
+import type { CapacityRow, MachineRow } from "#adapters/operator/port.ts";
 import { hasTls, readCertificate } from "../api-certificate.ts";
 import { type Listen, listen } from "../schema/address.ts";
 import type { ApiTls } from "../schema/http.ts";
@@ -75,12 +75,22 @@ const bearer = (token: string | undefined): Record<string, string> =>
  * Reads the certificates that a running Lightsout pinned on first use, by machine. Returns `undefined` if it does not reveal them. Never
  * rejects.
  */
-export async function readPins({ fetch: ask, url }: Running, token: string | undefined): Promise<ReadonlyMap<string, string> | undefined> {
+export async function readPins(running: Running, token: string | undefined): Promise<ReadonlyMap<string, string> | undefined> {
+  const machines = await readMachines<MachineRow>("/v1/machines", running, token);
+  return machines && new Map(machines.flatMap(({ name, pinned }) => (pinned === undefined ? [] : [[name, pinned] as const])));
+}
+
+/** Asks a running Lightsout which machines sleep or wake. Returns `undefined` if it does not say. Never rejects. */
+export async function readSleepers(running: Running, token: string | undefined): Promise<string[] | undefined> {
+  const machines = await readMachines<CapacityRow>("/v1/capacity", running, token);
+  return machines?.flatMap(({ name, state }) => (state === "asleep" || state === "waking" ? name : []));
+}
+
+async function readMachines<Row>(path: string, { fetch: ask, url }: Running, token: string | undefined): Promise<Row[] | undefined> {
   try {
-    const answer = await ask(`${url}/v1/machines`, { headers: bearer(token), signal: AbortSignal.timeout(20_000), redirect: "error" });
-    if (!answer.ok) return undefined;
-    const { machines } = (await answer.json()) as { machines: readonly MachineRow[] };
-    return new Map(machines.flatMap(({ name, pinned }) => (pinned === undefined ? [] : [[name, pinned] as const])));
+    const answer = await ask(url + path, { headers: bearer(token), signal: AbortSignal.timeout(20_000), redirect: "error" });
+    const { machines } = (await answer.json()) as { machines?: Row[] };
+    return answer.ok && Array.isArray(machines) ? machines : undefined;
   } catch {
     return undefined;
   }

@@ -13,6 +13,7 @@ const between = (least: Duration, most: Duration) =>
 
 /** `scale` of a pool. */
 export const scale = section({
+  by: choice(["lightsout", "orders"]).optional().describe("Who decides; with orders, nothing wakes or sleeps by itself."),
   min: count.prefault("0").describe("So many machines stay awake."),
   idle: between("10m", "7d")
     .prefault("10m")

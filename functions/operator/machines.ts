@@ -107,6 +107,7 @@ async function rowOf(
     ...(drill && { drill }),
     gpus: gpus === 0 ? "" : `${node?.gpus.allocatable ?? "?"}/${gpus}`,
     ...(ledger.want && { want: ledger.want }),
+    ...(ledger.asleep && { asleep: true }),
     holds,
     ...(ledger.quarantine && { quarantine: ledger.quarantine.reason }),
     ...(incident?.state === "open" && {

@@ -20,6 +20,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import type { StormLimits } from "../guards/mod.ts";
+import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
 import { createDeadLetters } from "./dead-letters.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { readLosses } from "./losses.ts";
@@ -103,7 +104,9 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     identify: identifyOver(runtime, ports),
     ...createDeadLetters(runtime),
     frozen,
-    shadow: (days) => scorecard(worker, days),
+    shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
+    capacity: (pool) => viewCapacity(runtime, ports, pool),
+    whyPod: (pod) => explainPod(pod, ports),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
     configs,

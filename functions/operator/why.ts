@@ -94,6 +94,7 @@ function answerTo(found: Omit<Why, "answer">, ledger: LedgerEntry, now: number):
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
   if (ledger.quarantine) return `It is quarantined: ${ledger.quarantine.reason}. When it is safe: lightsout release ${found.machine}`;
   if (found.holds.length > 0) return `It is on hold: ${found.holds.join("; ")}`;
+  if (ledger.asleep) return `It sleeps (${ledger.by}: ${ledger.why}). To wake it now: lightsout wake ${found.machine}`;
   if (ledger.want === "off") {
     const { by = "somebody", why = "no reason given" } = ledger;
     return `It is meant to be off (${by}: ${why}). It stays off until somebody runs: lightsout power on ${found.machine}`;

@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { cached } from "../guards/cached.ts";
 import { whyLapsed } from "../guards/drill.ts";
 import { createAges } from "./demands.ts";
-import { type Fleet, isSleep, type Member, neverSleeps, waitsForPerson } from "./fleet.ts";
+import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, waitsForPerson } from "./fleet.ts";
 import { wornBy } from "./records.ts";
 import { cheapestFirst, placeOnServing } from "./up.ts";
 
@@ -54,6 +54,7 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
       drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
       scale?.by === "autoscaler" && "cluster-autoscaler decides when it sleeps",
       member.restricted,
+      scale?.by === "orders" && otherScaler(scale),
       node?.staysAwake && "its Node is annotated scale-down-disabled",
       run && `${run.function} (run ${run.run}) works on it`,
       power?.silent && "its BMC does not answer, so nothing could wake it",

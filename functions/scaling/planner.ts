@@ -1,11 +1,13 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { type EventDefinition, isSameJson, LightsoutError, listed, RefusedError, type RuntimeContext, wakeRequested } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
-import { type Fleet, type FleetSources, isAwake, readFleet, whyNotWoken } from "./fleet.ts";
-import { airingCause, type PlannedWake, type ScaleRecords, withKeptAwake } from "./records.ts";
+import { type Fleet, type FleetSources, isAwake, type Member, readFleet, whyNotWoken } from "./fleet.ts";
+import { airingCause, type Demand, type PlannedWake, type ScaleRecords, withKeptAwake } from "./records.ts";
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
 export interface Planner {
+  /** What an operator's request or retry would wake now, and why that would be too little. Refuses what they refuse, and writes nothing. */
+  preview(cause: string | undefined, request: Request | undefined): Promise<{ readonly wakes: readonly Wake[]; readonly lacks?: string }>;
   /** Records a request as the demand of its cause. Refuses one that no sleeping machine could ever meet. */
   request(cause: string, run: string, request: Request): Promise<void>;
   /** Lets a cause that was stopped wake machines again. */
@@ -59,21 +61,31 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
   };
 
   return {
-    async request(cause, run, { add = 0, forMs, machine, pool: named = "", to }) {
-      const { demands, load, members, now, pools } = await readFleet(sourcesOf());
-      const name = members.get(machine ?? "")?.machine.pool ?? named;
-      const pool = pools.get(name);
-      if (!pool) throw new RefusedError(`pool ${name} does not scale`, { hint: "Write scale: { min: 1 } in that pool of lightsout.yaml" });
-      if (pool.scale.by === "autoscaler") {
-        throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
+    async preview(cause, asked) {
+      const seen = await readFleet(sourcesOf());
+      if (!seen.load) throw unseen();
+      const demands = new Map(seen.demands);
+      const request = cause !== undefined && asked ? requestOf(seen, cause, "plan", asked) : undefined;
+      if (cause !== undefined) {
+        if (!request && !demands.has(cause)) throw noCause(cause);
+        demands.set(cause, { cause, since: seen.now, ...demands.get(cause), ...(request && { request }), stopped: undefined });
       }
-      if (!load) throw unseen();
-      if (!demands.has(cause) && [...demands.values()].filter(({ request }) => request).length >= mostRequests) {
-        throw new RefusedError(`${mostRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
-      }
-      const until = now + forMs;
-      const awake = Math.min(pool.members.length, to ?? pool.members.filter(isAwake).length + add);
-      const request = { run, until, ...(machine === undefined ? { pool: name, awake } : { machine }) };
+      const fleet = { ...seen, demands };
+      const { vetoed, wakes } = planWakes(fleet, seen.load, sourcesOf().ports, cause);
+      const chosen = new Set(wakes.map(({ machine }) => machine));
+      const members = request ? membersFor(request, fleet) : [];
+      const others = members.filter((one) => !isAwake(one) && !chosen.has(one.name));
+      const [awake, wanted] = [members.length - others.length, request ? (request.awake ?? 1) : 0];
+      return {
+        wakes,
+        ...(awake < wanted && { lacks: `only ${awake} of ${wanted} would be awake: ${whyNotAwake(others, vetoed, fleet)}` }),
+      };
+    },
+
+    async request(cause, run, asked) {
+      const fleet = await readFleet(sourcesOf());
+      const request = requestOf(fleet, cause, run, asked);
+      const [{ now }, { machine, until }] = [fleet, request];
       await records.changeDemand(cause, (demand) => (demand?.request?.run === run ? demand : { cause, since: now, ...demand, request }));
       if (machine !== undefined) await records.learn(machine, (learned) => withKeptAwake(learned, { until, why: `${cause} needs it` }));
     },
@@ -81,7 +93,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     retry: (cause) =>
       records.changeDemand(cause, (demand) => {
         if (demand) return { ...demand, failed: undefined, stopped: undefined };
-        throw new RefusedError(`no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
+        throw noCause(cause);
       }),
 
     async reserve(run, only) {
@@ -126,21 +138,47 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
       const { request } = (await records.demand(cause)) ?? {};
       if (!request) return { isMet: true, text: "the request has ended" };
       if (!fleet.load || !fleet.demands.has(cause)) return undefined;
-      const { awake = 1, machine, pool, until } = request;
-      const members = [...fleet.members.values()].filter((member) => member.name === machine || member.machine.pool === pool);
+      const { awake = 1, until } = request;
+      const members = membersFor(request, fleet);
       const serving = members.filter(({ state }) => state === "serving").map(({ name }) => name);
       if (awake === 0) return { isMet: true, text: `${cause} keeps no machine awake any more` };
       if (serving.length >= awake)
         return { isMet: true, text: `awake: ${listed(serving)}. The request lasts until ${new Date(until).toISOString()}` };
       const { vetoed, wakes } = planWakes(fleet, fleet.load, sourcesOf().ports, cause);
       if (wakes.length > 0 || members.filter(isAwake).length > serving.length) return undefined;
-      const others = members
-        .filter(({ state }) => state !== "serving")
-        .map((one) => `${one.name} (${whyNotWoken(one, fleet.now) ?? vetoed.get(one.name) ?? "it does not sleep, and takes no pods"})`);
-      return { isMet: false, text: `only ${serving.length} of ${awake} are awake: ${heldCauses(fleet).get(cause) ?? listed(others)}` };
+      const others = members.filter(({ state }) => state !== "serving");
+      const why = heldCauses(fleet).get(cause) ?? whyNotAwake(others, vetoed, fleet);
+      return { isMet: false, text: `only ${serving.length} of ${awake} are awake: ${why}` };
     },
   };
 }
+
+type Recorded = NonNullable<Demand["request"]>;
+
+function requestOf({ demands, load, members, now, pools }: Fleet, cause: string, run: string, asked: Request): Recorded {
+  const { add = 0, forMs, machine, pool: named = "", to } = asked;
+  const name = members.get(machine ?? "")?.machine.pool ?? named;
+  const pool = pools.get(name);
+  if (!pool) throw new RefusedError(`pool ${name} does not scale`, { hint: "Write scale: { min: 1 } in that pool of lightsout.yaml" });
+  if (pool.scale.by === "autoscaler") {
+    throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
+  }
+  if (!load) throw unseen();
+  if (!demands.has(cause) && [...demands.values()].filter(({ request }) => request).length >= mostRequests) {
+    throw new RefusedError(`${mostRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
+  }
+  const until = now + forMs;
+  const awake = Math.min(pool.members.length, to ?? pool.members.filter(isAwake).length + add);
+  return { run, until, ...(machine === undefined ? { pool: name, awake } : { machine }) };
+}
+
+const membersFor = ({ machine, pool }: Recorded, { members }: Fleet) =>
+  [...members.values()].filter((member) => member.name === machine || member.machine.pool === pool);
+
+const whyNotAwake = (members: readonly Member[], vetoed: ReadonlyMap<string, string>, { now }: Fleet) =>
+  listed(members.map((one) => `${one.name} (${whyNotWoken(one, now) ?? vetoed.get(one.name) ?? "it does not sleep, and takes no pods"})`));
+
+const noCause = (cause: string) => new RefusedError(`no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
 
 const unseen = () =>
   new LightsoutError("LO_CAPACITY_UNKNOWN", "the cluster's pods and Nodes cannot be read, so nothing can be planned", {

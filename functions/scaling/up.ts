@@ -142,7 +142,7 @@ export function placeOnServing(
 
 /** When a sleeper is woken so that its certificates are renewed. */
 export const airingAt = ({ entry, learned: { sleep }, scale }: Member): number =>
-  entry.asleep && sleep && scale ? sleep.at + milliseconds(scale.airing) : Number.POSITIVE_INFINITY;
+  entry.asleep && sleep && scale && scale.by !== "orders" ? sleep.at + milliseconds(scale.airing) : Number.POSITIVE_INFINITY;
 
 /** A Node that was not deleted stays Ready for about a minute after its machine's shutdown. */
 const staysReadyMs = 5 * 60_000;

@@ -24,7 +24,7 @@ test("every answer of a running Lightsout matches its OpenAPI document", { timeo
   expect(await send("POST", "/v1/events", { type: "power-cycle", data: { machine: "nobody" } })).toBe(404);
   expect(await send("POST", `/v1/runs/${summary.run}/cancel`)).toBe(409);
   for (const { method, path } of referee.routes.filter((route) => route.method === "GET")) {
-    const asked = path.replace("{name}", "gpu").replace("{id}", summary.run);
+    const asked = path.replace("{name}", "gpu").replace("{namespace}/{pod}", "ml/train").replace("{id}", summary.run);
     // Parts that are not configured are refused, and the missing Talos does not answer. Both answers are documented.
     expect([200, 409, 502], asked).toContain(await send(method, asked));
   }

@@ -1,4 +1,5 @@
 import { Argument, type Command, type Option } from "commander";
+import type { CapacityView } from "#adapters/operator/port.ts";
 import { readInventory } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
@@ -77,6 +78,10 @@ const optionsOf = (command: Command): readonly Option[] => [...command.options, 
 
 /** Returns the names that an option or an argument accepts. Returns none if the server does not answer. */
 async function names(what: string, shell: Shell): Promise<readonly string[]> {
+  if (what === "cause") {
+    const view = await shell.client.get<CapacityView>("/v1/capacity").catch(() => undefined);
+    return view?.causes.flatMap(({ cause, state }) => (state === "stopped" ? cause : [])) ?? [];
+  }
   const kinds = (["machine", "pool", "rack"] as const).filter((kind) => what.includes(kind));
   if (kinds.length === 0) return [];
   const machines = await readInventory(shell).catch(() => []);

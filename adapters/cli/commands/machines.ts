@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import { type AttentionEntry, humanDuration } from "#events";
 import { segment } from "../client.ts";
-import { Failure } from "../failure.ts";
+import { poll } from "../poll.ts";
 import { rackLines } from "../rack-table.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -20,15 +20,13 @@ interface Given {
 
 const columnsHelp = `
 Columns:
-  NODE      whether Kubernetes reports it Ready, and whether a run has left it cordoned
+  NODE      whether Kubernetes reports it Ready, and whether a run has left it cordoned; asleep: see lightsout capacity
   POWER     as its BMC last reported it; Lightsout asks every BMC once a minute
   IDENTITY  how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
   OFF?      whether its BMC can prove that it is off; without that it is never fenced
   DRILL     when it last passed a drill; lapsed: the machine, its BMC's firmware or its address has changed since
   TRUST     the level in force, and the level that was set if that is higher`;
 
-/** How often `--watch` reads the machines. */
-const watchMs = 2000;
 /** Readings that are older than this are pointed out. */
 const oldMs = 3 * 60_000;
 
@@ -74,25 +72,17 @@ function ageLines({ now, readAt }: MachineList): string[] {
   return age < oldMs ? [] : [paint("yellow", `The BMCs were last asked ${humanDuration(age)} ago`)];
 }
 
-/** Prints each machine that changes, until the program is ended. Continues after a restart of the server. */
+/** Prints each machine that changes, until the program is ended. */
 async function printChanges(
   shell: Shell,
   machines: readonly MachineRow[],
   read: () => Promise<readonly MachineRow[]>,
   wide: boolean,
-): Promise<never> {
+): Promise<void> {
   const textOf = (machine: MachineRow) => JSON.stringify(shell.json ? machine : rackLines([machine], { wide }));
   const shown = new Map(machines.map((machine) => [machine.name, textOf(machine)]));
-  let reachable = true;
-  for (;;) {
-    await shell.clock.sleep(watchMs);
-    const now = await read().catch((error: unknown) => {
-      if (!(error instanceof Failure) || error.exit !== "unreachable") throw error;
-      if (reachable) shell.hooks.err(`${error.message}; trying again`);
-    });
-    if (now && !reachable) shell.hooks.err("Lightsout answers again");
-    reachable = now !== undefined;
-    const changed = (now ?? []).filter((machine) => shown.get(machine.name) !== textOf(machine));
+for await (const now of poll(shell, read)) {
+const changed = now.filter((machine) => shown.get(machine.name) !== textOf(machine));
     for (const machine of changed) shown.set(machine.name, textOf(machine));
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));
     else if (changed.length > 0) shell.say("", ...rackLines(changed, { wide, columns: shell.columns }));

@@ -1,9 +1,10 @@
 import type { Command } from "commander";
-import type { Scorecard, ShadowRow } from "#adapters/operator/port.ts";
+import type { Scorecard, ShadowRow, SleepShadow } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
-import { paint } from "../text.ts";
+import { firstOf, paint, table } from "../text.ts";
+import { savingText } from "./capacity.ts";
 
 /** `shadow`: shows what Lightsout would have done where its trust is `observe`. */
 export function shadowCommand(program: Command, shell: Shell): void {
@@ -16,15 +17,15 @@ export function shadowCommand(program: Command, shell: Shell): void {
         if (!/^\d{1,2}$/.test(days) || Number(days) < 1)
           throw new Failure("usage", `"${days}" is not a number of days`, { hint: "Write 1 to 90" });
         const card = await shell.client.get<Scorecard>(`/v1/shadow?days=${days}`);
-        shell.show(card, () => [summary(card), ...card.rows.map(line)]);
+        shell.show(card, () => [summary(card), ...card.rows.map(line), ...(card.sleep ? sleepLines(card.sleep) : [])]);
         return "ok";
       }),
     );
 }
 
-function summary({ days, rows, totals }: Scorecard): string {
+function summary({ days, rows, sleep, totals }: Scorecard): string {
   const { decided, cameBackAlone, heldBack, switchedLater, open } = totals;
-  if (decided === 0) return `${days} days: nothing would have been done`;
+  if (decided === 0) return `${days} days: nothing ${sleep ? "but sleep " : ""}would have been done`;
   const what = rows.every((row) => row.function === "node-lost") ? "fenced" : "acted on";
   const parts = [
     `${decided} would have been ${what}`,
@@ -42,4 +43,21 @@ function line({ at, machine, function: name, heldBackBy, would, then, afterMs }:
   const after = afterMs === undefined ? "" : ` after ${humanDuration(afterMs)}`;
   const held = heldBackBy.length === 0 ? "" : `; stopped by ${heldBackBy.join(", ")} at any trust level`;
   return `${at}  ${machine}  ${name}: ${would}${held}; ${ends[then]}${after}`;
+}
+
+function sleepLines({ machines, saved, waits }: SleepShadow): string[] {
+  const slept = machines
+    .toSorted((a, b) => b.asleepMs - a.asleepMs)
+    .map((one) => [one.machine, `${one.sleeps}`, humanDuration(one.asleepMs), one.saved && savingText(one.saved)]);
+  const waited = waits.toReversed().map(({ at, machine, pod, waitMs }) => [pod, humanDuration(waitMs), machine, at]);
+  const unknown = "What sleep would have saved is unknown: it needs watts: in lightsout.yaml, and BMCs that measure";
+  return [
+    "",
+    paint("bold", saved ? `Sleep would have saved ${savingText(saved)}` : unknown),
+    ...firstOf(table(["MACHINE", "SLEEPS", "ASLEEP", "SAVED"], slept), 20, "--json"),
+    "",
+    ...(waits.length === 0
+      ? ["No pod would have waited"]
+      : firstOf(table(["POD", "WOULD HAVE WAITED", "FOR", "AT"], waited), 20, "--json")),
+  ];
 }

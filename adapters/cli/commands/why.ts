@@ -1,20 +1,23 @@
 import type { Command } from "commander";
-import type { DrillRow, Why, WhyRun } from "#adapters/operator/port.ts";
-import { humanDuration } from "#events";
+import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
+import { humanDuration, listed } from "#events";
 import { segment } from "../client.ts";
+import { Failure } from "../failure.ts";
 import { summaryLine, timeText, trustLine, verdictText } from "../journal.ts";
 import type { Shell } from "../shell.ts";
-import { paint } from "../text.ts";
+import { firstOf, paint, wrapped } from "../text.ts";
 import { attentionLines } from "./attention.ts";
 
 /** `why`: explains why Lightsout did, or did not, act on a machine. */
 export function whyCommand(program: Command, shell: Shell): void {
   program
     .command("why")
-    .description("explain why Lightsout did, or did not, act on a machine")
-    .argument("<machine>")
+    .description("explain why Lightsout did, or did not, act on a machine; `why pod <namespace>/<name>`: what a pending pod waits for")
+    .argument("<machine>", "or the word pod")
+    .argument("[pod]", "after the word pod: <namespace>/<name>")
     .action(
-      shell.action(async (machine: string) => {
+      shell.action(async (machine: string, pod: string | undefined) => {
+        if (pod !== undefined) return explainPod(shell, machine, pod);
         const why = await shell.client.get<Why>(`/v1/machines/${segment(machine)}/why`);
         shell.show(why, () => lines(why, { now: Date.parse(why.now), columns: shell.columns }));
         return "ok";
@@ -22,9 +25,29 @@ export function whyCommand(program: Command, shell: Shell): void {
     );
 }
 
+async function explainPod(shell: Shell, word: string, pod: string): Promise<"ok"> {
+  if (word !== "pod" || !/^\w[^/]*\/\w[^/]*$/.test(pod)) {
+    throw new Failure("usage", `"${word} ${pod}" is neither one machine nor a pod`, {
+      hint: "Write lightsout why <machine>, or lightsout why pod <namespace>/<name>",
+    });
+  }
+  const found = await shell.client.get<WhyPod>(`/v1/pods/${pod.split("/").map(segment).join("/")}/why`);
+  const { answer, machine, others, why } = found;
+  const reasons = [
+    ...(why === undefined ? [] : [`  ✔ ${machine}: ${why}`]),
+    ...others.map((one) => `  ✘ ${listed(one.machines)}: ${one.why}`),
+  ];
+  const folded = reasons.flatMap((line) => wrapped(line, { columns: shell.columns, indent: 4 }));
+  shell.show(found, () => [paint("bold", answer), ...firstOf(folded, 30, "--json")]);
+  return "ok";
+}
+
 function lines(why: Why, { columns, now }: { readonly columns: number; readonly now: number }): string[] {
   const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, refusedBoots, runs, silent, ...trusted } = why;
-  const wanted = ledger.want === undefined ? "not set" : `${ledger.want} (${ledger.why ?? "no reason"}, by ${ledger.by ?? "unknown"})`;
+  const wanted =
+    ledger.want === undefined
+      ? "not set"
+      : `${ledger.asleep ? "asleep" : ledger.want} (${ledger.why ?? "no reason"}, by ${ledger.by ?? "unknown"})`;
   const refusals = refusedBoots.map(({ address, at, why }) => `  boot refused ${timeText(Date.parse(at), now)} to ${address}: ${why}`);
   return [
     // `answer` repeats the first attention entry, so it is printed only if there are no entries.

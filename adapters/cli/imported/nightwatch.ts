@@ -23,7 +23,7 @@ function drivenAs({ plain, type }: ImportedNode["bmc"]): { readonly kind: BmcKin
 /** What Nightwatch's other keys mean for Lightsout. */
 const meanings: Readonly<Record<string, string>> = {
   elastic_eligible: "Lightsout does not switch idle machines off; `lightsout power off` drains and shuts down as drain-shutdown did",
-  wake_policy: "Lightsout does not wake machines by itself; `lightsout power on` switches one on and checks it",
+  wake_policy: "write scale: in the pool, so that its machines sleep and wake (docs/scaling.md)",
   labels: "Nightwatch uses them only as a description; write the labels that the Node should have in talos.labels",
   iscsi_initiator_addr: "write it in storage.addresses, and the login to TrueNAS in storage.truenas",
   ceph_client_addr: "Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone",

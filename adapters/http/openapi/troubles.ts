@@ -5,6 +5,10 @@ export type Codes = Readonly<Record<number, readonly string[]>>;
 export const troubles = {
   /** It names a machine. */
   machine: { 404: ["LO_UNKNOWN_MACHINE"] },
+  /** It names a pool that scales. */
+  pool: { 404: ["LO_UNKNOWN_POOL"] },
+  /** It names a pod. */
+  pod: { 404: ["LO_UNKNOWN_POD"] },
   /** It names a run, or the beginning of its id. */
   run: { 404: ["LO_UNKNOWN_RUN"], 409: ["LO_RUN_AMBIGUOUS"] },
   /** It changes a run, which must not have ended and must be at the step that the request names. */

@@ -1,6 +1,7 @@
 import type { Route } from "../route.ts";
 import { attentionRoutes, questionRoutes } from "./attention.ts";
 import { attestationRoutes } from "./attestation.ts";
+import { capacityRoutes } from "./capacity.ts";
 import { configRoutes } from "./config.ts";
 import { deadRoutes, eventRoutes } from "./events.ts";
 import { freezeRoutes } from "./freeze.ts";
@@ -22,6 +23,7 @@ export const routes: readonly Route[] = [
   ...attentionRoutes,
   ...questionRoutes,
   ...machineRoutes,
+  ...capacityRoutes,
   ...recoverRoutes,
   ...identifyRoutes,
   ...attestationRoutes,

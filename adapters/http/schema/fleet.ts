@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { Accepted, AttentionEntry } from "#events";
 import type { ArmRow, DeadLetter, Health, Hold, MachineProblems, Outage, Question, Scorecard, Snapshot } from "../../operator/port.ts";
+import { sleepShadow } from "./capacity.ts";
 import { component } from "./component.ts";
 import { moment, verdict } from "./run.ts";
 
@@ -114,6 +115,7 @@ export const scorecard = component<Scorecard>()(
   z
     .strictObject({
       days: z.int(),
+      sleep: sleepShadow.exactOptional(),
       totals: z.strictObject({ decided: z.int(), cameBackAlone: z.int(), switchedLater: z.int(), heldBack: z.int(), open: z.int() }),
       rows: z
         .array(

@@ -70,6 +70,7 @@ export const machineRow = component<MachineRow>()(
       drill: drill.exactOptional(),
       gpus: z.string(),
       want: z.string().exactOptional(),
+      asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
       holds: z.array(z.string()).describe("all holds on it"),
       quarantine: z.string().exactOptional(),
       incident: z.string().exactOptional(),

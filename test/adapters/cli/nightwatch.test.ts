@@ -95,7 +95,7 @@ it("prints a valid section for lightsout.yaml, and what a person must add", asyn
     # node-3: the connection to its BMC has no TLS, so others on the network can read its password
     # elastic_eligible of node-1, node-2 is left out: Lightsout does not switch idle machines off; \`lightsout power off\` drains and shuts down as drain-shutdown did
     # iscsi_initiator_addr of node-1, node-2 is left out: write it in storage.addresses, and the login to TrueNAS in storage.truenas
-    # wake_policy of node-1 is left out: Lightsout does not wake machines by itself; \`lightsout power on\` switches one on and checks it
+    # wake_policy of node-1 is left out: write scale: in the pool, so that its machines sleep and wake (docs/scaling.md)
     # labels of node-1 is left out: Nightwatch uses them only as a description; write the labels that the Node should have in talos.labels
     # ceph_client_addr of node-2 is left out: Lightsout does not ask Ceph for watchers of RBD images; it waits until volume attachments are gone
     # bmc.password of node-3 is left out: Lightsout does not know this key

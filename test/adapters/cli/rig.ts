@@ -1,6 +1,7 @@
 import { afterEach } from "vitest";
 import { type CliHooks, createCli, printable } from "#adapters/cli/mod.ts";
 import { type AppOptions, createApp, type Served, serveHttp } from "#adapters/http/mod.ts";
+import type { OperatorApi } from "#adapters/operator/port.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 
@@ -16,10 +17,12 @@ export interface Ran {
   readonly err: string;
 }
 
-/** A command line over a real server that serves a fake operator. Whoever answers is the person at the terminal. */
-export async function createRig(options: { app?: Partial<AppOptions>; hooks?: Partial<CliHooks>; answers?: readonly string[] } = {}) {
+/** A command line over a real server that serves a fake operator, or `real`. Whoever answers is the person at the terminal. */
+export async function createRig(
+  options: { real?: OperatorApi; app?: Partial<AppOptions>; hooks?: Partial<CliHooks>; answers?: readonly string[] } = {},
+) {
   const operator = createFakeOperator();
-  const served = await serveHttp(createApp(operator, { tokens: [], ...options.app }), { listen: "127.0.0.1:0" });
+  const served = await serveHttp(createApp(options.real ?? operator, { tokens: [], ...options.app }), { listen: "127.0.0.1:0" });
   open.push(served);
   const asked: string[] = [];
   const answers = options.answers === undefined ? undefined : [...options.answers];

@@ -216,6 +216,8 @@ export function createFakeOperator(): FakeOperator {
       { name: "lab-1.db", bytes: 4096, sha256: "0".repeat(64), at: "2026-01-01T00:00:00.000Z", where: "/srv/etcd/lab-1.db" },
     ],
     frozen: async () => state.frozen,
+    capacity: async () => ({ now: new Date(at).toISOString(), pools: [], machines: [], causes: [], watts: { unmeasured: 0 }, ups: [] }),
+    whyPod: async (pod) => ({ pod, reason: "unwatched", answer: "No pool scales", others: [] }),
     async shadow(days) {
       return { days, totals: { decided: 0, cameBackAlone: 0, switchedLater: 0, heldBack: 0, open: 0 }, rows: [] };
     },

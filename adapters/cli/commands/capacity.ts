@@ -1,0 +1,126 @@
+import type { Command } from "commander";
+import type { CapacityRow, CapacityView, Saving, UpsRow } from "#adapters/operator/port.ts";
+import { humanDuration } from "#events";
+import { segment } from "../client.ts";
+import { poll } from "../poll.ts";
+import type { Shell } from "../shell.ts";
+import { firstOf, paint, table } from "../text.ts";
+
+type Given = { readonly pool?: string; readonly all?: boolean; readonly watch?: boolean };
+
+/** More machines than this are grouped, and longer tables are cut. */
+const mostRows = 30;
+
+/** `capacity`: shows who sleeps, why, and what comes next. */
+export function capacityCommand(program: Command, shell: Shell): void {
+  program
+    .command("capacity")
+    .description("show who sleeps, why, and what comes next; with watts, savings and batteries")
+    .option("--pool <pool>", "only this pool")
+    .option("--all", `a line for each machine and cause, also if there are more than ${mostRows}`)
+    .option("--watch", "keep running, and print it again when a machine, a cause or a UPS changes its state")
+    .action(
+      shell.action(async ({ all, pool, watch }: Given) => {
+        const read = () => shell.client.get<CapacityView>(`/v1/capacity${pool === undefined ? "" : `?pool=${segment(pool)}`}`);
+        const most = all ? Number.POSITIVE_INFINITY : mostRows;
+        let shown = await read();
+        shell.show(shown, () => linesOf(shown, most));
+        for await (const view of watch ? poll(shell, read) : []) {
+          if (statesOf(view) === statesOf(shown)) continue;
+          shown = view;
+          if (shell.json) shell.hooks.out(JSON.stringify(view));
+          else shell.say("", paint("dim", view.now), ...linesOf(view, most));
+        }
+        return "ok";
+      }),
+    );
+}
+
+/** Leaves out the figures that change all the time. */
+const statesOf = (view: CapacityView) =>
+  JSON.stringify(view, (key, value) => (["now", "watts", "saved", "charge", "runtimeMs"].includes(key) ? undefined : value));
+
+const joined = (parts: readonly (string | false | 0 | undefined)[], by = ", ") => parts.filter(Boolean).join(by);
+const wattsText = (watts: number | undefined) => (watts === undefined ? undefined : `${Math.round(watts).toLocaleString("en")} W`);
+
+/** Such as `12.4 kWh, worth 3.35`. The price has no currency. */
+export const savingText = ({ kWh, money }: Saving): string =>
+  joined([
+    `${kWh.toLocaleString("en", { maximumFractionDigits: kWh < 1 ? 3 : 1 })} kWh`,
+    money !== undefined && `worth ${money.toFixed(2)}`,
+  ]);
+
+function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: CapacityView, most: number): string[] {
+  const between = (from: string | undefined, to: string | undefined) =>
+    from && to && humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
+  const section = (heads: readonly string[], rows: readonly (string | undefined)[][]) =>
+    rows.length === 0 ? [] : ["", ...firstOf(table(heads, rows), most + 1, "--all")];
+  const drawn = joined([
+    watts.now && `${wattsText(watts.now)} now${watts.unmeasured > 0 ? ` (and ${watts.unmeasured} not measured)` : ""}`,
+    watts.most && `up to ${wattsText(watts.most)}`,
+    watts.limit && `limit ${wattsText(watts.limit)}`,
+    watts.perRack && `${wattsText(watts.perRack)} per rack`,
+  ]);
+  const figures = [drawn && `Draw: ${drawn}`, saved && `Saved by sleep: ${savingText(saved)}`, ...ups.map(upsLine)].flatMap(
+    (line) => line || [],
+  );
+  return [
+    ...(halted === undefined ? [] : [paint("red", halted)]),
+    ...(pools.length === 0 ? ["No pool scales. To let idle machines sleep, write scale: { min: 1 } in a pool of lightsout.yaml"] : []),
+    ...pools.map(({ asleep, awake = "?", by, minimum, name, size }) =>
+      paint(
+        "bold",
+        joined([`Pool ${name}: ${awake} of ${size} awake, ${asleep} asleep, minimum ${minimum}`, by !== "lightsout" && `scaled by ${by}`]),
+      ),
+    ),
+    ...section(
+      ["MACHINE", "POOL", "STATE", "FOR", "DRAW", "WHY", "NEXT"],
+      (machines.length > most ? grouped(machines) : machines).map(({ airsAt, name, next, pool, since, sleepsAt, state, watts, why }) => [
+        ...[name, pools.length === 1 ? undefined : pool, state, between(since, now), wattsText(watts), why],
+        joined(
+          [
+            next,
+            sleepsAt && `sleeps in ${between(now, sleepsAt)}`,
+            airsAt && `airing ${airsAt > now ? `on ${airsAt.slice(0, 10)}` : "is due"}`,
+          ],
+          "; ",
+        ),
+      ]),
+    ),
+    ...section(
+      ["CAUSE", "STATE", "FOR", "ENDS IN", "DETAIL"],
+      causes.map(({ cause, detail, since, state, until }) => [cause, state, between(since, now), between(now, until), detail]),
+    ),
+    ...(figures.length === 0 ? [] : ["", ...figures]),
+  ];
+}
+
+/** One row for the machines of a pool with the same state and future. The largest groups come first. */
+function grouped(machines: readonly CapacityRow[]): CapacityRow[] {
+  const nextOf = ({ name, next, sleepsAt }: CapacityRow) => (sleepsAt ? "idle, so they will sleep" : next?.replaceAll(name, "<machine>"));
+  const groups = [...Map.groupBy(machines, (one) => `${one.pool} ${one.state} ${nextOf(one)}`).values()];
+  return groups
+    .toSorted((a, b) => b.length - a.length)
+    .flatMap(([first, ...rest]) => {
+      if (!first || rest.length === 0) return first ?? [];
+      const { name, pool, state, why } = first;
+      return {
+        name: `${name} and ${rest.length} more`,
+        pool,
+        state,
+        why: rest.every((one) => one.why === why) ? why : undefined,
+        next: nextOf(first),
+      };
+    });
+}
+
+function upsLine({ charge, name, on, runtimeMs, watts, why }: UpsRow): string {
+  const line = joined([
+    `UPS ${name}: ${on === "unknown" ? on : `on ${on}`}`,
+    why,
+    charge !== undefined && `${charge} % charged`,
+    runtimeMs !== undefined && `lasts ${humanDuration(runtimeMs)}`,
+    wattsText(watts),
+  ]);
+  return on === "mains" ? line : paint("red", line);
+}

@@ -1,0 +1,47 @@
+import type { Command } from "commander";
+import { scaleUpRequested, sleepRequested, wakeRequested } from "#events";
+import { Failure } from "../failure.ts";
+import { type Choosing, choosingOptions, type Sending, send, sendingOptions, sendToEach } from "../orders.ts";
+import type { Shell } from "../shell.ts";
+
+type Given = Sending & Choosing & { readonly for?: string; readonly drain?: boolean };
+
+/** `wake`, `sleep` and `scale`: orders for the pools that scale. */
+export function scaleCommands(program: Command, shell: Shell): void {
+  const order = (what: string, type: string, description: string) =>
+    choosingOptions(sendingOptions(program.command(what).description(description)))
+      .argument("[machines...]", "several are done one at a time, until one fails")
+      .action(
+        shell.action((names: readonly string[], { drain, for: lasts, ...given }: Given) =>
+          sendToEach(shell, names, { what, type, data: { drain, for: lasts } }, given),
+        ),
+      );
+  const wake = order("wake", wakeRequested.type, "wake sleeping machines; they sleep again when they are idle");
+  wake.option("--for <duration>", "keep them awake at least this long, such as 8h; at most 7d");
+  const sleep = order("sleep", sleepRequested.type, "put empty machines to sleep; whoever needs them may wake them");
+  sleep.option("--drain", "evict their pods first");
+
+  const { type } = scaleUpRequested;
+  const scale = program.command("scale").description("ask for awake machines, and let Lightsout choose them");
+  sendingOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
+    .argument("<pool>")
+    .argument("<count>", "+2: two more than now; 3: at least three; 0: end your request")
+    .option("--for <duration>", "how long the request lasts, at most 7d (default 1h)")
+    .action(
+      shell.action(async (pool: string, count: string, { for: lasts, ...given }: Given) =>
+        send(shell, `scale pool ${pool} ${count}`, { type, data: { pool, ...readCount(count, pool), for: lasts } }, given),
+      ),
+    );
+  sendingOptions(scale.command("retry").description("let a cause that was stopped wake machines again"))
+    .argument("<cause>", "as `lightsout capacity` lists it")
+    .action(shell.action((cause: string, given: Sending) => send(shell, `scale retry ${cause}`, { type, data: { cause } }, given)));
+}
+
+function readCount(count: string, pool: string): { add: number } | { to: number } {
+  if (/^\+[1-9]\d*$/.test(count)) return { add: Number(count) };
+  if (/^\d+$/.test(count)) return { to: Number(count) };
+  if (!/^-\d+$/.test(count)) throw new Failure("usage", `"${count}" is not a number of machines`, { hint: "Write it like +2, 3 or 0" });
+  throw new Failure("usage", "A request only keeps machines awake; idle machines sleep by themselves", {
+    hint: `To end your request: lightsout scale pool ${pool} 0. To put one to sleep now: lightsout sleep <machine> --drain`,
+  });
+}

@@ -1,0 +1,43 @@
+import { z } from "zod";
+import { ProblemError } from "../problem.ts";
+import { answer, answerList, type Route, route } from "../route.ts";
+import { capacityView, whyPod } from "../schema/capacity.ts";
+
+const name = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,252}$/);
+const podPath = z.strictObject({ namespace: name, pod: name });
+
+/** Machines on demand. Wakes, sleeps and requests are sent as events. */
+export const capacityRoutes: readonly Route[] = [
+  route({
+    id: "showCapacity",
+    tag: "fleet",
+    method: "GET",
+    path: "/v1/capacity",
+    needs: "viewer",
+    summary: "who sleeps, why, and what comes next; causes, watts, savings and batteries",
+    query: z.strictObject({ pool: z.string().optional() }),
+    answers: { 200: capacityView },
+    troubles: ["pool"],
+    async handle({ operator, query }) {
+      const { machines, ...rest } = await operator.capacity(query.pool);
+      return answerList("machines", machines, rest);
+    },
+  }),
+  route({
+    id: "explainPod",
+    tag: "fleet",
+    method: "GET",
+    path: "/v1/pods/:namespace/:pod/why",
+    needs: "viewer",
+    summary: "why a machine does or does not wake for it",
+    params: podPath,
+    answers: { 200: whyPod },
+    troubles: ["pod", "cluster"],
+    async handle({ operator, param }) {
+      const [namespace, pod] = [param("namespace"), param("pod")];
+      // Both become parts of a path of the cluster's API.
+      if (podPath.safeParse({ namespace, pod }).success) return answer(await operator.whyPod(`${namespace}/${pod}`));
+      throw new ProblemError(404, "LO_UNKNOWN_POD", `"${namespace}/${pod}" is not the name of a pod`, { hint: "kubectl get pods -A" });
+    },
+  }),
+];

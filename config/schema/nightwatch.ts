@@ -1,0 +1,18 @@
+import type { z } from "zod";
+import { isLoopback } from "#adapters/http/loopback.ts";
+import { duration, flag, secret, section } from "#adapters/values.ts";
+import { listen } from "./address.ts";
+
+/** `nightwatch`: the listener for the clients of nightwatch. */
+export const nightwatch = section({
+  listen: listen.prefault("127.0.0.1:8080").describe("Host and port."),
+  token: secret.describe("The bearer token that the clients send; it is valid only here."),
+  tls: flag.optional().describe("Whether to use the certificate of the API, or plain HTTP as nightwatch does; required beyond loopback."),
+  awakeFor: duration("7d").prefault("12h").describe("How long a machine that was woken here does not fall asleep by itself."),
+}).refine((given) => given.tls !== undefined || isLoopback(given.listen.host), {
+  path: ["listen"],
+  message: "This is reachable from other hosts, which can read the token unless it is encrypted",
+  params: { fix: "Write tls: true to use the certificate of the API, or tls: false for plain HTTP as with nightwatch" },
+});
+
+export type NightwatchConfig = z.output<typeof nightwatch>;

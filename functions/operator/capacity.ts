@@ -1,0 +1,160 @@
+import type { CapacityRow, CapacityView, CauseRow, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
+import { LightsoutError, listed, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { mostOf } from "../rules/watts.ts";
+import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../scaling/fleet.ts";
+import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../scaling/records.ts";
+import { airingAt, cheapestFirst, heldCauses, planWakes } from "../scaling/up.ts";
+import { progressOf, whyAway, whyPod } from "../scaling/why-pod.ts";
+import { upsSeen } from "../ups/supplies.ts";
+
+const unread = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps. Next: lightsout doctor";
+const iso = (at: number) => new Date(at).toISOString();
+const timeOf = (at: number | undefined) => (at !== undefined && Number.isFinite(at) ? iso(at) : undefined);
+
+/** The sum of what is known; `undefined` if nothing is. */
+const sum = (values: readonly (number | undefined)[]) =>
+  values.reduce((total, value) => (value === undefined ? total : (total ?? 0) + value), undefined);
+
+const saving = (wattHours: number | undefined, price: number | undefined): Saving | undefined =>
+  wattHours === undefined ? undefined : { kWh: Math.round(wattHours) / 1000, money: price && Math.round((wattHours * price) / 10) / 100 };
+
+/** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
+export async function viewCapacity({ picture }: RuntimeContext, ports: Ports, only?: string): Promise<CapacityView> {
+  const fleet = await ports.capacity.fleet();
+  const { load, now } = fleet;
+  if (only !== undefined && !fleet.pools.has(only)) {
+    const hint = fleet.pools.size > 0 ? `These scale: ${listed([...fleet.pools.keys()])}` : "Write scale: { min: 1 } in a pool";
+    throw new LightsoutError("LO_UNKNOWN_POOL", `no pool that scales is called "${only}"`, { hint });
+  }
+  const all = [...fleet.members.values()];
+  const pools = [...fleet.pools.values()].filter(({ name }) => name === (only ?? name));
+  const members = only === undefined ? all.filter(({ entry, scale }) => scale ?? entry.asleep) : (pools[0]?.members ?? []);
+  // Only a limit can veto, and a plan is the costly part.
+  const { limit, perRack, price } = ports.policy.watts;
+  const vetoed = load && (limit ?? perRack) ? planWakes(fleet, load, ports).vetoed : undefined;
+  const blockOf = (one: Member) => whyNotWoken(one, now) ?? vetoed?.get(one.name);
+  const first = new Set(pools.map((pool) => cheapestFirst(pool.members.filter((one) => one.state === "asleep" && !blockOf(one)))[0]));
+  const nextOfSleeper = (one: Member) => {
+    const block = blockOf(one);
+    return block ? `not woken: ${block}` : (otherScaler(one.scale) ?? (first.has(one) ? "next to wake" : undefined));
+  };
+  const on = all.filter((one) => isAwake(one) || (one.power?.state !== "off" && one.state !== "asleep"));
+  return {
+    now: iso(now),
+    halted: load || members.length === 0 ? undefined : unread,
+    pools: pools.map(({ members, minimum, name, scale: { by } }) => ({
+      ...{ name, by, minimum, size: members.length },
+      awake: load && members.filter(isAwake).length,
+      asleep: members.filter(({ state }) => state === "asleep").length,
+    })),
+    machines: members.map((one) => ({
+      ...{ name: one.name, pool: one.machine.pool, watts: drawOf(one) },
+      ...(load || one.state !== "away" ? stateOf(one, nextOfSleeper) : { state: "unknown" }),
+    })),
+    causes: causesOf(fleet, only),
+    watts: {
+      ...{ limit, perRack, now: sum(all.map(drawOf)) },
+      most: sum(on.map(({ machine, watts }) => mostOf(machine.watts, watts?.most))),
+      unmeasured: on.filter(({ watts }) => watts?.now === undefined).length,
+    },
+    saved: saving(
+      sum(members.flatMap((one) => [one.learned.savedWh, savingOf(one.learned, one.watts?.standby, offUntil(one, now))])),
+      price,
+    ),
+    ups: (await upsSeen(ports.supplies, await picture.read())).map(({ name, on, reading, why }) => ({
+      ...{ name, on, why },
+      ...{ charge: reading?.charge, runtimeMs: reading?.runtimeMs, watts: reading?.watts },
+    })),
+  };
+}
+
+/** The last reading of a sleeper may be from before its shutdown. */
+const drawOf = ({ power, state, watts }: Member) => (state === "asleep" && power?.state !== "on" ? watts?.standby : watts?.now);
+
+/** A sleeper saves nothing from the moment in which it is on. */
+const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && power.since ? Date.parse(power.since) : now);
+
+function stateOf(member: Member, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {
+  const { entry, learned, observed, planned, run, state } = member;
+  const wokenFor = (causes: readonly string[] = []) => (causes.length > 0 ? `for ${listed(causes)}` : undefined);
+  if (state === "away") return { state, why: whyAway(member) };
+  if (state === "asleep") {
+    const why = entry.by === "Lightsout" ? entry.why : `${entry.by}: ${entry.why}`;
+    return { state, since: entry.since, why, next: nextOfSleeper(member), airsAt: timeOf(airingAt(member)) };
+  }
+  if (state !== "serving")
+    return { state, since: run?.startedAt, why: wokenFor(planned?.causes), next: run && `${run.function} ${progressOf(run)}` };
+  const { lately, sleepsAt, stays } = learned;
+  const awake = { state, since: timeOf(lately?.at(-1)?.at), why: wokenFor(lately?.at(-1)?.causes) };
+  if (sleepsAt === undefined) return { ...awake, next: stays && `stays: ${stays}` };
+  return observed ? { ...awake, next: "would sleep, but trust is observe" } : { ...awake, sleepsAt: iso(sleepsAt) };
+}
+
+function causesOf(fleet: Fleet, only: string | undefined): CauseRow[] {
+  const { demands, load, members, pools, wakes } = fleet;
+  const held = heldCauses(fleet);
+  const pending = Map.groupBy(load?.pending ?? [], ({ workload }) => workload);
+  const waking = Map.groupBy(
+    Object.entries(wakes).flatMap(([machine, { causes, servesSince }]) => (servesSince ? [] : causes.map((cause) => ({ cause, machine })))),
+    ({ cause }) => cause,
+  );
+  const minimums = new Map([...pools.keys()].map((pool) => [minimumCause(pool), pool]));
+  const poolOf = ({ cause, request }: Demand) => minimums.get(cause) ?? request?.pool ?? members.get(request?.machine ?? "")?.machine.pool;
+  const judge = (demand: Demand): Pick<CauseRow, "detail" | "state"> => {
+    const { cause, request, stopped } = demand;
+    const [why, machines, pods] = [held.get(cause), waking.get(cause), pending.get(cause)];
+    if (why) return { state: "stopped", detail: `${why}. Next: lightsout ${stopped ? `scale retry ${cause}` : "questions"}` };
+    if (machines) return { state: "waking", detail: listed(machines.map(({ machine }) => machine)) };
+    if (!load) return { state: "waiting", detail: "the cluster cannot be read" };
+    if (pods) return { state: "waiting", detail: `${pods.length} pending. Next: lightsout why pod ${pods[0]?.name}` };
+    if (cause === airingCause) return { state: "waiting", detail: "sleepers are aired one at a time, outside quiet hours" };
+    const pool = pools.get(poolOf(demand) ?? "");
+    if (!pool) return { state: "met", detail: "no pod is pending" };
+    const wanted = request ? (request.awake ?? 1) : pool.scale.minAt(fleet.now);
+    const { length } = pool.members.filter(({ name, state }) => state === "serving" && name === (request?.machine ?? name));
+    return { state: length < wanted ? "waiting" : "met", detail: `${wanted} wanted, ${length} serving` };
+  };
+  return [...demands.values()]
+    .filter((demand) => only === undefined || (poolOf(demand) ?? only) === only)
+    .map((demand) => ({ cause: demand.cause, since: iso(demand.since), until: timeOf(demand.request?.until), ...judge(demand) }))
+    .toSorted((a, b) => Number(b.state === "stopped") - Number(a.state === "stopped") || a.since.localeCompare(b.since));
+}
+
+/** Why a machine does or does not wake for a pod. Asks the cluster only about a pod that is not seen pending. Throws LO_UNKNOWN_POD. */
+export async function explainPod(name: string, ports: Ports): Promise<WhyPod> {
+  const says = (reason: WhyPod["reason"], answer: string) => ({ pod: name, reason, answer, others: [] });
+  if (ports.policy.scale.size === 0) return says("unwatched", "No pool has scale: in lightsout.yaml, so no pod wakes a machine");
+  const fleet = await ports.capacity.fleet();
+  const { load } = fleet;
+  if (!load) return says("unwatched", unread);
+  const pod = load.pending.find((one) => one.name === name) ?? (await ports.scheduling.pod(name, AbortSignal.timeout(20_000)));
+  if (pod === undefined) throw new LightsoutError("LO_UNKNOWN_POD", `the cluster has no pod ${name}`, { hint: "kubectl get pods -A" });
+  return typeof pod === "string"
+    ? says("not-pending", `It wakes no machine: ${pod}`)
+    : whyPod(pod, fleet, load, planWakes(fleet, load, ports));
+}
+
+/** What sleep would have saved in the last days where trust is `observe`; `undefined` if no machine would have slept. */
+export async function shadowOfSleep({ capacity, policy }: Ports, days: number): Promise<SleepShadow | undefined> {
+  if (policy.scale.size === 0) return undefined;
+  const { members, now } = await capacity.fleet();
+  const start = now - days * dayMs;
+  const found = [...members.values()].flatMap(({ bootMs, learned, name: machine, scale, watts: drawn }) => {
+    const spans = (learned.wouldSleep ?? [])
+      .map(({ from, to = now, ...span }) => ({ ...span, to, ms: to - Math.max(from, start) }))
+      .filter(({ ms }) => ms > 0);
+    if (!scale || spans.length === 0) return [];
+    return {
+      row: { machine, sleeps: spans.length, asleepMs: spans.reduce((total, { ms }) => total + ms, 0) },
+      wattHours: sum(spans.map(({ ms, watts }) => watts && (Math.max(0, watts - (drawn?.standby ?? 0)) * ms) / 3_600_000)),
+      waits: spans.flatMap(({ pod, to }) => (pod === undefined ? [] : { pod, machine, at: iso(to), waitMs: bootMs })),
+    };
+  });
+  if (found.length === 0) return undefined;
+  return {
+    saved: saving(sum(found.map(({ wattHours }) => wattHours)), policy.watts.price),
+    machines: found.map(({ row, wattHours }) => ({ ...row, saved: saving(wattHours, policy.watts.price) })),
+    waits: found.flatMap(({ waits }) => waits).toSorted((a, b) => a.at.localeCompare(b.at)),
+  };
+}

@@ -1,0 +1,121 @@
+import { expect, test } from "vitest";
+import type { CapacityRow } from "#adapters/operator/port.ts";
+import { wattsKey } from "#events";
+import { createScaleRecords } from "#functions/scaling/records.ts";
+import { createFakeOperator } from "#test/adapters/http/operator.ts";
+import { inNoTime, operatorOf } from "#test/functions/scaling/operator.ts";
+import { alike, minutes, mixed, startSite } from "#test/functions/scaling/site.ts";
+import { createRig } from "./rig.ts";
+
+/** A command line over a site in which all machines that can have fallen asleep. */
+async function start(options: Parameters<typeof startSite>[0]) {
+  const site = await startSite(options);
+  const { run } = await inNoTime(site, createRig({ real: operatorOf(site) }));
+  for (const { name } of options.policy?.watts ? site.world.machines() : [])
+    await site.runtime.store.kv.put("capacity", wattsKey(name), { now: 180, most: 420, standby: 6 }, 0);
+  await site.clock.sleep(20 * minutes);
+  const cli = async (line: string) => {
+    const { err, out } = await inNoTime(site, run(...line.split(" ")));
+    (await import("node:fs")).appendFileSync("/tmp/ops-out", `$ ${line}\n${out}${err}\n`); // DEBUG
+    return out + err;
+  };
+  const pend = async (gpus: number, replicas = 1) => {
+    site.world.workloads.set("train", { replicas, gpus });
+    await site.clock.sleep(20_000);
+    return cli(`why pod default/train-${replicas - 1}`);
+  };
+  return { site, cli, pend };
+}
+
+test("why pod and capacity follow a pod from pending until its machine is idle again", async () => {
+  const { cli, pend, site } = await start({ machines: mixed, policy: { watts: { limit: 2000, price: 30 } } });
+  expect(await cli("why gpu-1")).toMatch(/^It sleeps .*\n {2}meant to be {2}asleep/);
+  const machines = await cli("machines");
+  expect(machines).toMatch(/gpu-1 +asleep/);
+  expect(machines).not.toContain("desired");
+  site.world.workloads.set("train", { replicas: 1, gpus: 2 });
+  await site.clock.sleep(1500);
+  expect(await cli("why pod default/train-0")).toContain("not been pending long enough");
+  expect(await pend(2)).toMatch(/waits for gpu-2, whose wake began.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s);
+  expect(await cli("capacity")).toMatch(/1 of 3 awake, 2 asleep.*next to wake.*train +waking.*192 W now, up to 420 W, limit 2,000 W.*0\.0\d+ kWh, worth/s);
+  await site.clock.sleep(5 * minutes);
+  expect(await cli("why pod default/train-0")).toContain("it runs on gpu-2");
+  expect(await pend(2, 0)).toContain("the cluster has no pod");
+  expect(await cli("capacity --pool workers")).toMatch(/gpu-2 +serving.*sleeps in/);
+  expect(await cli("capacity --pool gpu")).toContain("These scale: workers");
+});
+
+test("why pod says what keeps the sleepers off", async () => {
+  const { cli, pend } = await start({ machines: alike(3), policy: { watts: { limit: 500 } } });
+  expect(await pend(8)).toMatch(/fits on no machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);
+  expect(await pend(1, 2)).toMatch(/No machine may be woken.*watts.limit is 500 W/);
+  expect(await cli("capacity")).toMatch(/not woken: .*watts.limit/);
+  await cli("freeze --reason audit");
+  expect(await pend(1, 2)).toMatch(/No machine may be woken.*frozen by local: audit/);
+});
+
+test("a stopped cause is shown, completed and tried again", async () => {
+  const { cli, pend, site } = await start({ machines: alike(1) });
+  const cause = "default/Deployment/train";
+  await createScaleRecords(site.runtime.store).changeDemand(cause, () => ({ cause, since: 0, stopped: { at: site.clock.now(), why: "it failed" } }));
+  expect(await pend(1)).toContain(`it failed. Next: lightsout scale retry ${cause}`);
+  expect(await cli("complete -- scale retry d")).toBe(cause);
+  expect(await cli("scale retry typo --plan")).toContain("no cause is called typo");
+  await cli(`scale retry ${cause}`);
+  expect(await pend(1)).toContain("It waits for gpu-1");
+  expect(await pend(1, 2)).toContain("No sleeper is left");
+});
+
+test("plans say what the orders then do, and change nothing", async () => {
+  const { cli, site } = await start({ machines: alike(4), scale: { min: 1 } });
+  await cli("hold gpu-4 --reason fans");
+  expect(await cli("sleep gpu-1 --plan")).toMatch(/would stop.*keeps 1 awake/);
+  expect(await cli("wake gpu-2 --plan")).toMatch(/power-on gpu-2.*would complete/s);
+  expect(await cli("wake gpu-4 --plan")).toMatch(/would stop.*fans/);
+  expect(await cli("scale pool workers +2 --plan")).toMatch(/wake gpu-2.*wake gpu-3.*would complete/s);
+  expect(await cli("scale pool workers 4 --plan")).toMatch(/only 3 of 4 would be awake: gpu-4 .*fans/);
+  expect(await cli("scale pool workers -1")).toContain("lightsout scale pool workers 0");
+  const onAfter = async (line: string, wait: number) => {
+    await cli(line);
+    await site.clock.sleep(wait * minutes);
+    return site.on();
+  };
+  expect(await onAfter("capacity", 1)).toEqual(["gpu-1"]);
+  expect(await onAfter("scale pool workers +2 --for 2h", 5)).toEqual(["gpu-1", "gpu-2", "gpu-3"]);
+  expect(await cli("capacity")).toMatch(/request:workers@local +met/);
+  await onAfter("scale pool workers 0", 1);
+  expect(await cli("sleep gpu-2 --drain --plan")).toMatch(/drain.*would complete/s);
+  expect(await onAfter("sleep gpu-2", 2)).not.toContain("gpu-2");
+  expect(await onAfter("wake gpu-2 --for 2h", 20)).toEqual(["gpu-2"]);
+  expect(await cli("capacity")).toContain("stays: local woke it");
+  const { saved, watts } = JSON.parse(await cli("capacity --json"));
+  expect([watts, Object.keys(saved)]).toEqual([{ unmeasured: 1 }, ["kWh"]]);
+});
+
+test("shadow says what sleep would have saved, and a machine may be called pod", async () => {
+  const { cli, pend, site } = await start({ machines: [{ name: "pod", gpus: 1, trust: "observe" }], policy: { watts: { price: 10 } } });
+  await site.clock.sleep(40 * minutes);
+  expect(await cli("capacity")).toContain("would sleep, but trust is observe");
+  await pend(1);
+  await site.clock.sleep(10 * minutes);
+  const { machines, saved } = JSON.parse(await cli("shadow --json")).sleep;
+  expect(saved.kWh).toBeCloseTo((0.174 * machines[0].asleepMs) / (60 * minutes));
+  expect(saved.money).toBeCloseTo(saved.kWh * 10, 1);
+  expect(await cli("shadow")).toMatch(/would have saved 0\.\d+ kWh, worth.*default\/train-0/s);
+  expect(await cli("why pod")).toContain("Its trust is observe");
+});
+
+test("capacity groups 1,200 machines, and --watch prints only changes of state", async () => {
+  const real = createFakeOperator();
+  const empty = await real.capacity();
+  const machines = alike(1200).map(({ name }, at): CapacityRow => ({ name, pool: "gpu", state: at < 200 ? "serving" : "asleep" }));
+  const supplies = ["mains", "mains", "battery"] as ("mains" | "battery")[];
+  real.capacity = async () => {
+    const on = supplies.shift();
+    if (!on) throw new Error("the end");
+    return { ...empty, machines, ups: [{ name: "eaton", on, charge: 90 + supplies.length }] };
+  };
+  const { out } = await (await createRig({ real })).run("capacity", "--watch");
+  expect(out).toMatch(/gpu-201 and 999 more +gpu +asleep/);
+  expect(out.match(/UPS.*/g)).toEqual(["UPS eaton: on mains, 92 % charged", "UPS eaton: on battery, 90 % charged"]);
+});

@@ -1,0 +1,22 @@
+import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
+import { guardsOf } from "../rig.ts";
+import type { Site } from "./site.ts";
+
+/** The operator's API over a site, without the parts that need a configuration. */
+export function operatorOf({ ports, worker }: Site) {
+  const options: Partial<OperatorOptions> = {
+    ...{ worker, ports, ingress: "test", version: "0", drills: false, stopFile: () => undefined, pinOf: async () => undefined },
+    guardsOver: (look) => guardsOf(look.runtime, { ports: { ...ports, ...look.ports } }),
+  };
+  return createOperatorApi(options as OperatorOptions);
+}
+
+/** Keeps the fake time from jumping while `work` waits for real sockets. */
+export async function inNoTime<Result>({ clock }: Site, work: Promise<Result>): Promise<Result> {
+  let done = false;
+  void Promise.allSettled([work]).then(() => {
+    done = true;
+  });
+  while (!done) await clock.sleep(2 ** -10);
+  return work;
+}
