@@ -104,12 +104,13 @@ function against(machines: readonly MachineRow[], columns: number): string[] {
   return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
 }
 
-function remarks({ drill, identity, identityDetail, incident, left, objections, run }: MachineRow): string[] {
+function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, run }: MachineRow): string[] {
+  const isAboutSleep = ({ guard, reason }: Objection) => asleep && guard === "ledger" && reason.startsWith("it is asleep");
   const judged = objections.some(({ guard }) => guard === "identity");
   return [
     // For a machine without a BMC, no guard reports this.
     ...(identity === "contradicts" && !judged ? [`it is another machine: ${identityDetail}`] : []),
-    ...objections.filter(({ guard }) => !shownElsewhere.includes(guard)).map(objectionText),
+    ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isAboutSleep(one)).map(objectionText),
     ...(incident === undefined ? [] : [`it is lost: ${incident}`]),
     ...left.map((mark) => `left on it: ${mark}`),
     ...(run === undefined ? [] : [`run ${run} is working on it`]),

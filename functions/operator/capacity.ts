@@ -116,7 +116,7 @@ function causesOf(fleet: Fleet, only: string | undefined): CauseRow[] {
     return { state: length < wanted ? "waiting" : "met", detail: `${wanted} wanted, ${length} serving` };
   };
   return [...demands.values()]
-    .filter((demand) => only === undefined || (poolOf(demand) ?? only) === only)
+    .filter((demand) => demand.request?.awake !== 0 && (only === undefined || (poolOf(demand) ?? only) === only))
     .map((demand) => ({ cause: demand.cause, since: iso(demand.since), until: timeOf(demand.request?.until), ...judge(demand) }))
     .toSorted((a, b) => Number(b.state === "stopped") - Number(a.state === "stopped") || a.since.localeCompare(b.since));
 }

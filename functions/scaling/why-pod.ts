@@ -82,7 +82,9 @@ function othersOf(pod: PendingPod, { members, now }: Fleet, { placement, placing
     const forOthers = "fits, but it wakes for other pods";
     if (isAwake(member)) return { is: "full", why: forOthers };
     const block = state === "away" ? whyAway(member) : (whyNotWoken(member, now) ?? otherScaler(scale) ?? vetoed.get(name));
-    return block === undefined ? { is: "full", why: sleepers.get(name) ?? forOthers } : { is: "blocked", why: `fits, but ${block}` };
+    return block === undefined
+      ? { is: "full", why: sleepers.get(name) ?? forOthers }
+      : { is: "blocked", why: `fits, but is not woken: ${block}` };
   };
   return [...members.values()].filter((one) => one.scale && one !== target).map((one) => ({ machine: one.name, ...judge(one) }));
 }
@@ -90,7 +92,7 @@ function othersOf(pod: PendingPod, { members, now }: Fleet, { placement, placing
 /** Machines that fit come first. Reasons that differ only in the machine's name or in figures in brackets are one group. */
 function grouped(others: readonly Other[]): WhyPod["others"] {
   const sorted = others.toSorted((a, b) => Number(!a.is) - Number(!b.is));
-  const general = ({ machine, why }: Other) => why.replace(`but ${machine} `, "but it ").replace(/ \([^()]* against [^()]*\)$/, "");
+  const general = ({ machine, why }: Other) => why.replace(`: ${machine} `, ": it ").replace(/ \([^()]* against [^()]*\)$/, "");
   return [...Map.groupBy(sorted, general)].map(([why, same]) => ({
     machines: same.map(({ machine }) => machine),
     why: same[0] && same.every((one) => one.why === same[0]?.why) ? same[0].why : why,

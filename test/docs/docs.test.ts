@@ -75,7 +75,7 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   mkdirSync(join(folder, "own"));
   writeFileSync(join(folder, "workers.seed"), "a secret");
-  const env = { TRUENAS_KEY: "key", GATE_TOKEN: "token", BMC_PASSWORD: "c0rrect-horse" };
+  const env = { NIGHTWATCH_API_TOKEN: "token", TRUENAS_KEY: "key", GATE_TOKEN: "token", BMC_PASSWORD: "c0rrect-horse" };
   const shown = pages.flatMap((page) => [...read(page).matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({ page, yaml })));
   expect(shown.length).toBeGreaterThan(1);
   for (const { page, yaml } of shown) expect(() => parseConfig(yaml, { file: page, folder, env })).not.toThrow();

@@ -49,7 +49,8 @@ async function everyAnswer(worker: WorkerProcess, run: string, token: string): P
   const answers: string[] = [];
   for (const { method, path } of routes) {
     const target = path
-      .replace(":namespace/:pod", "ml/train").replace(":name", "gpu")
+      .replace(":namespace/:pod", "ml/train")
+      .replace(":name", "gpu")
       .replace(":id", run)
       .replace(":seq", "1")
       .replace(":scope", "machine")

@@ -25,7 +25,7 @@ machines: { one: { pool: gpu, serial: 7V53JN1, bmc: { kind: none } } }
 `;
   writeFileSync(file, text, { mode: 0o600 });
   const shared = { store: createMemoryStore({ clock: systemClock }), listeners: createListeners(), refused: () => undefined };
-  const log = { note: () => undefined, entry: () => undefined };
+  const log = { note: () => undefined, fact: () => undefined };
   const start = async (TOKEN: string) => compose(loadConfig(file, { env: { TOKEN } }).config, { log, shared });
   return { file, port, start, store: shared.store };
 }
@@ -33,7 +33,7 @@ machines: { one: { pool: gpu, serial: 7V53JN1, bmc: { kind: none } } }
 test.skipIf(!curl)("a call of curl that began before a reload gets the result of its run after it", async () => {
   const { port, start } = await configure();
   const call = async (token: string, path: string, ...more: string[]) => {
-    const options = ["-sS", "-w", " %{http_code}", "-H", `Authorization: Bearer ${token}`, ...more];
+    const options = ["-sS", "-m", "40", "-w", " %{http_code}", "-H", `Authorization: Bearer ${token}`, ...more];
     return (await promisify(execFile)(curl ?? "", [...options, `http://127.0.0.1:${port}${path}`])).stdout;
   };
   const old = await start("old");
@@ -60,5 +60,7 @@ test("the doctor checks the listener and the pools, and learns from the server w
   const running = await start("old");
   onTestFinished(() => running.close());
   const found = (await doctor({ config: file, env: { TOKEN: "old" } })).map(({ result, seen }) => `${result}: ${seen}`).join("\n");
-  expect(found).toMatch(/warning: without a cluster.*warning: its minimum is 2.*warning: one can never sleep.*ok: its API is at.*ok: it sleeps/s);
+  expect(found).toMatch(
+    /warning: without a cluster.*warning: its minimum is 2.*warning: one can never sleep.*ok: its API is at.*ok: it sleeps/s,
+  );
 });

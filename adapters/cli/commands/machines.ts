@@ -81,8 +81,8 @@ async function printChanges(
 ): Promise<void> {
   const textOf = (machine: MachineRow) => JSON.stringify(shell.json ? machine : rackLines([machine], { wide }));
   const shown = new Map(machines.map((machine) => [machine.name, textOf(machine)]));
-for await (const now of poll(shell, read)) {
-const changed = now.filter((machine) => shown.get(machine.name) !== textOf(machine));
+  for await (const now of poll(shell, read)) {
+    const changed = now.filter((machine) => shown.get(machine.name) !== textOf(machine));
     for (const machine of changed) shown.set(machine.name, textOf(machine));
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));
     else if (changed.length > 0) shell.say("", ...rackLines(changed, { wide, columns: shell.columns }));

@@ -16,7 +16,6 @@ async function start(options: Parameters<typeof startSite>[0]) {
   await site.clock.sleep(20 * minutes);
   const cli = async (line: string) => {
     const { err, out } = await inNoTime(site, run(...line.split(" ")));
-    (await import("node:fs")).appendFileSync("/tmp/ops-out", `$ ${line}\n${out}${err}\n`); // DEBUG
     return out + err;
   };
   const pend = async (gpus: number, replicas = 1) => {
@@ -32,12 +31,16 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
   expect(await cli("why gpu-1")).toMatch(/^It sleeps .*\n {2}meant to be {2}asleep/);
   const machines = await cli("machines");
   expect(machines).toMatch(/gpu-1 +asleep/);
-  expect(machines).not.toContain("desired");
+  expect(machines).not.toContain("recovery refused");
   site.world.workloads.set("train", { replicas: 1, gpus: 2 });
   await site.clock.sleep(1500);
   expect(await cli("why pod default/train-0")).toContain("not been pending long enough");
-  expect(await pend(2)).toMatch(/waits for gpu-2, whose wake began.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s);
-  expect(await cli("capacity")).toMatch(/1 of 3 awake, 2 asleep.*next to wake.*train +waking.*192 W now, up to 420 W, limit 2,000 W.*0\.0\d+ kWh, worth/s);
+  expect(await pend(2)).toMatch(
+    /waits for gpu-2, whose wake began.*✔ gpu-2: the pods use 2 of its 2.*gpu-4: fits, but it leaves more.*gpu-1: does not fit/s,
+  );
+  expect(await cli("capacity")).toMatch(
+    /1 of 3 awake, 2 asleep.*next to wake.*train +waking.*192 W now, up to 420 W, limit 2,000 W.*0\.0\d+ kWh, worth/s,
+  );
   await site.clock.sleep(5 * minutes);
   expect(await cli("why pod default/train-0")).toContain("it runs on gpu-2");
   expect(await pend(2, 0)).toContain("the cluster has no pod");
@@ -57,7 +60,11 @@ test("why pod says what keeps the sleepers off", async () => {
 test("a stopped cause is shown, completed and tried again", async () => {
   const { cli, pend, site } = await start({ machines: alike(1) });
   const cause = "default/Deployment/train";
-  await createScaleRecords(site.runtime.store).changeDemand(cause, () => ({ cause, since: 0, stopped: { at: site.clock.now(), why: "it failed" } }));
+  await createScaleRecords(site.runtime.store).changeDemand(cause, () => ({
+    cause,
+    since: 0,
+    stopped: { at: site.clock.now(), why: "it failed" },
+  }));
   expect(await pend(1)).toContain(`it failed. Next: lightsout scale retry ${cause}`);
   expect(await cli("complete -- scale retry d")).toBe(cause);
   expect(await cli("scale retry typo --plan")).toContain("no cause is called typo");
@@ -88,8 +95,8 @@ test("plans say what the orders then do, and change nothing", async () => {
   expect(await onAfter("sleep gpu-2", 2)).not.toContain("gpu-2");
   expect(await onAfter("wake gpu-2 --for 2h", 20)).toEqual(["gpu-2"]);
   expect(await cli("capacity")).toContain("stays: local woke it");
-  const { saved, watts } = JSON.parse(await cli("capacity --json"));
-  expect([watts, Object.keys(saved)]).toEqual([{ unmeasured: 1 }, ["kWh"]]);
+  const { causes, saved, watts } = JSON.parse(await cli("capacity --json"));
+  expect([causes, watts, Object.keys(saved)]).toEqual([[], { unmeasured: 1 }, ["kWh"]]);
 });
 
 test("shadow says what sleep would have saved, and a machine may be called pod", async () => {

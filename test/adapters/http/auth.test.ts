@@ -32,8 +32,8 @@ const matrix: readonly {
   },
   { route: "GET /v1/inventory", least: "viewer" },
   { route: "GET /v1/machines", least: "viewer" },
-{ route: "GET /v1/capacity", path: "/v1/capacity", least: "viewer" },
-{ route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },
+  { route: "GET /v1/capacity", path: "/v1/capacity", least: "viewer" },
+  { route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },
   { route: "GET /v1/machines/:name/why", path: "/v1/machines/r740-01/why", least: "viewer" },
   { route: "POST /v1/machines/:name/power", path: "/v1/machines/r740-01/power", body: { action: "on" }, least: "operator", status: 202 },
   {

@@ -21,7 +21,10 @@ test("a pool that scales by orders does what the calls say, and nothing else", a
   const { call, operator, site } = await start({ by: "orders", airing: "10m" });
   expect(await call("gpu-1/drain-shutdown", { body: '{"dryRun":true}' })).toEqual({ status: 200, ok: true, node: "gpu-1" });
   expect(await call("GPU_1/status")).toEqual({ status: 200, node: "GPU_1", bmcPower: "on" });
-  const steps = [{ name: "forceBmcOff", message: expect.stringContaining("ignored") }, { name: "drain", succeeded: true }];
+  const steps = [
+    { name: "forceBmcOff", message: expect.stringContaining("ignored") },
+    { name: "drain", succeeded: true },
+  ];
   expect(await call("gpu-1/drain-shutdown", { body: '{"forceBmcOff":true}' })).toMatchObject({
     status: 200,
     steps: expect.arrayContaining(steps.map((step) => expect.objectContaining(step))),
@@ -49,7 +52,8 @@ test("refusals have the statuses of nightwatch, and leave no run behind", async 
   expect(await call("gpu-1/wake", { headers: { authorization: "Bearer new" } })).toEqual(fails(401, "unauthorized"));
   expect(await call("gpu-9/wake")).toEqual(fails(404, "gpu-9"));
   expect(await call("gpu-1/wake", { body: '{"dry_run":true}' })).toEqual(fails(400, "dry_run"));
-  for (const body of ["", '{"dryRun":true}']) expect(await call("gpu-1/drain-shutdown", { body })).toMatchObject(fails(409, "keeps 1 awake"));
+  for (const body of ["", '{"dryRun":true}'])
+    expect(await call("gpu-1/drain-shutdown", { body })).toMatchObject(fails(409, "keeps 1 awake"));
   await site.say("freeze-requested", { reason: "audit" });
   expect(await call("gpu-1/drain-shutdown")).toMatchObject(fails(409, "audit"));
   expect(await site.worker.runs.open()).toEqual([]);
