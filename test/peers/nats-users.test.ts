@@ -79,10 +79,13 @@ for (const [name, program] of Object.entries(natsServers())) {
             return (await door.request(`lightsout.${scene.config.site}.in`, said, { timeout: 10_000, headers: cloudEvent })).json();
           };
           // Only people may order power changes. The answer tells the sender how.
-          for (const type of ["power-off-requested", "power-cycle", "power-on-requested", "etcd-snapshot-requested"]) {
+          for (const type of ["power-off-requested", "power-cycle", "power-on-requested", "etcd-snapshot-requested", "sleep-requested"]) {
             const why = expect.stringMatching(`^only an operator may send ${type}. Send it as an operator: with a token over HTTP`);
             expect(await send(type, { hard: true })).toEqual({ accepted: false, why });
           }
+          const request = JSON.stringify({ pool: scene.config.machines[0]?.pool, add: 2 });
+          const answer = await door.request(`lightsout.${scene.config.site}.in.scale-up-requested`, request, { timeout: 10_000 });
+          expect(answer.json()).toEqual({ accepted: true, runs: [expect.any(String)] });
           expect(await send("drift-check-requested", {})).toMatchObject({ accepted: true });
           const [started] = (await scene.ended("gpu", "drift-check")).journal;
           expect(scene.counts("gpu")).toMatchObject({ off: 1, on: 1 });
