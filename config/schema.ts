@@ -149,7 +149,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
       );
     }
-    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere, report);
+    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere || machines.length === 0, report);
     for (const kind of unmeetable(rest.approvals, rest.http.tokens)) {
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);

@@ -95,6 +95,7 @@ describe("a good configuration", () => {
   it("needs only a machine, and has safe defaults", () => {
     expect(parse("machines: [{name: a}]")).toEqual({
       site: "default",
+      scale: {},
       store: { kind: "embedded", path: "/etc/lightsout/lightsout.db" },
       http: {
         listen: { host: "127.0.0.1", port: 7480 },
