@@ -83,11 +83,7 @@ async function look(
   return { findings: [...login, ...api, rights, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 
-async function checkPermissions(
-  { scale, serving, storage }: Config,
-  cluster: KubernetesCluster,
-  signal: AbortSignal,
-): Promise<Finding> {
+async function checkPermissions({ scale, serving, storage }: Config, cluster: KubernetesCluster, signal: AbortSignal): Promise<Finding> {
   const used = {
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),

@@ -146,7 +146,7 @@ export function placeOnServing(
 
 /** When a sleeper is woken so that its certificates are renewed. */
 export const airingAt = ({ entry, learned: { sleep }, scale }: Member): number =>
-  entry.asleep && sleep && scale ? sleep.at + milliseconds(scale.airing) : Number.POSITIVE_INFINITY;
+  entry.asleep && sleep && scale && scale.by !== "orders" ? sleep.at + milliseconds(scale.airing) : Number.POSITIVE_INFINITY;
 
 /** A Node that was not deleted stays Ready for about a minute after its machine's shutdown. */
 const staysReadyMs = 5 * 60_000;
@@ -169,7 +169,7 @@ export function asHost({ learned, name, node, state }: Member): Host[] {
   return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
 }
 
-/** What a sleeper offers and costs; nothing if it has no template. */
+/** A machine as the placement compares it; nothing if its template is unknown. */
 export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
   template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
 
