@@ -28,6 +28,8 @@ export interface ChildRuns {
    * emitted by the given step of such a run, whatever its source claims.
    */
   agreed(event: { readonly source: string; readonly id: string }, given: Given): Promise<Json | undefined>;
+  /** The guard that holds a run back now. */
+  heldBy(run: string): Promise<string | undefined>;
   /** Whether it is this run's turn. A run keeps its turn until it has finished. */
   isTurnOf(run: string, queue: Queue): Promise<boolean>;
 }
@@ -48,9 +50,6 @@ export interface Ended {
   readonly reason: string;
 }
 
-/** Longer than any of these runs may take. */
-const turnMs = 60 * 86_400_000;
-
 /** @param functionOf the id of the function that works on events of this type */
 export function createChildRuns(options: {
   site: string;
@@ -60,7 +59,8 @@ export function createChildRuns(options: {
   now: () => number;
 }): ChildRuns {
   const { now, site, runs, store } = options;
-  const reservations = createReservations(store, turnMs);
+  // A turn ends only with its run: quiet hours can stretch a rollout over months.
+  const reservations = createReservations(store, Number.POSITIVE_INFINITY);
   const idOf: ChildRuns["idOf"] = (by, emitted, event) =>
     runIdOf(site, options.functionOf(event), sourceOfRun(site, by), stableId(by, emitted));
   return {
@@ -73,6 +73,7 @@ export function createChildRuns(options: {
       const last = (await readJournal(store, summary.subject)).entries.at(-1);
       return last?.is === "finished" ? { run, status: last.status, reason: last.reason ?? last.status } : undefined;
     },
+    heldBy: async (run) => (await runs.get(run))?.guard,
     isTurnOf: async (run, queue) => (await createSlot(queue, { reservations, runs, now }).take(run)) === undefined,
     async agreed({ source, id }, given) {
       const by = runOfSource(site, source);

@@ -2,7 +2,7 @@ import { componentUpgradeRequested, kubernetesUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
 import { demandControlPlanes, planKubernetes, pullImages, wake } from "./fragments/kubernetes.ts";
-import { afterQuiet } from "./fragments/quiet.ts";
+import { afterQuiet, quietPause } from "./fragments/quiet.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at
@@ -33,9 +33,10 @@ export default defineFunction(
     demandControlPlanes(unpulled, ports);
 
     for (const { component, machine } of awake.filter((one) => !(one.machine in unpulled))) {
-      if (!now) await afterQuiet(`${component} on ${machine}`, step, ports);
-      const data = { component, machine, version, now: true };
-      await mustDispatch({ name: `${component} on ${machine}`, event: componentUpgradeRequested, data, within: "2h" }, step, ports);
+      const name = `${component} on ${machine}`;
+      if (!now) await afterQuiet(name, step, ports);
+      const data = { component, machine, version, now };
+      await mustDispatch({ name, event: componentUpgradeRequested, data, within: "2h", pause: quietPause(step, ports) }, step, ports);
     }
     await step.run("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }), { planned: {} });
   },

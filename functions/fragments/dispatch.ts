@@ -18,6 +18,14 @@ export interface ChildRun<Data> {
   readonly event: EventDefinition<string, Data>;
   readonly data: Data;
   readonly within: Duration;
+  readonly pause?: Pause;
+}
+
+/** A wait of a child run that counts against no timeout of its parent. Afterwards `within` counts from the start. */
+export interface Pause {
+  hasBegun(run: string): Promise<boolean>;
+  /** @param name differs for each pause */
+  untilOver(name: string): Promise<void>;
 }
 
 /** Starts a run and waits until it has ended. A run that waits for a person has not ended. Throws when `within` is over. */
@@ -36,20 +44,23 @@ export async function untilItsTurn(queue: Queue, step: Step, ports: Pick<Ports, 
 
 /** Waits for the end of a run that was already started. */
 export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports: Pick<Ports, "childRuns">): Promise<Ended> {
-  const { name, event, within } = child;
+  const { name, event, pause, within } = child;
+  const run = () => ports.childRuns.idOf(step.self.run, name, event as EventDefinition);
   const look = async () => {
     const ended = await ports.childRuns.ended(step.self.run, name, event as EventDefinition);
-    return ended && ended.status !== "parked" ? { ...ended } : undefined;
+    if (ended && ended.status !== "parked") return { ...ended };
+    return (await pause?.hasBegun(run())) ? ("paused" as const) : undefined;
   };
-  const ended = await step.until(`${name}: its end`, look, {
-    ...{ every: "5s", within },
-    planned: { run: "plan", status: "ok", reason: "planned" } as const,
-  });
+  const options = { every: "5s", within, planned: { run: "plan", status: "ok", reason: "planned" } } as const;
+  let ended = await step.until(`${name}: its end`, look, options);
+  for (let count = 1; ended === "paused"; count += 1) {
+    await pause?.untilOver(`${name} (pause ${count})`);
+    ended = await step.until(`${name}: its end after pause ${count}`, look, options);
+  }
   if (ended) return ended;
   // Nobody expects an upgrade days after its rollout has failed, or a new etcd days after its restore.
   if ([upgradeRequested, componentUpgradeRequested, etcdBootstrapRequested].some(({ type }) => type === event.type)) {
-    const run = ports.childRuns.idOf(step.self.run, name, event as EventDefinition);
-    await step.emit(`${name}: end it`, runCancelRequested, { run, reason: `it has not ended within ${within}` });
+    await step.emit(`${name}: end it`, runCancelRequested, { run: run(), reason: `it has not ended within ${within}` });
   }
   throw new TerminalError(`${name}: it has not ended within ${within}`, { hint: "`lightsout runs` shows what it waits for" });
 }

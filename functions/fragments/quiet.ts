@@ -1,5 +1,6 @@
 import type { Step } from "#events";
 import type { Ports } from "../define.ts";
+import type { Pause } from "./dispatch.ts";
 
 /**
  * Waits for the end of quiet hours before a run for many machines goes on to `next`. It waits in place of its child run, so no machine is
@@ -20,3 +21,9 @@ export async function afterQuiet(next: string, step: Step, { drills, policy }: P
     waited = quiet.until;
   }
 }
+
+/** A freeze, a guard or a question can delay a child run until the quiet hours. It then waits for their end, and so does its parent. */
+export const quietPause = (step: Step, ports: Pick<Ports, "childRuns" | "drills" | "policy">): Pause => ({
+  hasBegun: async (run) => ports.policy.quietUntil(ports.drills.now()) !== undefined && (await ports.childRuns.heldBy(run)) === "quiet",
+  untilOver: (name) => afterQuiet(name, step, ports),
+});

@@ -4,7 +4,7 @@ import { controlPlanesOf } from "../etcd-picture.ts";
 import { type Placed, wavesOf } from "../rules/waves.ts";
 import { dispatch } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
-import { afterQuiet } from "./quiet.ts";
+import { afterQuiet, quietPause } from "./quiet.ts";
 import { isServing } from "./service.ts";
 import { ranBefore, scales, sleepNow } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
@@ -126,9 +126,9 @@ export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rollout
     if (against !== null) continue;
     const obstacle = await waitUntilFit(next, done, step, ports);
     if (obstacle !== undefined) stop(`the upgrade of ${machine} was not started: ${obstacle}`);
-    const child = { name: `upgrade ${machine}`, event: upgradeRequested, within: perMachine };
+    const child = { name: `upgrade ${machine}`, event: upgradeRequested, within: perMachine, pause: quietPause(step, ports) };
     const { reason, run, status } = await dispatch(
-      { ...child, data: { machine, version: to, schematic, cold: canary, reason: "rollout", now: true } },
+      { ...child, data: { machine, version: to, schematic, cold: canary, reason: "rollout", now } },
       step,
       ports,
     );

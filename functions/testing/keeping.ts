@@ -175,6 +175,7 @@ export const noChildRuns: ChildRuns = {
     });
   },
   agreed: async () => undefined,
+  heldBy: async () => undefined,
   isTurnOf: async () => true,
   idOf: () => "no run",
 };

@@ -37,6 +37,7 @@ const workMs = 20_000;
 function childRunsOf(scene: Scene, clock: Clock, work: (data: Record<string, string>) => string): ChildRuns {
   return {
     agreed: async () => undefined,
+    heldBy: async () => undefined,
     isTurnOf: async () => true,
     idOf: () => "child",
     async ended(by, emitted) {

@@ -17,6 +17,7 @@ interface Scene {
 /** Every machine that is asked to is brought to its version at once, by a run that is not shown. */
 const childRunsOf = (world: FakeWorld, store: EventStore): ChildRuns => ({
   agreed: async () => undefined,
+  heldBy: async () => undefined,
   isTurnOf: async () => true,
   idOf: () => "child",
   async ended(by, emitted) {

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { createChildRuns } from "#functions/child-runs.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import nodeLost from "#functions/node-lost.ts";
@@ -64,4 +65,31 @@ test.each([false, true])("a Kubernetes upgrade waits unless it is ordered for no
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(rig.clock.now() < end).toBe(now);
+});
+
+test.each([
+  ["rollout-requested", order.version],
+  ["kubernetes-upgrade-requested", "v1.36.9"],
+])("after %s, a machine that a freeze delays until the quiet hours waits for their end", async (type, version) => {
+  const rig = await startRig({
+    machines: type === "rollout-requested" ? rack.slice(0, 2) : [{ name: "cp-01", role: "control-plane" }],
+    policy: { hasQuiet: true },
+    functions: [{ ...rollout, timeout: "1h" }, upgrade, kubernetesUpgrade, componentUpgrade],
+  });
+  rig.stopFile = "STOP";
+  const run = await rig.say(type, { version });
+  await rig.answer(run, true);
+  await rig.until("a machine waits", async () => (await rig.worker.runs.open()).some(({ guard }) => guard === "freeze"));
+  rig.world.policy.quietUntil = quietUntil;
+  rig.stopFile = undefined;
+  await rig.clock.sleep(end - rig.clock.now() - 1000);
+  for (const { did } of rig.world.machines()) expect(did).toEqual(untouched);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test("a rollout keeps its turn although quiet hours stretch it over months", async () => {
+  const { rig, run } = await waiting();
+  const sources = { site: "test", runs: rig.worker.runs, store: rig.runtime.store, functionOf: () => "upgrade" };
+  const onDay = (day: number) => createChildRuns({ ...sources, now: () => day * 86_400_000 });
+  expect([await onDay(0).isTurnOf(run, "rollout"), await onDay(100).isTurnOf("second", "rollout")]).toEqual([true, false]);
 });
