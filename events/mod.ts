@@ -101,4 +101,4 @@ export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { readAll, TooLongError, upTo } from "./up-to.ts";
 export type { SeenHealthy, Watch } from "./watch.ts";
 export { createSeenHealthy } from "./watch.ts";
-export { type Watts, wattsKey } from "./watts.ts";
+export { isPossibleDraw, type Watts, wattsKey } from "./watts.ts";

@@ -12,3 +12,6 @@ export interface Watts {
 
 /** The key of a machine's `Watts`. */
 export const wattsKey = (machine: string): string => `watts.${encodeToken(machine)}`;
+
+/** Whether a machine can draw this much. BMCs report 0, 32767 or 65535 when they have no value. */
+export const isPossibleDraw = (watts: number | undefined): watts is number => watts !== undefined && watts > 0 && watts < 30_000;

@@ -9,6 +9,7 @@ import {
   inventoryAccepted,
   nodeRetired,
   offAttested,
+  peakCorrected,
   runCancelRequested,
   runResumeRequested,
   trustChanged,
@@ -41,6 +42,7 @@ const immediate: readonly string[] = [
   offAttested,
   runCancelRequested,
   runResumeRequested,
+  peakCorrected,
   trustChanged,
 ].map(({ type }) => type);
 

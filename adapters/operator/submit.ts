@@ -6,6 +6,7 @@ import {
   type Incoming,
   inventoryAccepted,
   LightsoutError,
+  peakCorrected,
   type RunSummary,
   runCancelRequested,
   runResumeRequested,
@@ -57,6 +58,7 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
 
 /** The event types that need the role admin, and how errors call them. */
 const adminOnly: Readonly<Record<string, string>> = {
+  [peakCorrected.type]: "Correcting a peak of watts",
   [trustChanged.type]: "Changing trust",
   [inventoryAccepted.type]: "Accepting a file that lacks machines",
 };

@@ -1,8 +1,6 @@
-import { createRecords, type RuntimeContext, type Watts, wattsKey } from "#events";
+import { createRecords, isPossibleDraw, type RuntimeContext, type Watts, wattsKey } from "#events";
 import type { PowerStatus, Powers } from "./port.ts";
 
-/** No machine draws this much. BMCs report 32767 or 65535 when they have no value. */
-const impossible = 30_000;
 /** A reading above this, and above twice the machine's peak, counts only if the next reading is so high too. */
 const doubtful = 2000;
 
@@ -36,7 +34,7 @@ export function createMeter(
       .then(Math.round, () => undefined);
     const last = doubted.get(machine);
     doubted.delete(machine);
-    if (watts === undefined || !(watts > 0 && watts < impossible)) return undefined;
+    if (!isPossibleDraw(watts)) return undefined;
     if (watts <= Math.max(doubtful, 2 * most)) return watts;
     doubted.set(machine, watts);
     return last === undefined ? undefined : Math.min(last, watts);

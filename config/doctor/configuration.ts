@@ -49,7 +49,7 @@ function checkMachines({ machines }: Config): Finding {
 }
 
 /** Finds machines that the limits of watts cannot count well, or would never let on. */
-function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
+export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
   const least = Math.min(limit, perRack);
   if (least === Infinity) return [];
   const warn = (applies: (machine: Config["machines"][number]) => boolean, what: string, todo: string) => {

@@ -37,6 +37,7 @@ export {
   holdRequested,
   inventoryAccepted,
   offAttested,
+  peakCorrected,
   runCancelRequested,
   runResumeRequested,
   trustChanged,

@@ -35,6 +35,13 @@ export const freezeReleased = defineEvent("freeze-released", {
   key: () => "fleet",
 });
 
+/** Replace the most that a machine was measured to draw, after a false reading or a change of hardware. A higher reading raises it again. */
+export const peakCorrected = defineEvent("peak-corrected", {
+  origin: "operator",
+  schema: z.strictObject({ machine: z.string().min(1), watts: z.int().min(1).max(100_000) }),
+  key: (data) => data.machine,
+});
+
 /** Set the trust of a machine or a pool: whether Lightsout only observes, asks a person, or acts by itself. */
 export const trustChanged = defineEvent("trust-changed", {
   origin: "operator",

@@ -6,16 +6,19 @@ import {
   holdReleased,
   holdRequested,
   offAttested,
+  peakCorrected,
   trustChanged,
 } from "../catalogue/operator.ts";
 import type { EventDefinition } from "../define-event.ts";
 import { setDesired } from "../ledger.ts";
+import { createRecords } from "../records.ts";
 import type { Hold } from "../settings.ts";
+import { type Watts, wattsKey } from "../watts.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
- * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, holds, trust, attestations and
- * desired power. The desired power is reverted if the run that the event starts ends without an act.
+ * Applies what an event sets as soon as the event is accepted or emitted, ahead of every queue: freezes, holds, trust, attestations, peaks
+ * and desired power. The desired power is reverted if the run that the event starts ends without an act.
  */
 export async function takeEffect(
   runtime: RuntimeContext,
@@ -57,6 +60,8 @@ export async function takeEffect(
     }
   } else if (is(recoveryRequested, data)) await incidents.resume(data.machine);
   else if (is(trustChanged, data)) await settings.setTrust(data.scope, data.name, data.trust, about.by);
+  else if (is(peakCorrected, data))
+    await createRecords<Watts>(runtime.store.kv, "capacity").change(wattsKey(data.machine), (now) => ({ ...now, most: data.watts }));
   else if (is(offAttested, data)) {
     const { machine, reason, until } = data;
     await settings.setAttestation(machine, { by: about.by, reason, since, until });

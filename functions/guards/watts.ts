@@ -39,7 +39,7 @@ const answer = (veto: string | undefined): Answer =>
  * limit. Otherwise the run waits. A machine that is power-cycled or recovered keeps its share, and always comes on again.
  */
 export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"], ports: Pick<Ports, "inventory" | "power">): Guard {
-  const { claims, clock, picture } = runtime;
+  const { claims, clock, ledger, picture } = runtime;
   const { inventory, power } = ports;
   const records = () => createRecords<readonly Share[]>(runtime.store.kv, "capacity");
   const stored = async () => (await records().get(key))?.value ?? [];
@@ -74,7 +74,8 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
 
   const isNeedless = async (share: Share, seen: PowerSeen | undefined): Promise<boolean> => {
     if (!inventory.has(share.machine)) return true;
-    if (share.returns || seen?.state === undefined || seen.silent) return false;
+    if (seen?.state === undefined || seen.silent) return false;
+    if (share.returns && (await ledger.of(share.machine)).want !== "off") return false;
     if (seen.state === "on") return clock.now() - Date.parse(seen.since ?? "") > knownMs && !(await isInUse(share));
     // The picture may be older than the act. So the BMC is asked, after the run has ended.
     return !(await isInUse(share)) && (await power.of(share.machine).state(AbortSignal.timeout(askMs))).state === "off";

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { checkWatts } from "#config/doctor/configuration.ts";
 import { parseConfig } from "#config/load.ts";
 import { policyOf } from "#config/policy.ts";
 import { editorErrors } from "./editor.ts";
@@ -30,4 +31,14 @@ test.each([
 test("reads the limits of watts, and what a pool declares", () => {
   const config = load("watts: { limit: 2800, price: 0.27 }\npools: { gpu: { watts: 900 } }\nmachines: [{ name: a, pool: gpu }]");
   expect([policyOf(config).watts, config.machines[0]?.watts]).toEqual([{ limit: 2800, price: 0.27 }, 900]);
+});
+
+test("the doctor names the machines that a limit of watts cannot count, or never lets on", () => {
+  const machines = "machines: [{ name: a, rack: r1 }, { name: b, rack: r1, watts: 901 }, { name: c, watts: 900 }]";
+  expect(checkWatts(load(machines))).toEqual([]);
+  expect(checkWatts(load(`watts: { perRack: 900 }\n${machines}`)).map(({ seen }) => seen)).toEqual([
+    "without a BMC their draw is a guess: a",
+    "they draw more than 900 W, and are never switched on: b",
+    "they have no rack, and count as one: c",
+  ]);
 });

@@ -86,6 +86,36 @@ test("an order to stay off frees the share of a machine whose power was cut", as
   expect(await rig.ended(run)).toBe("ok");
 });
 
+test("a machine that is retired while its power is cut gives up its share", async () => {
+  const rig = await start(500);
+  const cycle = await rig.say("power-cycle", { machine: "a" });
+  await rig.clock.sleep(120_000);
+  await rig.say("run-cancel-requested", { run: cycle, reason: "it smokes" });
+  await rig.say("node-retired", { machine: "a" });
+  await rig.say("power-on-requested", { machine: "b" });
+  await rig.clock.sleep(120_000);
+  expect(rig.world.machine("b").power()).toBe("on");
+});
+
+test("a person corrects a false peak that keeps machines off", async () => {
+  const rig = await start(1000);
+  for (const idle of [1900, 180]) {
+    rig.world.machine("a").host.watts.idle = idle;
+    await rig.clock.sleep(120_000);
+  }
+  const run = await rig.say("power-on-requested", { machine: "b" });
+  await shows(rig, run, "the machines that are on 1900 W");
+  await rig.say("peak-corrected", { machine: "a", watts: 450 });
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+test("a preview shows the limit, and reserves nothing", async () => {
+  const { runtime, world } = await start(1000);
+  const preview = async (limit: number) => (await wattsGuard({ limit }, runtime, world.ports).preview?.(intentOf("b")))?.says;
+  expect([await preview(999), await preview(1000)]).toEqual(["wait", "allow"]);
+  expect(await runtime.store.kv.get("capacity", "watts-shares.now")).toBeUndefined();
+});
+
 test("three workers that reserve at once among 1,200 machines fill the limit exactly", async () => {
   const names = Array.from({ length: 1200 }, (_, index) => `m-${index}`);
   const { runtime, world } = await startRig({ machines: names.map(off) });

@@ -153,3 +153,12 @@ test("bash completes the names of machines", async () => {
   const env = { ...process.env, PATH: `${folder}:${process.env.PATH}`, LIGHTSOUT_URL: rig.served.url };
   expect((await promisify(execFile)("bash", ["-c", line], { env })).stdout).toBe("r740-01\nr740-02\n");
 });
+
+test.each(["drill r740-01", "upgrade r740-01", "upgrade --all", "kubernetes-upgrade --to v1.36.3"])(
+  "%s passes --now on",
+  async (command) => {
+    const rig = await rack();
+    await rig.run(...command.split(" "), "--now");
+    expect(rig.operator.accepted).toMatchObject([{ data: { now: true } }]);
+  },
+);
