@@ -1,6 +1,8 @@
 import { type Act, batteryOffRequested, type Observation, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
+import { scales } from "./fragments/sleeper.ts";
 import { channelOf } from "./fragments/switch-off.ts";
 import { shutdownOs } from "./fragments/talos.ts";
 
@@ -12,7 +14,7 @@ export default defineFunction(
   {
     id: "battery-off",
     on: batteryOffRequested,
-    uses: ["inventory", "power", "os", "talos", "shed"],
+    uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy"],
     acts: ["os-shutdown", "power-off", "force-off"],
     aim: "off",
     timeout: "1h",
@@ -33,8 +35,9 @@ export default defineFunction(
       const { result } = await step.act(name, { ...act, perform, within: "20s" });
       if (result === "left-undone") continue;
       // The run that had the machine before may have switched it off, or have taken its own order out of the ledger only now.
-      return await step.run("note why it is off", async () => {
+      return await step.run("note why it is off", async (signal) => {
         if (result === "done" || (await ports.shed.wasLeftOff(machine))) await ports.shed.begin(event.data);
+        if (result === "done" && scales(machine, ports)) await noteWakeUndone(machine, ports, signal);
       });
     }
     throw new RefusedError(`${machine} could not be switched off through Talos or a BMC`, { hint: "Shut it down by hand" });

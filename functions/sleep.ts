@@ -48,8 +48,9 @@ export default defineFunction(
       const about = { run: step.self.run, why, by: event.lsactor ?? "Lightsout" };
       const node = await step.run("write asleep", (signal) => save(machine, about, ports, signal), { guarded: true });
       const { result } = await shutDownIf(machine, step, ports, async (signal) => {
-        await unneeded(signal);
+        // A gate may take seconds to answer, so the pods are read last.
         await demandDetached(machine, ports, signal);
+        await unneeded(signal);
       });
       if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
       return node;

@@ -1,5 +1,5 @@
 import type { SavedNode } from "#adapters/scheduling/port.ts";
-import { explain, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
+import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { whyNot } from "../rules/fit.ts";
 import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
@@ -151,7 +151,7 @@ export async function save(
   await ports.capacity.fallAsleep(
     machine,
     { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, system },
-    { ...about, idleWatts: watts || undefined },
+    { ...about, idleWatts: isPossibleDraw(watts) ? watts : undefined },
   );
   return node;
 }
@@ -172,4 +172,13 @@ export async function finishSleep(machine: string, ports: Sleeping, signal: Abor
 export async function noteOff(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
   const log = await disturbancesOf(machine, ports, signal).catch(() => undefined);
   await ports.capacity.noteOff(machine, log?.map(lineOf) ?? null);
+}
+
+/** After a shutdown in the middle of a wake, notes that the start was Lightsout's own. The next wake still asks about mains and the case. */
+export async function noteWakeUndone(machine: string, ports: Pick<Sleeping, "capacity" | "power">, signal: AbortSignal): Promise<void> {
+  const { anew, asleep, cut } = (await ports.capacity.of(machine)).entry;
+  if (!asleep || !anew || !cut || anew.position < cut.position) return;
+  await ports.capacity.noteOffAgain(machine);
+  const log = await disturbancesOf(machine, ports, signal).catch(() => []);
+  await ports.capacity.excuse(machine, log.filter(({ power }) => power === "turned-on" || power === "button").map(lineOf));
 }

@@ -2,6 +2,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, batteryBackRequested, type Guard, type GuardSources } from "#events";
 import { isNamedAgain, isShedding } from "../rules/acts.ts";
 import { dueSince, supplyOf } from "../rules/battery.ts";
+import { keepsQuiet } from "../rules/quiet.ts";
 import { onBattery, type Supply, upsSeen } from "../ups/supplies.ts";
 import { cached } from "./cached.ts";
 import { type Answer, allow, held, refuse, wait } from "./verdict.ts";
@@ -24,7 +25,7 @@ export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, 
     if (reason === undefined) return allow("not on battery");
     if (isNamedAgain(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);
     const text = `${reason}. To switch it on anyway: lightsout power on ${machine} --confirm ${machine}`;
-    return spec.recovery ? wait(text) : held(intent, text);
+    return spec.recovery || keepsQuiet(intent.event) ? wait(text) : held(intent, text);
   };
   const byStore = async (intent: ActIntent): Promise<Answer> => {
     if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);

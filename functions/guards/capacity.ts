@@ -22,6 +22,9 @@ const mostFailures = 2;
 /** How long the scaler leaves a machine alone after a wake or a sleep that ended like this. */
 const backoffMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
 
+const isRefusalByBattery = (entry: Entry): boolean =>
+  entry.is === "judged" && entry.verdicts.some(({ guard, says }) => guard === "battery" && says === "refuse");
+
 /**
  * A machine falls asleep only while its pool keeps its minimum without it. Each sleep first joins a list by compare-and-set. Then it reads
  * the Nodes of the pool, and does not count the machines before it on that list. So two sleeps cannot count on each other's machine.
@@ -99,7 +102,8 @@ export function capacityGuard({
       const of = started.event.type === wakeRequested.type ? "wake" : started.event.type === sleepRequested.type ? "sleep" : undefined;
       if (!of) return;
       const { at, reason = "", status } = finished;
-      const forMs = backoffMs[status];
+      // The planner itself waits until mains is back.
+      const forMs = entries.some(isRefusalByBattery) ? undefined : backoffMs[status];
       if (forMs !== undefined && (isPlanned(started) || status !== "refused")) {
         await records.learn(machine, () => ({ backoff: { of, until: at + forMs, why: `its last ${of} ended ${status}: ${reason}` } }));
       }

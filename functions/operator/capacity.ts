@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { mostOf } from "../rules/watts.ts";
 import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../scaling/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../scaling/records.ts";
-import { airingAt, cheapestFirst, heldCauses, planWakes } from "../scaling/up.ts";
+import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/up.ts";
 import { progressOf, whyAway, whyPod } from "../scaling/why-pod.ts";
 import { upsSeen } from "../ups/supplies.ts";
 
@@ -39,7 +39,7 @@ export async function viewCapacity({ picture }: RuntimeContext, ports: Ports, on
     const block = blockOf(one);
     return block ? `not woken: ${block}` : (otherScaler(one.scale) ?? (first.has(one) ? "next to wake" : undefined));
   };
-  const on = all.filter((one) => isAwake(one) || (one.power?.state !== "off" && one.state !== "asleep"));
+  const on = all.filter(countsAsOn);
   return {
     now: iso(now),
     halted: load || members.length === 0 ? undefined : unread,

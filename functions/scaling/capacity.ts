@@ -41,7 +41,9 @@ export interface Capacity extends Planner {
   fallAsleep(machine: string, sleep: Omit<Sleep, "at">, about: { why: string; by: string; idleWatts: number | undefined }): Promise<void>;
   /** Notes that the machine is off now. */
   noteOff(machine: string, log: readonly string[] | null): Promise<void>;
-  /** Notes that a person lets the machine wake although this has happened to it. */
+  /** Notes that a sleeper is off again after a wake that did not finish. */
+  noteOffAgain(machine: string): Promise<void>;
+  /** Notes that the machine may wake although this has happened to it. */
   excuse(machine: string, happened: readonly string[]): Promise<void>;
   /** Takes the next turn to be switched on, and returns how many milliseconds away it is. */
   takeTurn(): Promise<number>;
@@ -114,6 +116,8 @@ export function createCapacity(
       throw ended;
     },
     noteOff: (machine, log) => records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {})),
+    noteOffAgain: (machine) =>
+      records.learn(machine, ({ sleep }) => (sleep?.off ? { sleep: { ...sleep, off: { ...sleep.off, at: clock.now() } } } : {})),
     excuse: (machine, happened) =>
       records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},

@@ -2,12 +2,14 @@ import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Load, NodeLoad, Scheduling } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
+  batteryBackRequested,
   covers,
   createPause,
   createRuns,
   createSettings,
   type Drill,
   encodeToken,
+  isAsleep,
   type LedgerEntry,
   milliseconds,
   type PowerSeen,
@@ -111,6 +113,12 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     open.filter((run) => aims.get(run.function) !== undefined),
     ({ key }) => key,
   );
+  const backRuns = new Map(open.filter(({ event }) => event.type === batteryBackRequested.type).map((run) => [run.key, run]));
+  const isReturnOnTime = (machine: string, bootMs: number) => {
+    const run = backRuns.get(machine);
+    if (!run) return ports.supplies.some(({ feeds }) => feeds.has(machine));
+    return !waitsForPerson(run) && now - Date.parse(run.startedAt) < bootMs + returnMs;
+  };
   const demands = new Map<string, Demand>();
   for (const { key, value } of records.values()) if (isDemandKey(key)) demands.set((value as Demand).cause, value as Demand);
 
@@ -126,16 +134,18 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
         ? await Promise.all([settings.drill(name), settings.nodeHold(name), trustNow(name, settings, inventory, undefined), pause()])
         : [];
     const hold = holds.find((one) => covers(one, machine));
-    const run = runs.get(name)?.find(isWake) ?? runs.get(name)?.[0];
+    // A wake takes a sleeper from a run that waits for the end of quiet hours.
+    const sleepsOn = isAsleep(entry) && runs.get(name)?.every(({ guard }) => guard === "quiet") === true;
+    const run = sleepsOn ? undefined : (runs.get(name)?.find(isWake) ?? runs.get(name)?.[0]);
     const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
     const bootMs = learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime);
     const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;
     const battery = entry.want === "off" ? batteryOf(name) : undefined;
     // With mains, what a battery has switched off comes back by itself.
-    const comesBack = entry.shed && battery === undefined && !hold && !entry.quarantine && !waitsForPerson(run);
+    const comesBack = entry.shed && battery === undefined && !hold && !entry.quarantine && isReturnOnTime(name, bootMs);
     members.set(name, {
       ...{ name, machine, scale, learned, drill, bootMs, ...facts },
-      state: comesBack ? "returning" : stateOf(facts, returns),
+      state: comesBack ? "returning" : stateOf(facts, returns, sleepsOn),
       power: seen.get(powerKey(name))?.value,
       watts: records.get(wattsKey(name))?.value as Watts | undefined,
       restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,
@@ -163,15 +173,19 @@ export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?
 /** Whether the machine counts for its pool's minimum: it serves, or will soon. */
 export const isAwake = ({ state }: Member): boolean => state === "serving" || state === "waking" || state === "returning";
 
-function stateOf({ entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">, returns: boolean): MachineState {
+function stateOf(
+  { entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">,
+  returns: boolean,
+  sleepsOn: boolean,
+): MachineState {
   if (entry.want === "off" && !entry.asleep) return "away";
   const works = !waitsForPerson(run);
   const serves = !entry.asleep && takesPods(node);
   if (works && isSleep(run) && !entry.asleep && !planned) return "leaving";
   if (serves) return "serving";
-  if (works && (planned || (run && isWake(run)))) return "waking";
+  if (works && (planned || (run && isWake(run) && run.guard !== "watts"))) return "waking";
   if (works && returns && run?.guard === undefined) return "returning";
-  return entry.asleep ? "asleep" : "away";
+  return entry.asleep || sleepsOn ? "asleep" : "away";
 }
 
 /** Whether a sleeper was seen to go on after it had been seen off. */

@@ -121,6 +121,9 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
   return { wakes, onServing, placing, placement, vetoed };
 }
 
+/** Whether the limits of watts count the machine. */
+export const countsAsOn = (member: Member): boolean => isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member));
+
 /** Returns a function that counts a machine as on, or says which limit of watts that would break. */
 export const wattsBudgetOf = (members: readonly Member[], policy: Planning["policy"]) =>
   createWattsBudget(
@@ -128,7 +131,7 @@ export const wattsBudgetOf = (members: readonly Member[], policy: Planning["poli
     members.map((member) => ({
       ...member.machine,
       most: mostOf(member.machine.watts, member.watts?.most),
-      isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)),
+      isOn: countsAsOn(member),
     })),
   );
 

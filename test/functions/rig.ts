@@ -44,6 +44,7 @@ import {
   line,
   nothingDone,
 } from "#functions/testing/mod.ts";
+import { createShed } from "#functions/ups/shed.ts";
 
 const storm = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
 
@@ -96,6 +97,7 @@ export async function startRig(
     drills?: boolean;
     functions?: readonly FunctionSpec[];
     approvals?: Approvals;
+    supplies?: Ports["supplies"];
     policy?: Partial<Policy>;
   },
 ): Promise<Rig> {
@@ -117,6 +119,8 @@ export async function startRig(
     ...world.ports,
     drills,
     restrictions,
+    supplies: options.supplies ?? [],
+    shed: createShed(store, () => clock.now()),
     history: createHistory(store, () => clock.now()),
     capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: () => rig.stopFile }), {
       store,

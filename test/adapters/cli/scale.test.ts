@@ -126,3 +126,12 @@ test("capacity groups 1,200 machines, and --watch prints only changes of state",
   expect(out).toMatch(/gpu-201 and 999 more +gpu +asleep/);
   expect(out.match(/UPS.*/g)).toEqual(["UPS eaton: on mains, 92 % charged", "UPS eaton: on battery, 90 % charged"]);
 });
+
+test("capacity counts the watts of a machine that is on after a failed wake", async () => {
+  const { cli, pend, site } = await start({ machines: alike(1), policy: { watts: { limit: 2000 } } });
+  site.world.machine("gpu-1").host.gpusMissing = 1;
+  await pend(1);
+  await site.until("it is quarantined", async () => (await site.runtime.ledger.of("gpu-1")).quarantine);
+  await site.clock.sleep(minutes);
+  expect(await cli("capacity")).toContain("up to 420 W");
+});

@@ -2,7 +2,6 @@ import { onTestFinished } from "vitest";
 import { watchPower } from "#adapters/power/watcher.ts";
 import { loadFunctions } from "#config/functions.ts";
 import type { Policy, Scale } from "#functions/policy.ts";
-import type { FakeWorldOptions } from "#functions/testing/mod.ts";
 import { type Rig, startRig } from "../rig.ts";
 
 export const minutes = 60_000;
@@ -28,7 +27,7 @@ export interface Site extends Rig {
   running(name: string, machine: string): Promise<string>;
 }
 
-type Options = FakeWorldOptions & { scale?: Parameters<typeof scaleOf>[0]; drills?: boolean; policy?: Partial<Policy> };
+type Options = Parameters<typeof startRig>[0] & { scale?: Parameters<typeof scaleOf>[0] };
 
 /** A rig with all functions and watchers, whose pool `workers` scales. */
 export async function startSite({ scale, policy, ...options }: Options): Promise<Site> {
