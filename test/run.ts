@@ -27,7 +27,9 @@ const slow = [
   "functions/storm",
 ].map((name) => `--exclude=test/${name}.test.ts`);
 const positionals = values.quick ? [...folders, ...slow, "--no-isolate"] : named;
-const env = { ...process.env, ...(values["peers-required"] ? { PEERS_REQUIRED: "1" } : {}) };
+const folder = mkdtempSync(join(tmpdir(), "lightsout-test-"));
+// Tests start Lightsout hundreds of times. With the cache, each start takes half as long.
+const env = { ...process.env, NODE_COMPILE_CACHE: join(folder, "compiled"), ...(values["peers-required"] ? { PEERS_REQUIRED: "1" } : {}) };
 
 function run(name: string, command: string, args: readonly string[]): boolean {
   process.stdout.write(`\n▶ ${name}\n`);
@@ -43,7 +45,6 @@ const checks = [
 ] as const;
 const statics = named.length > 0 ? [] : checks.map(([name, command, args]) => run(name, command, args));
 
-const folder = mkdtempSync(join(tmpdir(), "lightsout-test-"));
 const report = join(folder, "report.json");
 const passedAll = run("tests", "vitest", ["run", "--reporter=default", "--reporter=json", `--outputFile.json=${report}`, ...positionals]);
 
