@@ -90,6 +90,7 @@ export const workersOf = async ({ kv }: Pick<EventStore, "kv">): Promise<string[
  * talking to each other, and when one of them comes or goes, only its own machines move.
  */
 export function watcherOf(machine: string, workers: readonly string[]): string | undefined {
+  if (workers.length === 1) return workers[0];
   let [best, highest]: [string | undefined, number] = [undefined, -1];
   for (const worker of workers) {
     const hash = hashOf(`${worker} ${machine}`);

@@ -40,6 +40,7 @@ export function createPause(): () => Promise<void> {
 
 /** `Array.filter` with an asynchronous test. All items are tested at the same time. */
 export async function filterAsync<Item>(items: readonly Item[], test: (item: Item) => Promise<boolean>): Promise<Item[]> {
+  if (items.length === 0) return [];
   const passed = await Promise.all(items.map(test));
   return items.filter((_, index) => passed[index]);
 }
@@ -59,5 +60,5 @@ export async function forEachConcurrently<Item>(
       await work(item);
     }
   };
-  await Promise.all(Array.from({ length: Math.min(atOnce, items.length) }, next));
+  await Promise.all(items.slice(0, atOnce).map(next));
 }

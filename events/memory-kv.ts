@@ -12,7 +12,7 @@ export interface MemoryBucket {
 /** The buckets of a store in memory. */
 export function memoryKv(bucketOf: (bucket: Bucket) => MemoryBucket): Kv {
   const changed = (bucket: MemoryBucket, key: string) => {
-    for (const watcher of bucket.watchers) queueMicrotask(() => bucket.watchers.has(watcher) && watcher(key));
+    for (const watcher of bucket.watchers) void Promise.resolve().then(() => bucket.watchers.has(watcher) && watcher(key));
   };
   return {
     async get(name, key) {
@@ -49,7 +49,13 @@ export function memoryKv(bucketOf: (bucket: Bucket) => MemoryBucket): Kv {
 
 /** A copy as it would be read back from a disk. It is frozen, so all readers can share it. */
 export function written(value: Json): Json {
-  return frozen(JSON.parse(JSON.stringify(value)) as Json);
+  return isFlat(value) ? Object.freeze({ ...value }) : frozen(JSON.parse(JSON.stringify(value)) as Json);
+}
+
+/** Whether the value is a plain object of texts and positive integers, which JSON does not change. Most writes are such heartbeats. */
+function isFlat(value: Json): value is Readonly<Record<string, string | number>> {
+  if (typeof value !== "object" || value?.constructor !== Object) return false;
+  return Object.values(value).every((part) => typeof part === "string" || (Number.isInteger(part) && part > 0));
 }
 
 function frozen(value: Json): Json {

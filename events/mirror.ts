@@ -43,6 +43,7 @@ export function createMirror<Value>(
     else known.delete(key);
   };
 
+  const needsWhole = () => unknown || clock.mono() - wholeAt >= wholeEveryMs;
   const update = async () => {
     watching ??= kv.watch(bucket, note);
     await watching.catch((error: unknown) => {
@@ -50,7 +51,7 @@ export function createMirror<Value>(
       throw error;
     });
     const keys = changed;
-    const whole = unknown || clock.mono() - wholeAt >= wholeEveryMs;
+    const whole = needsWhole();
     // Reset before the read, so that records that change during it are read next time.
     changed = new Set();
     unknown = false;
@@ -71,6 +72,7 @@ export function createMirror<Value>(
 
   return {
     async read() {
+      if (!updating && changed.size === 0 && !needsWhole()) return known;
       updating ??= update().finally(() => {
         updating = undefined;
       });

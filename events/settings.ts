@@ -206,11 +206,11 @@ export interface ActiveSettings {
 export function activeSettings(records: ReadonlyMap<string, { readonly value: unknown }>, now: number): ActiveSettings {
   const stands = ({ until }: { readonly until?: string }) => until === undefined || Date.parse(until) > now;
   const onAll = (records.get(everything)?.value ?? []) as readonly Hold[];
-  const of = <Value extends { readonly until?: string }>(prefix: string) =>
-    [...records].filter(([key, { value }]) => key.startsWith(prefix) && stands(value as Value));
-  return {
-    freeze: records.get("freeze")?.value as ActiveSettings["freeze"],
-    holds: [...onAll.filter(stands), ...of<Hold>("hold.").map(([, { value }]) => value as Hold)],
-    attested: new Set(of<Attestation>("attested.").map(([key]) => decodeToken(key.slice("attested.".length)))),
-  };
+  const holds = [...onAll];
+  const attested = new Set<string>();
+  for (const [key, { value }] of records) {
+    if (key.startsWith("hold.")) holds.push(value as Hold);
+    else if (key.startsWith("attested.") && stands(value as Attestation)) attested.add(decodeToken(key.slice("attested.".length)));
+  }
+  return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holds.filter(stands), attested };
 }

@@ -67,6 +67,7 @@ export async function readCutOff(
     const incident = await incidents.of(machine);
     return incident?.state === "open" && incident.openedAt > since;
   });
+  if (outage.lost.length === 0) return outage;
   return { ...outage, lost: await filterAsync(outage.lost, async ({ name }) => !(await readsOff(sources.store, name))) };
 }
 

@@ -19,12 +19,13 @@ export function createStormKeeper(options: {
   const { inventory, limits, runtime } = options;
   const { attention, clock, log, store } = runtime;
   const storms = createStorms(store);
+  const sources = { ...runtime, inventory };
   let lookedAt = Number.NEGATIVE_INFINITY;
   /** Whether the store may hold a storm, as of the last look. */
   let mayHoldStorms = true;
 
   const look = async ({ nodes }: Picture) => {
-    const outage = await readCutOff(nodes, { ...runtime, inventory });
+    const outage = await readCutOff(nodes, sources);
     const groups = stormsIn(outage, limits);
     if (groups.length === 0 && !mayHoldStorms) return;
     const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), limits.cooldownMs);

@@ -30,10 +30,11 @@ function createMarkCleanup(
     if (now - lookedAt < missingMs) return;
     lookedAt = now;
     const missing = new Map<string, number>();
-    const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+    let nodeOf: ReadonlyMap<string | undefined, NodeView> | undefined;
     for (const { left, machine } of await ledger.all()) {
       // The Node of a machine that is not in the inventory is unknown.
       if (!left || !placeOf(machine)) continue;
+      nodeOf ??= new Map(nodes.map((node) => [node.machine, node]));
       const node = nodeOf.get(machine);
       const present = { cordon: node && cordonedByUs(node, site) !== undefined, "out-of-service-taint": node?.outOfService };
       const gone = (["cordon", "out-of-service-taint"] as const).filter((kind) => {

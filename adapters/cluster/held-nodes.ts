@@ -16,7 +16,8 @@ export function createHeldNodes(settings: Settings): (picture: Picture) => Promi
   };
 
   return (picture) => {
-    turn = turn.catch(() => undefined).then(() => keep(picture));
+    const next = () => keep(picture);
+    turn = turn.then(next, next);
     return turn;
   };
 }

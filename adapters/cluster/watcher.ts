@@ -26,6 +26,7 @@ import { workloadsOn } from "./workloads.ts";
 
 /** What this process remembers about one machine's Node. Times are on its own monotonic clock, except `healthyAt`. */
 interface Watched {
+  readonly machine: string;
   node: NodeView;
   /** When the lease was last seen to change. */
   renewedAt: number;
@@ -126,10 +127,7 @@ export function watchCluster(options: {
   const see = (machine: string, node: NodeView) => {
     const before = watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
-    const one: Watched = before ?? {
-      ...{ node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing" },
-      ...{ settled: false, lookAt: 0 },
-    };
+    const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, lookAt: 0 };
     if (renewed) one.renewedAt = clock.mono();
     // A kubelet that has just reported Ready is alive, even if the machine is lost before it renews its lease.
     const isBack = before !== undefined && before.ready !== "true";
@@ -141,7 +139,7 @@ export function watchCluster(options: {
       if (!watch || healthyIn.get(machine) !== watch.number) fresh.add(machine);
     }
     one.node = node;
-    watched.set(machine, one);
+    if (!before) watched.set(machine, one);
     if (node.ready === one.ready) return;
     one.ready = node.ready;
     unpublished.delete(machine);
@@ -196,7 +194,7 @@ export function watchCluster(options: {
       watch = now;
       watchRecordedAt = clock.mono();
     }
-    if (!watch) return;
+    if (!watch || fresh.size === 0) return;
     const { number, since } = watch;
     const noteOne = async (machine: string) => {
       // Machines that were last seen healthy before this watch began may be gone by now.
@@ -215,19 +213,15 @@ export function watchCluster(options: {
     !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.lookAt;
 
   const judge = async () => {
-    await reportReturns();
+    if (publishing || unpublished.size > 0) await reportReturns();
     await remember();
     if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
     const losses: Loss[] = [];
-    await forEachConcurrently(
-      [...watched].filter(([, one]) => gone(one)),
-      atOnce,
-      async ([machine, one]) => {
-        const incident = await lossOf(machine, one);
-        if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
-      },
-      stop.signal,
-    );
+    const check = async (one: Watched) => {
+      const incident = await lossOf(one.machine, one);
+      if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
+    };
+    await forEachConcurrently([...watched.values()].filter(gone), atOnce, check, stop.signal);
     // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
     if (losses.length > 0) {
       const reported = await reportLosses(runtime, options.runs, losses);

@@ -84,6 +84,8 @@ export function watchPower(options: {
     signal: AbortSignal,
   ) => {
     if (silent.delete(machine)) log.note("info", `the BMC of ${machine} answers again`);
+    // Almost every reading shows what is already stored.
+    if (before?.state === state && !before.silent && !before.untold && (!identifies || isKnown(before))) return;
     const { silent: silence, ...known } = before ?? { machine };
     const changed = state !== "unknown" && state !== known.state;
     // Nobody knows when the power changed while the BMC did not answer. A run may have cut it just before.
@@ -183,13 +185,16 @@ export function watchPower(options: {
       const asked = look(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(trouble);
       asking.set(
         machine,
-        asked.finally(() => asking.delete(machine)),
+        asked.then(() => void asking.delete(machine)),
       );
     }
     rounds += 1;
     const late = new AbortController();
-    await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, AbortSignal.any([signal, late.signal])).catch(() => undefined)]);
-    late.abort();
+    const stopWaiting = () => late.abort("over");
+    signal.addEventListener("abort", stopWaiting);
+    if (!signal.aborted) await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, late.signal).catch(() => undefined)]);
+    signal.removeEventListener("abort", stopWaiting);
+    stopWaiting();
     if (known && !signal.aborted) await noteRound(store, runtime.worker(), began, workers).catch(trouble);
     storeUnreachable = failed;
   };

@@ -49,7 +49,7 @@ export function keepAttention(options: {
   const listed = async () => [...(await picture.records<KeptEntry>("attention")).values()].map(({ value }) => value);
   const ofStore: Source = async () => {
     const told = (await listed()).filter(({ source }) => source === undefined);
-    const site = { ...(await readSite(runtime, placeOf)), told };
+    const site = await readSite(runtime, placeOf, told);
     return [...entriesOfWaits(site), ...entriesOfMachines(site)];
   };
   const sources = Object.entries({ store: ofStore, ...options.sources }).map(([name, find]) => ({
@@ -112,6 +112,7 @@ export function keepAttention(options: {
 function createLasting(clock: Clock) {
   let firstSeen: ReadonlyMap<string, number> = new Map();
   return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
+    if (found.length === 0 && firstSeen.size === 0) return [];
     const now = clock.mono();
     firstSeen = new Map(found.map(({ id }) => [id, firstSeen.get(id) ?? now]));
     return found
@@ -124,7 +125,8 @@ function createLasting(clock: Clock) {
 async function readSite(
   { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
   placeOf: SiteRecords["placeOf"],
-): Promise<Omit<SiteRecords, "told">> {
+  told: SiteRecords["told"],
+): Promise<SiteRecords> {
   const [runs, ledger, incidents, seen, settings] = await Promise.all([
     picture.records<RunSummary>("runs"),
     picture.records<LedgerEntry>("ledger"),
@@ -141,9 +143,10 @@ async function readSite(
     ledger: byMachine(ledger),
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
     power: byMachine(seen, ({ key }) => isPowerKey(key)),
-    ...activeSettings(settings, now),
     specs,
     placeOf,
+    told,
+    ...activeSettings(settings, now),
   };
 }
 

@@ -93,6 +93,7 @@ export function byPlace<Of extends Troubled>(
   found: readonly Of[],
   placeOf: SiteRecords["placeOf"],
 ): Shared<Of>[] {
+  if (found.length === 0) return [];
   const where = ({ machine }: Of) => sharedPlace(placeOf(machine), domain) ?? machine;
   const places = Map.groupBy(
     found.toSorted((one, other) => (one.machine < other.machine ? -1 : 1)),

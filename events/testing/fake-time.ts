@@ -51,6 +51,9 @@ const epoch = Date.parse("2026-01-01T00:00:00Z");
 /** With `turns: 0`, the event loop still gets one turn after this many timers, so that this process stays responsive. */
 const mostWithoutTurn = 2000;
 
+/** Calls back when no microtask is left. */
+const afterMicrotasks = (callback: (nothing: undefined) => void) => process.nextTick(callback);
+
 /**
  * @param options.turns how many turns of the event loop to wait before time jumps. Default 2; a store that answers in a later turn needs
  * more. With 0, time waits only for microtasks, which makes days pass ten times as fast
@@ -62,12 +65,6 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
   let fired = 0;
   const queue = createQueue();
 
-  const settled = async () => {
-    fired += 1;
-    // `nextTick` calls back when no microtask is left.
-    if (turns === 0) await new Promise<void>((resolve) => process.nextTick(resolve));
-    for (let left = turns === 0 && fired % mostWithoutTurn === 0 ? 1 : turns; left > 0; left -= 1) await turn();
-  };
   const due = (): Timer | undefined => {
     for (let next = queue.take(); next; next = queue.take()) {
       if (next.fire === undefined || next.owner.state === "dead") continue;
@@ -83,10 +80,11 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
   };
 
   const pump = async () => {
-    if (pumping) return;
     pumping = true;
     for (;;) {
-      await settled();
+      fired += 1;
+      if (turns === 0) await new Promise(afterMicrotasks);
+      for (let left = turns === 0 && fired % mostWithoutTurn === 0 ? 1 : turns; left > 0; left -= 1) await turn();
       const next = due();
       if (!next) break;
       now = Math.max(now, next.at);
@@ -113,13 +111,13 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
               if (owner.state === "live") reject(signal?.reason);
             };
             const fire = () => {
-              sleepers?.delete(cancel);
+              sleepers?.splice(sleepers.indexOf(cancel), 1);
               resolve();
             };
             const timer: Timer = { at: now + Math.max(0, ms), missed: owner.missed, order: order++, owner, fire };
             queue.put(timer);
-            sleepers?.add(cancel);
-            void pump();
+            sleepers?.push(cancel);
+            if (!pumping) void pump();
           }),
         set(anotherOffsetMs) {
           offsetMs = anotherOffsetMs + owner.missed;
@@ -133,7 +131,7 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
           if (owner.pausedAt !== undefined) owner.missed += now - owner.pausedAt;
           owner.pausedAt = undefined;
           for (const timer of owner.overdue.splice(0)) queue.put(timer);
-          void pump();
+          if (!pumping) void pump();
         },
         kill() {
           owner.state = "dead";
@@ -148,10 +146,10 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
 const sleeping = Symbol("sleeping");
 
 /** One listener serves all sleeps under a signal: most signals see thousands of sleeps, and a listener costs more than a sleep. */
-function sleepersOf(signal: AbortSignal & { [sleeping]?: Set<() => void> }): Set<() => void> {
+function sleepersOf(signal: AbortSignal & { [sleeping]?: (() => void)[] }): (() => void)[] {
   const before = signal[sleeping];
   if (before) return before;
-  const sleepers = new Set<() => void>();
+  const sleepers: (() => void)[] = [];
   signal[sleeping] = sleepers;
   const cancelAll = () => {
     for (const cancel of sleepers) cancel();
@@ -181,7 +179,8 @@ function createQueue(): { put(timer: Timer): void; take(): Timer | undefined } {
       if (!last || heap.length === 0) return first;
       let at = 0;
       for (;;) {
-        const [left, right] = [heap[2 * at + 1], heap[2 * at + 2]];
+        const left = heap[2 * at + 1];
+const right = heap[2 * at + 2];
         const below = right && left && before(right, left) ? 2 * at + 2 : 2 * at + 1;
         const next = heap[below];
         if (!next || !before(next, last)) break;

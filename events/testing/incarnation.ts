@@ -106,8 +106,8 @@ export function createIncarnation(options: {
         },
       },
       kv: {
-        get: (...args) => read(() => kv.get(...args)),
-        list: (...args) => read(() => kv.list(...args)),
+        get: (bucket, key) => read(() => kv.get(bucket, key)),
+        list: (bucket) => read(() => kv.list(bucket)),
         put: (bucket, ...args) =>
           quiet.has(bucket) ? read(() => kv.put(bucket, ...args)) : call(`${bucket}.put`, () => kv.put(bucket, ...args)),
         delete: (bucket, ...args) =>
@@ -172,9 +172,10 @@ function wrapper(call: Call, whileLive: (listener: Listener) => Listener): (name
         const last = functions.get(property);
         if (last && last.real === value) return last.ours;
         const label = `${name}.${String(property)}`;
+        const waits = isAsync(value);
         const through = (...given: unknown[]) => {
           const args = given.map((one) => (typeof one === "function" ? whileLive(one as Listener) : one));
-          if (isAsync(value)) return call(label, () => value.apply(target, args));
+          if (waits) return call(label, () => value.apply(target, args));
           const answer = value.apply(target, args);
           if (!(answer instanceof Promise)) return wrap(label, answer);
           // The promise may reject before anything awaits it.

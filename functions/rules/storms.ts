@@ -50,6 +50,8 @@ export const fleet = "the fleet";
 
 /** The groups that have lost more machines than allowed: the whole fleet, or the machines of one failure domain, such as a switch. */
 export function stormsIn({ lost, meant }: Outage, { most, share }: Pick<StormLimits, "most" | "share">): readonly string[] {
+  // One lost machine is always allowed.
+  if (lost.length < 2) return [];
   const groupsOf = ({ domains }: Machine) => [fleet, ...domains];
   const sizes = new Map<string, number>();
   const losses = new Map<string, number>();

@@ -33,8 +33,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   let shown: Picture = { reachable: false, nodes: [], changed: [] };
   /** Reads the state once for all watchers, and notifies them if it has changed. */
   const look = () => {
-    const nodes = api.reachable ? all() : shown.nodes;
-    const next: Picture = { reachable: api.reachable, nodes, changed: nodes };
+    const { reachable } = api;
+    const nodes = reachable ? all() : shown.nodes;
+    const next: Picture = { reachable, nodes, changed: nodes };
     // Leases change most often and are quick to compare, so they come first.
     const renewed = next.nodes.some(({ leaseRenewed }, index) => leaseRenewed !== shown.nodes[index]?.leaseRenewed);
     if (!renewed && isDeepStrictEqual(next, shown)) return;
@@ -151,12 +152,28 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
 }
 
+/** Remembers up to a thousand results of `textOf`. */
+function remembered<Key>(textOf: (key: Key) => string): (key: Key) => string {
+  const texts = new Map<Key, string>();
+  return (key) => {
+    const known = texts.get(key);
+    if (known !== undefined) return known;
+    if (texts.size >= 1000) texts.clear();
+    const text = textOf(key);
+    texts.set(key, text);
+    return text;
+  };
+}
+const osImageOf = remembered((version: string | undefined) => `Talos (${version})`);
+const kubeletOf = remembered((configuration: string | undefined) => lineOf(configuration, "kubelet") ?? fakeKubernetes);
+const renewalOf = remembered((count: number) => `renewal ${count}`);
+
 /** Called thousands of times a day for every Node, so it copies as little as possible. */
 function viewOf(machine: FakeMachine, now: number): NodeView {
   const { facts, node, host, system } = machine;
   const lastUp = machine.lastUp();
   const ready = machine.up() ? (machine.isReady() ? "true" : "false") : now - lastUp >= monitorGraceMs ? "unknown" : "true";
-  const taints = Object.entries(node.taints).map(([key, taint]) => `${key}=${taint}`);
+  const taints = Object.keys(node.taints).map((key) => `${key}=${node.taints[key]}`);
   if (node.taintedAt !== undefined) taints.push("node.kubernetes.io/out-of-service=nodeshutdown:NoExecute");
   const view: { -readonly [Key in keyof NodeView]: NodeView[Key] } = {
     name: facts.node,
@@ -164,8 +181,8 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     uid: `uid-${facts.node}`,
     systemUUID: node.systemUUID ?? facts.uuid ?? "",
     bootID: machine.bootID(),
-    osImage: `Talos (${system.running?.version})`,
-    kubeletVersion: lineOf(system.configuration, "kubelet") ?? fakeKubernetes,
+    osImage: osImageOf(system.running?.version),
+    kubeletVersion: kubeletOf(system.configuration),
     ready,
     controlPlane: facts.role === "control-plane",
     unschedulable: node.unschedulable,
@@ -173,7 +190,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     taints,
     labels: { ...node.labels },
     gpus: { allocatable: Math.max(0, facts.gpus - host.gpusMissing), capacity: facts.gpus },
-    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : `renewal ${Math.floor(lastUp / leaseEveryMs)}`,
+    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastUp / leaseEveryMs)),
     leaseSeconds: 40,
     addresses: facts.address === undefined ? [] : [facts.address],
   };

@@ -121,8 +121,9 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const machines = all.map((facts, index) =>
     createFakeMachine(facts, around, given[index]?.blank ? "blank" : given[index]?.off ? "off" : "on"),
   );
+  const byName = new Map(machines.map((machine) => [machine.name, machine]));
   const find = (name: string): FakeMachine => {
-    const machine = machines.find((item) => item.name === name);
+    const machine = byName.get(name);
     if (machine) return machine;
     throw new LightsoutError("LO_UNKNOWN_MACHINE", `No machine is called "${name}" in the fake world`, {
       hint: `It has ${machines.map((item) => item.name).join(", ")}`,

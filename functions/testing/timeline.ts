@@ -30,7 +30,7 @@ export function createTimeline(clock: Clock): Timeline {
     catchUp() {
       if (moment !== undefined) return moment;
       const until = clock.mono();
-      for (let [next] = due; next && next.at <= until; [next] = due) {
+      for (let next = due[0]; next && next.at <= until; next = due[0]) {
         due.shift();
         moment = next.at;
         try {

@@ -238,9 +238,19 @@ interface Judging {
   readonly wrong: (invariant: string, what: string | undefined) => void;
 }
 
+/** Returns a function that lists all runs, the newest first. It reads them again only after the index has changed. */
+function runsIn(store: EventStore): () => Promise<Shown["runs"]> {
+  let known: { readonly version: string; readonly runs: Shown["runs"] } | undefined;
+  return async () => {
+    const version = `${await store.log.position("runs")} ${(await store.kv.list("runs")).map(({ revision }) => revision)}`;
+    if (known?.version !== version) known = { version, runs: await Array.fromAsync(createRuns(store).newest()) };
+    return known.runs;
+  };
+}
+
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
 async function keepJudging({ clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
-  const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
+  const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
   const judgeVersions = createVersionJudge();
@@ -285,7 +295,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     }
     if (look % checksPerStoreRead !== 0) continue;
     const shown: Shown = {
-      runs: await Array.fromAsync(runs.newest()),
+      runs: await allRuns(),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
       incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
       holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),

@@ -28,15 +28,19 @@ export function createOrphanScan(clock: Clock): OrphanScan {
     },
     signalled: (run) => void signalled.add(run),
     takeSignalled() {
+      if (signalled.size === 0) return [];
       const all = [...signalled];
       signalled.clear();
       return all;
     },
     saw: (worker) => void seen.add(worker),
     starts(living) {
-      const gone = [...seen].filter((worker) => !living.has(worker));
-      for (const worker of gone) seen.delete(worker);
-      if (!asked && gone.length === 0 && clock.mono() - last < searchEveryMs) return false;
+      for (const worker of seen) {
+        if (living.has(worker)) continue;
+        seen.delete(worker);
+        asked = true;
+      }
+      if (!asked && clock.mono() - last < searchEveryMs) return false;
       asked = false;
       last = clock.mono();
       return true;
