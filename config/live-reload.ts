@@ -13,7 +13,6 @@ import {
 } from "#events";
 import type { RefusedConfig } from "./attention.ts";
 import { type ComposeOptions, compose, type Lightsout, type SharedResources } from "./compose.ts";
-import { warnOfRights } from "./doctor/nats.ts";
 import type { InventoryFile } from "./inventory-file.ts";
 import { isAccepted, judgeMissing, keepInventory, leftOut } from "./last-inventory.ts";
 import { changesOf, same } from "./same.ts";
@@ -61,6 +60,7 @@ export async function startServing(
   const { choose = async (): Promise<Start> => ({ config: first }), log } = options;
   const store = await openStore(first.store, first.site, systemClock, log);
   if (first.store.kind === "nats") {
+    const { warnOfRights } = await import("./doctor/nats.ts");
     warnOfRights(first.store, first.site, log).catch((error) =>
       log.note("warn", `the rights on NATS could not be checked: ${explain(error)}`),
     );

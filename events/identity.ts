@@ -3,6 +3,8 @@
  * duplicated SMBIOS fields, and BMCs print the same 16 bytes in different orders.
  */
 
+import { remembered } from "./remembered.ts";
+
 const placeholderUuids = [
   // AMI Aptio's example value, found on many boards of several makers.
   "00020003-0004-0005-0006-000700080009",
@@ -96,6 +98,9 @@ function beginsWith(uuid: string, text: string): boolean {
 /** Whether a normalised uuid is a maker's example value, or one byte repeated. */
 const isExample = (uuid: string): boolean => /^(..)(?:-?\1)+$/.test(uuid) || placeholderUuids.some((example) => beginsWith(uuid, example));
 
+/** How many answers are remembered, because a list asks about the uuid of each machine twenty times. */
+const recentUuids = 200;
+
 /** Whether two uuids mean the same machine, in any known byte order. Placeholders and texts that are not uuids never match. */
 export function sameUuid(a: string, b: string): boolean {
   if (a === b) return !isPlaceholderUuid(a);
@@ -105,10 +110,10 @@ export function sameUuid(a: string, b: string): boolean {
 }
 
 /** Whether `uuid` identifies no machine: a maker's example value in any byte order, one byte repeated, or not a uuid ("Not Settable"). */
-export function isPlaceholderUuid(uuid: string): boolean {
+export const isPlaceholderUuid = remembered((uuid: string): boolean => {
   const own = normaliseUuid(uuid);
   return own === undefined || isExample(own);
-}
+}, recentUuids);
 
 /** Whether two serial numbers mean the same machine. Ignores case and surrounding spaces. Placeholders never match. */
 export function sameSerial(a: string, b: string): boolean {

@@ -60,6 +60,7 @@ export { createPause, filterAsync, forEachConcurrently, spread, startPolling } f
 export { createMemoryStore } from "./memory.ts";
 export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
 export { createRecords } from "./records.ts";
+export { remembered } from "./remembered.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";

@@ -1,5 +1,6 @@
 import { LightsoutError } from "./errors.ts";
 import type { Json } from "./json.ts";
+import { remembered } from "./remembered.ts";
 
 /** Distinguishes what a site's workers wrote from what other programs wrote, by keys that only the workers have. */
 export interface Signer {
@@ -134,8 +135,10 @@ export interface Kv {
 export function encodeToken(text: string): string {
   if (text === "") return "=";
   if (/^[A-Za-z0-9_-]+$/.test(text)) return text;
-  return text.replace(/[^A-Za-z0-9_-]+/g, (others) => Buffer.from(others, "utf8").toString("hex").replace(/../g, "=$&"));
+  return text.replace(/[^A-Za-z0-9_-]+/g, escaped);
 }
+
+const escaped = remembered((text: string) => Buffer.from(text, "utf8").toString("hex").replace(/../g, "=$&"), 100);
 
 /** The inverse of `encodeToken`. */
 export function decodeToken(token: string): string {

@@ -78,6 +78,8 @@ export function createPreflight(
   };
 }
 
+const nothing: ReadonlySet<string> = new Set();
+
 const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpec): ActIntent => ({
   run: "preflight",
   function: spec,
@@ -96,7 +98,7 @@ const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpe
   machine,
   verb,
   first: true,
-  approved: new Set(),
+  approved: nothing,
   observed: { is: "not-done", seen: "not looked at" },
   planned: true,
 });

@@ -64,8 +64,16 @@ function findOverlooked(
   let served: Set<string> | undefined;
   return async ({ nodes }: Picture): Promise<Overlooked> => {
     served ??= new Set((await createSeenHealthy(store, clock).all()).keys());
+    let present = 0;
+    const unreachable: string[] = [];
+    for (const { machine, ready } of nodes) {
+      if (machine === undefined) continue;
+      if (ready === "true") served.add(machine);
+      if (ready === "true" || served.has(machine)) present += 1;
+      else if (ready === "unknown" && placeOf(machine)) unreachable.push(machine);
+    }
+    if (present === served.size && unreachable.length === 0) return { deleted: [], neverServed: [] };
     const there = new Set(nodes.map(({ machine }) => machine));
-    for (const { machine, ready } of nodes) if (machine !== undefined && ready === "true") served.add(machine);
     const isUnattended = async (machine: string) => {
       const [entry, holder, incident] = await Promise.all([ledger.of(machine), claims.holder(machine), incidents.of(machine)]);
       // A run without an `aim` only maintains records in the cluster, such as certificates, and does not repair the machine.
@@ -73,9 +81,6 @@ function findOverlooked(
       return entry.want !== "off" && entry.quarantine === undefined && !isHeld && incident?.state !== "open";
     };
     const gone = [...served].filter((machine) => !there.has(machine) && placeOf(machine));
-    const unreachable = nodes.flatMap(({ machine, ready }) =>
-      machine !== undefined && ready === "unknown" && !served?.has(machine) && placeOf(machine) ? machine : [],
-    );
     const [deleted, neverServed] = await Promise.all([
       filterAsync(gone, isUnattended),
       // Machines that are off are reported separately.
@@ -104,7 +109,7 @@ export function findInCluster({
   const forgetMissing = createMarkCleanup(runtime, placeOf);
   const left = async () => {
     await forgetMissing(last?.nodes ?? []);
-    const marked = (last?.nodes ?? []).flatMap((node) => {
+    const marked = (last?.nodes ?? []).filter(({ cordonedBy }) => cordonedBy !== undefined).flatMap((node) => {
       const run = cordonedByUs(node, runtime.site);
       return run !== undefined && node.machine !== undefined && node.ready === "true"
         ? [{ machine: node.machine, node: node.name, run }]
@@ -128,8 +133,8 @@ export function findInCluster({
   };
   /** Finds Ready Nodes with the out-of-service taint, whoever set it: Kubernetes evicts every pod from them. */
   const evicting = async () => {
-    const tainted = (last?.nodes ?? []).flatMap(({ machine, name, outOfService, ready }) =>
-      outOfService && ready === "true" && machine !== undefined ? [{ machine, node: name }] : [],
+    const tainted = (last?.nodes ?? []).filter(({ outOfService }) => outOfService).flatMap(({ machine, name, ready }) =>
+      ready === "true" && machine !== undefined ? [{ machine, node: name }] : [],
     );
     const forgotten = await filterAsync(tainted, async ({ machine }) => {
       const [holder, { left }] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);

@@ -4,7 +4,7 @@ import type { Incident } from "../incidents.ts";
 import { workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Mirrored } from "../mirror.ts";
-import { isPowerKey, type PowerSeen } from "../power-seen.ts";
+import { isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/run/control.ts";
@@ -135,6 +135,7 @@ async function readSite(
     picture.records<unknown>("settings"),
   ]);
   const now = clock.now();
+  const isOffOrSilent = ({ key, value }: Mirrored<PowerSeen>) => (value.state === "off" || value.silent !== undefined) && isPowerKey(key);
   return {
     now,
     runs: [...runs.values()]
@@ -142,7 +143,8 @@ async function readSite(
       .toSorted((one, other) => (orderOf(one) < orderOf(other) ? -1 : 1)),
     ledger: byMachine(ledger),
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
-    power: byMachine(seen, ({ key }) => isPowerKey(key)),
+    power: { get: (machine) => seen.get(powerKey(machine))?.value },
+    offOrSilent: [...byMachine(seen, isOffOrSilent).values()],
     specs,
     placeOf,
     told,

@@ -165,7 +165,7 @@ function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
 }
 
 function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): Found[] {
-  const off = [...site.power.values()]
+  const off = site.offOrSilent
     .filter(({ machine }) => isOff(machine, site) && unattended(machine) && !site.attested.has(machine))
     .map((power) => ({
       ...power,
@@ -219,7 +219,7 @@ function recoveryCommand(machine: string, site: SiteRecords): string {
 }
 
 function silentBmcs(site: SiteRecords): Found[] {
-  const silent = [...site.power.values()].flatMap(({ machine, silent }) =>
+  const silent = site.offOrSilent.flatMap(({ machine, silent }) =>
     silent && site.placeOf(machine)?.bmc ? [{ machine, ...silent }] : [],
   );
   // Without its BMC, a lost machine stays lost, and one that a recovery has just switched off stays off.

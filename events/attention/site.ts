@@ -29,7 +29,9 @@ export interface SiteRecords {
   readonly runs: readonly RunSummary[];
   readonly ledger: ReadonlyMap<string, LedgerEntry>;
   readonly incidents: ReadonlyMap<string, Incident>;
-  readonly power: ReadonlyMap<string, PowerSeen>;
+  readonly power: Pick<ReadonlyMap<string, PowerSeen>, "get">;
+  /** The machines that were last seen off, or whose BMC does not answer. */
+  readonly offOrSilent: readonly PowerSeen[];
   readonly freeze: { readonly reason: string; readonly by: string; readonly since: string } | undefined;
   readonly holds: readonly Hold[];
   /** Machines that a person has attested to be off. */

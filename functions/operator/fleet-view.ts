@@ -13,6 +13,7 @@ import {
   type RuntimeContext,
   readSince,
   recordsIn,
+  remembered,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { cached } from "../guards/cached.ts";
@@ -54,7 +55,7 @@ export async function viewFleet(
   const records = recordsIn(store, clock, 0);
   const silent = new Set<string>();
   const seen = await picture.records<PowerSeen>("seen");
-  const powerOf = (live ? each : recent)((machine) => {
+  const powerOf = (live ? remembered : recent)((machine) => {
     // What was read of a machine without a BMC is a person's word.
     if (live || !ports.inventory.machine(machine).bmc) return askedOnce(ports.power.of(machine, "to-show"), silent);
     const last = seen.get(powerKey(machine))?.value;
@@ -74,7 +75,7 @@ export async function viewFleet(
   const nodes = all && byMachine(all);
   const noAnswer = (target: string, operation: string) =>
     withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
-  const pods = each((machine) => inTime("LO_CLUSTER_UNREACHABLE", machine, "read pods", (signal) => ports.cluster.pods(machine, signal)));
+  const pods = remembered((machine) => inTime("LO_CLUSTER_UNREACHABLE", machine, "read pods", (signal) => ports.cluster.pods(machine, signal)));
   return {
     nodes,
     silent,
@@ -114,7 +115,7 @@ type MachineRecords = Pick<RuntimeContext, "incidents" | "ledger" | "reservation
 
 /** Several guards ask the same about a machine, for each thing that could be done to it. Reading it once makes a list twice as fast. */
 function readOnce({ incidents, ledger, reservations, settings }: MachineRecords, { inventory }: Ports, now: number): MachineRecords {
-  const trust = { machine: recent((name) => settings.trust("machine", name)), pool: each((name) => settings.trust("pool", name)) };
+  const trust = { machine: recent((name) => settings.trust("machine", name)), pool: remembered((name) => settings.trust("pool", name)) };
   const holds = once(() => settings.holds(now));
   const holdOn = recent(async (name) => ((await holds()).length === 0 ? undefined : settings.holdOn(inventory.machine(name), now)));
   return {
@@ -143,7 +144,7 @@ async function nodesOf(cluster: Ports["cluster"], live: boolean): Promise<readon
 /** Guards ask about the same runs for each machine, so each journal is read once. */
 function withJournalsOnce(store: EventStore): EventStore {
   const { log } = store;
-  const journal = each((subject) => log.read("journal", subject));
+  const journal = remembered((subject) => log.read("journal", subject));
   return {
     ...store,
     log: { ...log, read: (stream, filter, page) => (stream === "journal" && !page ? journal(filter) : log.read(stream, filter, page)) },
@@ -205,7 +206,7 @@ const etcdAnswers = new WeakMap<TalosMachines, TalosMachines>();
 function etcdForAWhile(talos: TalosMachines, clock: Clock): TalosMachines {
   const known = etcdAnswers.get(talos);
   if (known) return known;
-  const of = each((machine) => {
+  const of = remembered((machine) => {
     const etcd = (): TalosEtcd => talos.of(machine).etcd;
     const signal = () => AbortSignal.timeout(patienceMs);
     return {
@@ -254,18 +255,5 @@ function once<Answer>(ask: () => Answer): () => Answer {
   };
 }
 
-/** Like `each`, but keeps only the last answers: a list works on a few machines at a time, and does not return to them. */
-const recent = <Answer>(ask: (about: string) => Answer) => each(ask, 100);
-
-/** Calls `ask` once for each text. Forgets all answers when it has `most` of them. */
-function each<Answer>(ask: (about: string) => Answer, most = Number.POSITIVE_INFINITY): (about: string) => Answer {
-  let answers = new Map<string, Answer>();
-  return (about) => {
-    const known = answers.get(about);
-    if (known !== undefined) return known;
-    const answer = ask(about);
-    if (answers.size >= most) answers = new Map();
-    answers.set(about, answer);
-    return answer;
-  };
-}
+/** Like `remembered`, but keeps only the last answers: a list works on a few machines at a time, and does not return to them. */
+const recent = <Answer>(ask: (about: string) => Answer) => remembered(ask, 100);

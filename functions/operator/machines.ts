@@ -161,11 +161,7 @@ async function askBmc(
             : "not read yet",
     ...(identity.status === "fulfilled" ? judged(machine, identity.value, node) : judgedWithoutBmc(machine, identity.reason, node)),
     agree: witnessesThatAgree(machine, told, node),
-    witnesses: {
-      ...identifiersFrom("inventory", machine.uuid, machine.serial),
-      ...identifiersFrom("bmc", told?.uuids.find((uuid) => !isPlaceholderUuid(uuid)) ?? told?.uuids[0], told?.serial),
-      ...identifiersFrom("node", node?.systemUUID, undefined),
-    },
+    witnesses: witnessesOf(machine, told, node),
     canProveOff: isRead && capabilities.value.has("prove-off"),
   };
   return { seen, isRead };
@@ -185,10 +181,17 @@ function judgedWithoutBmc(machine: Machine, silence: unknown, node: NodeView | u
   return { identity: "cannot-tell", identityDetail: silence instanceof UnsupportedError ? "no BMC to ask" : explain(silence) };
 }
 
-/** The identifiers that one of the three sources reports for the machine. */
-function identifiersFrom(who: "inventory" | "bmc" | "node", uuid: string | undefined, serial: string | undefined): MachineRow["witnesses"] {
-  const parts = [uuid && `uuid ${uuid}`, serial && `serial ${serial}`].filter(Boolean);
-  return parts.length === 0 ? {} : { [who]: parts.join(", ") };
+/** The identifiers that each of the three sources reports for the machine. */
+function witnessesOf(machine: Machine, told: BmcIdentity | undefined, view: NodeView | undefined): MachineRow["witnesses"] {
+  const inventory = identifiers(machine.uuid, machine.serial);
+  const bmc = identifiers(told?.uuids.find((uuid) => !isPlaceholderUuid(uuid)) ?? told?.uuids[0], told?.serial);
+  const node = identifiers(view?.systemUUID, undefined);
+  return { ...(inventory && { inventory }), ...(bmc && { bmc }), ...(node && { node }) };
+}
+
+function identifiers(uuid: string | undefined, serial: string | undefined): string | undefined {
+  if (!uuid) return serial && `serial ${serial}`;
+  return serial ? `uuid ${uuid}, serial ${serial}` : `uuid ${uuid}`;
 }
 
 /** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */

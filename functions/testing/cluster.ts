@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Cluster, NodeView, Owner, Picture, PodView } from "#adapters/cluster/port.ts";
-import { admit, type Clock, DeviceError } from "#events";
+import { admit, type Clock, DeviceError, remembered } from "#events";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
@@ -152,21 +152,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
 }
 
-/** Remembers up to a thousand results of `textOf`. */
-function remembered<Key>(textOf: (key: Key) => string): (key: Key) => string {
-  const texts = new Map<Key, string>();
-  return (key) => {
-    const known = texts.get(key);
-    if (known !== undefined) return known;
-    if (texts.size >= 1000) texts.clear();
-    const text = textOf(key);
-    texts.set(key, text);
-    return text;
-  };
-}
 const osImageOf = remembered((version: string | undefined) => `Talos (${version})`);
-const kubeletOf = remembered((configuration: string | undefined) => lineOf(configuration, "kubelet") ?? fakeKubernetes);
-const renewalOf = remembered((count: number) => `renewal ${count}`);
+const kubeletOf = remembered((configuration: string | undefined) => lineOf(configuration, "kubelet") ?? fakeKubernetes, 1000);
+const renewalOf = remembered((count: number) => `renewal ${count}`, 100);
 
 /** Called thousands of times a day for every Node, so it copies as little as possible. */
 function viewOf(machine: FakeMachine, now: number): NodeView {

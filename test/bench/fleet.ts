@@ -1,6 +1,7 @@
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { stripTypeScriptTypes } from "node:module";
 import { loadavg, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
@@ -150,10 +151,16 @@ async function startWorld(size: number): Promise<World> {
   };
 }
 
+/** The probe as JavaScript. As TypeScript it would load Node's compiler into the program, and its memory would count as Lightsout's. */
+function probe(): string {
+  const source = readFileSync(new URL("fleet-probe.ts", import.meta.url), "utf8");
+  return `data:text/javascript,${encodeURIComponent(stripTypeScriptTypes(source))}`;
+}
+
 /** Starts Lightsout with a configuration, as `npm run build` has made it for the package. */
 const serve = (file: string): ChildProcess =>
   fork(fileURLToPath(new URL("../../dist/config/main.js", import.meta.url)), ["serve", "--config", file], {
-    execArgv: ["--import", new URL("fleet-probe.ts", import.meta.url).href],
+    execArgv: ["--import", probe()],
     stdio: ["ignore", "pipe", "inherit", "ipc"],
     cwd: dirname(file),
   });
