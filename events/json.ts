@@ -15,6 +15,18 @@ export function canonical(value: unknown): string {
     .join(",")}}`;
 }
 
-/** Whether two values have the same JSON, in whatever order their keys are. Usually the order is the same, which is quicker to see. */
-export const isSameJson = (one: unknown, other: unknown): boolean =>
-  JSON.stringify(one) === JSON.stringify(other) || canonical(one) === canonical(other);
+/** Whether two values have the same JSON, in whatever order their keys are. Usually they are copies, which is quicker to see. */
+export const isSameJson = (one: unknown, other: unknown): boolean => isCopy(one, other) || canonical(one) === canonical(other);
+
+function isCopy(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  if (Array.isArray(one)) return Array.isArray(other) && one.length === other.length && one.every((item, at) => isCopy(item, other[at]));
+  if (!isPlain(one) || !isPlain(other)) return false;
+  for (const key in one) if (!isCopy(one[key], other[key])) return false;
+  for (const key in other) if (!Object.hasOwn(one, key)) return false;
+  return true;
+}
+
+/** Whether the value is an object of no class, as JSON has them. */
+export const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value?.constructor === Object;

@@ -1,4 +1,4 @@
-import type { Json } from "./json.ts";
+import { isPlain, type Json } from "./json.ts";
 import type { Bucket, Kv, KvEntry } from "./store.ts";
 import { checkName } from "./store.ts";
 
@@ -20,8 +20,9 @@ export function memoryKv(bucketOf: (bucket: Bucket) => MemoryBucket): Kv {
     },
     async put(name, key, value, revision) {
       const bucket = bucketOf(name);
-      checkName(key);
-      if ((bucket.entries.get(key)?.revision ?? 0) !== revision) return undefined;
+      const before = bucket.entries.get(key);
+      if (!before) checkName(key);
+      if ((before?.revision ?? 0) !== revision) return undefined;
       bucket.last += 1;
       bucket.entries.set(key, Object.freeze({ key, value: written(value), revision: bucket.last }));
       changed(bucket, key);
@@ -54,8 +55,12 @@ export function written(value: Json): Json {
 
 /** Whether the value is a plain object of texts and positive integers, which JSON does not change. Most writes are such heartbeats. */
 function isFlat(value: Json): value is Readonly<Record<string, string | number>> {
-  if (typeof value !== "object" || value?.constructor !== Object) return false;
-  return Object.values(value).every((part) => typeof part === "string" || (Number.isInteger(part) && part > 0));
+  if (!isPlain(value)) return false;
+  for (const key in value) {
+    const part = value[key];
+    if (typeof part !== "string" && !(typeof part === "number" && Number.isInteger(part) && part > 0)) return false;
+  }
+  return true;
 }
 
 function frozen(value: Json): Json {

@@ -63,7 +63,7 @@ export function createMemoryStore(options: { clock?: Clock } = {}): EventStore {
   };
   const bucketOf = (bucket: Bucket): MemoryBucket => {
     open();
-    return take(buckets, bucket, () => ({ last: 0, entries: new Map(), watchers: new Set() }));
+    return buckets.get(bucket) ?? take(buckets, bucket, () => ({ last: 0, entries: new Map(), watchers: new Set() }));
   };
 
   const log: Log = {

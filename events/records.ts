@@ -17,14 +17,10 @@ const attempts = 64;
 
 /** The records of one bucket. The runtime wrote them, so their shape is trusted. */
 export function createRecords<Value>(kv: Kv, bucket: Bucket): Records<Value> {
-  const get = async (key: string) => {
-    const entry = await kv.get(bucket, key);
-    return entry && { value: entry.value as unknown as Value, revision: entry.revision };
-  };
+  const get = (key: string) => kv.get(bucket, key) as ReturnType<Records<Value>["get"]>;
   return {
     get,
-    all: async () =>
-      (await kv.list(bucket)).map((entry) => ({ key: entry.key, value: entry.value as unknown as Value, revision: entry.revision })),
+    all: () => kv.list(bucket) as ReturnType<Records<Value>["all"]>,
     async change(key, change) {
       for (let attempt = 0; attempt < attempts; attempt += 1) {
         const now = await get(key);

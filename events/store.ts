@@ -161,10 +161,14 @@ export function checkName(name: string): void {
   });
 }
 
+const tokensOf = remembered((filter: Subject): readonly string[] => filter.split("."), 100);
+
 /** Whether `subject` matches `filter`. */
 export function matches(filter: Subject, subject: Subject): boolean {
   if (filter === ">" || filter === subject) return true;
-  const want = filter.split(".");
+  const want = tokensOf(filter);
+  const [first = ""] = want;
+  if (first !== "*" && first !== ">" && !subject.startsWith(first)) return false;
   const have = subject.split(".");
   for (const [index, token] of want.entries()) {
     if (token === ">") return have.length > index;

@@ -11,7 +11,7 @@ export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "ledger" |
 
 /**
  * Judges the cluster as it is now: a machine is lost when its Node is Unknown and no run has taken it down for a reason other than
- * recovery. If fewer than `atLeast` Nodes are Unknown, nothing more is read.
+ * recovery. If fewer than `atLeast` Nodes are Unknown, nothing more is read. If fewer are lost, `meant` is empty.
  *
  * @param atLeast how many Nodes must be Unknown
  * @param counts whether to count a quarantined machine whose Node is Unknown; by default none is counted
@@ -24,24 +24,36 @@ export async function readOutage(
 ): Promise<Outage> {
   const { clock, inventory, ledger, settings } = sources;
   // This runs every few seconds, and usually no machine is lost.
-  if (nodes.filter(({ machine, ready }) => machine !== undefined && ready === "unknown").length < atLeast) return { meant: [], lost: [] };
-  const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+  const unknown = nodes.filter(({ machine, ready }) => ready === "unknown" && machine !== undefined);
+  if (unknown.length < atLeast) return { meant: [], lost: [] };
   const [entries, holds] = await Promise.all([ledger.all(), settings.holds(clock.now())]);
-  const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
-  const quarantined = entries.filter(({ machine, quarantine }) => quarantine && nodeOf.get(machine)?.ready === "unknown");
+  const entryOf = new Map<string, LedgerEntry>();
+  for (const entry of entries) entryOf.set(entry.machine, entry);
+  const quarantined = unknown
+    .map(({ machine = "" }) => entryOf.get(machine))
+    .filter((entry): entry is LedgerEntry => entry?.quarantine !== undefined);
   for (const { quarantine: _, ...rest } of await filterAsync(quarantined, counts)) entryOf.set(rest.machine, rest);
-  const meant = inventory.machines().filter((machine) => {
-    const node = nodeOf.get(machine.name);
-    const annotated = annotationText(node?.hold, clock.now());
-    const hold = holds.find((one) => covers(one, machine));
-    return node && leftAlone({ hold, annotated, entry: entryOf.get(machine.name) }) === undefined;
-  });
-  const isQuarantined = ({ name }: Machine) => (entryOf.get(name)?.quarantine ? 1 : 0);
-  const gone = meant
-    .filter(({ name }) => nodeOf.get(name)?.ready === "unknown")
-    // People are advised to recover the first machine of the list, so quarantined ones come last.
-    .toSorted((one, other) => isQuarantined(one) - isQuarantined(other));
-  return { meant, lost: await filterAsync(gone, async ({ name }) => !(await isTakenAway(name, sources))) };
+  const now = clock.now();
+  const meantAmong = (some: readonly NodeView[]): Machine[] => {
+    const found: Machine[] = [];
+    for (const node of some) {
+      if (node.machine === undefined || !inventory.has(node.machine)) continue;
+      const machine = inventory.machine(node.machine);
+      const hold = holds.find((one) => covers(one, machine));
+      if (leftAlone({ hold, annotated: annotationText(node.hold, now), entry: entryOf.get(machine.name) }) === undefined)
+        found.push(machine);
+    }
+    return found;
+  };
+  const gone = await filterAsync(meantAmong(unknown), async ({ name }) => !(await isTakenAway(name, sources)));
+  const lost = inOrderOf(inventory, gone);
+  return { meant: lost.length < atLeast ? [] : meantAmong(nodes), lost };
+}
+
+function inOrderOf(inventory: Inventory, machines: readonly Machine[]): readonly Machine[] {
+  if (machines.length < 2) return machines;
+  const names = new Set(machines.map(({ name }) => name));
+  return inventory.machines().filter(({ name }) => names.has(name));
 }
 
 /** For this long, a machine whose recovery failed counts as a sign of a broken network. */

@@ -109,12 +109,14 @@ export function findInCluster({
   const forgetMissing = createMarkCleanup(runtime, placeOf);
   const left = async () => {
     await forgetMissing(last?.nodes ?? []);
-    const marked = (last?.nodes ?? []).filter(({ cordonedBy }) => cordonedBy !== undefined).flatMap((node) => {
-      const run = cordonedByUs(node, runtime.site);
-      return run !== undefined && node.machine !== undefined && node.ready === "true"
-        ? [{ machine: node.machine, node: node.name, run }]
-        : [];
-    });
+    const marked = (last?.nodes ?? [])
+      .filter(({ cordonedBy }) => cordonedBy !== undefined)
+      .flatMap((node) => {
+        const run = cordonedByUs(node, runtime.site);
+        return run !== undefined && node.machine !== undefined && node.ready === "true"
+          ? [{ machine: node.machine, node: node.name, run }]
+          : [];
+      });
     const forgotten = await filterAsync(marked, async ({ machine }) => {
       const [holder, entry] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);
       return isForgotten(entry, holder);
@@ -133,9 +135,9 @@ export function findInCluster({
   };
   /** Finds Ready Nodes with the out-of-service taint, whoever set it: Kubernetes evicts every pod from them. */
   const evicting = async () => {
-    const tainted = (last?.nodes ?? []).filter(({ outOfService }) => outOfService).flatMap(({ machine, name, ready }) =>
-      ready === "true" && machine !== undefined ? [{ machine, node: name }] : [],
-    );
+    const tainted = (last?.nodes ?? [])
+      .filter(({ outOfService }) => outOfService)
+      .flatMap(({ machine, name, ready }) => (ready === "true" && machine !== undefined ? [{ machine, node: name }] : []));
     const forgotten = await filterAsync(tainted, async ({ machine }) => {
       const [holder, { left }] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);
       return !holder && !left?.obligations.some(({ kind }) => kind === "out-of-service-taint");

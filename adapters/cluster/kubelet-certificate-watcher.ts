@@ -24,6 +24,7 @@ export function watchServing(options: {
   const look = async (signal: AbortSignal) => {
     const requests = await cluster.servingRequests(signal);
     failing = false;
+    if (requests.length === 0 && handled.size === 0) return;
     // Forget requests that are no longer listed: a decided request never comes back.
     handled = new Set(requests.map(({ uid }) => uid).filter((uid) => handled.has(uid)));
     for (const { name, uid, username } of requests.filter((request) => !handled.has(request.uid))) {

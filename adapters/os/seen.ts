@@ -1,6 +1,7 @@
 import {
   driftCheckRequested,
   encodeToken,
+  isSameJson,
   type Json,
   machineBooted,
   maintenanceEntered,
@@ -82,7 +83,7 @@ export function createSeen({ kv }: RuntimeContext["store"]) {
     /** If another worker has written a record in the meantime, reads that record instead. The next check compares with it. */
     async keep(machine: string, seen: Seen): Promise<void> {
       const now = known.get(machine);
-      if (now && JSON.stringify(now.seen) === JSON.stringify(seen)) return;
+      if (now && isSameJson(now.seen, seen)) return;
       const revision = await kv.put("seen", encodeToken(machine), seen as unknown as Json, now?.revision ?? 0);
       if (revision === undefined) await read(machine);
       else known.set(machine, { seen, revision });

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { explain, forEachConcurrently, forgetMarks, type LedgerEntry, type RuntimeContext, type Stop, spread, startPolling } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
@@ -44,12 +44,14 @@ export function watchTalos(options: {
   const running = async (machine: string, os: Talos, before: Seen | undefined, signal: AbortSignal): Promise<Seen> => {
     const [bootId, pending] = [await os.bootId(signal), await os.upgradePending(signal)];
     const [{ tag: version }, schematic] = [await os.version(signal), await os.schematic(signal)];
-    const boot = { bootId, version, ...(schematic === undefined ? {} : { schematic }) };
-    const { bootId: _, ...system } = boot;
+    const system = schematic === undefined ? { version } : { version, schematic };
+    const boot = { bootId, ...system };
     const confirmed = pending ? before?.confirmed : system;
     const configuration = (await digest(machine, os, signal)) ?? before?.configuration;
     return {
-      ...{ presence: "ours", boot, pending },
+      presence: "ours",
+      boot,
+      pending,
       ...(confirmed === undefined ? {} : { confirmed }),
       ...(configuration === undefined ? {} : { configuration }),
     };
@@ -61,10 +63,7 @@ export function watchTalos(options: {
     if (!configs?.has(machine) || (last !== undefined && clock.mono() - last < configEveryMs)) return undefined;
     configReadAt.set(machine, clock.mono());
     try {
-      return createHash("sha256")
-        .update(await os.configuration(signal))
-        .digest("hex")
-        .slice(0, 24);
+      return hash("sha256", await os.configuration(signal)).slice(0, 24);
     } catch (error) {
       // Without permission to read configurations, the watcher still detects boots.
       if (last === undefined && !signal.aborted)

@@ -189,12 +189,7 @@ export function watchPower(options: {
       );
     }
     rounds += 1;
-    const late = new AbortController();
-    const stopWaiting = () => late.abort("over");
-    signal.addEventListener("abort", stopWaiting);
-    if (!signal.aborted) await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, late.signal).catch(() => undefined)]);
-    signal.removeEventListener("abort", stopWaiting);
-    stopWaiting();
+    await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
     if (known && !signal.aborted) await noteRound(store, runtime.worker(), began, workers).catch(trouble);
     storeUnreachable = failed;
   };

@@ -219,9 +219,7 @@ function recoveryCommand(machine: string, site: SiteRecords): string {
 }
 
 function silentBmcs(site: SiteRecords): Found[] {
-  const silent = site.offOrSilent.flatMap(({ machine, silent }) =>
-    silent && site.placeOf(machine)?.bmc ? [{ machine, ...silent }] : [],
-  );
+  const silent = site.offOrSilent.flatMap(({ machine, silent }) => (silent && site.placeOf(machine)?.bmc ? [{ machine, ...silent }] : []));
   // Without its BMC, a lost machine stays lost, and one that a recovery has just switched off stays off.
   const stuck = silent.filter(({ machine }) => isDown(machine, site));
   const others = silent.filter(({ machine }) => !isDown(machine, site));

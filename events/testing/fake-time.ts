@@ -180,7 +180,7 @@ function createQueue(): { put(timer: Timer): void; take(): Timer | undefined } {
       let at = 0;
       for (;;) {
         const left = heap[2 * at + 1];
-const right = heap[2 * at + 2];
+        const right = heap[2 * at + 2];
         const below = right && left && before(right, left) ? 2 * at + 2 : 2 * at + 1;
         const next = heap[below];
         if (!next || !before(next, last)) break;

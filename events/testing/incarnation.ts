@@ -59,14 +59,13 @@ export function createIncarnation(options: {
       if (state !== "live") await live();
     }
   };
-  const read = async <Result>(work: () => Promise<Result>): Promise<Result> => {
+  const succeed = <Result>(result: Result) => (state === "live" ? result : live().then(() => result));
+  const fail = async (error: unknown): Promise<never> => {
     if (state !== "live") await live();
-    try {
-      return await work();
-    } finally {
-      if (state !== "live") await live();
-    }
+    throw error;
   };
+  const read = <Result>(work: () => Promise<Result>): Promise<Result> =>
+    (state === "live" ? work() : live().then(work)).then(succeed, fail);
   const subscribe = async (open: Promise<Stop>): Promise<Stop> => {
     const stop = await open;
     subscriptions.push(stop);

@@ -49,6 +49,7 @@ export function repeatGuard(options: {
   now: () => number;
 }): Guard {
   const dayMs = 86_400_000;
+  const nothingShared = allow("no workload in common with another lost machine");
   return {
     name: "repeat",
     async check(intent) {
@@ -57,9 +58,10 @@ export function repeatGuard(options: {
       const since = options.now() - dayMs;
       const mine = all.find(({ machine, openedAt }) => openedAt > since && machine === intent.machine);
       // A list asks about every machine, and most of them were not lost.
-      const recent = mine ? all.filter(({ openedAt }) => openedAt > since) : [];
+      if (!mine) return nothingShared;
+      const recent = all.filter(({ openedAt }) => openedAt > since);
       const on = (other: (typeof recent)[number], which: "workloads" | "suspects") =>
-        other === mine ? [] : (mine?.[which] ?? []).filter((workload) => other[which]?.includes(workload));
+        other === mine ? [] : (mine[which] ?? []).filter((workload) => other[which]?.includes(workload));
       const asked = (shared: readonly string[], { machine }: (typeof recent)[number]) =>
         ask(`${shared.join(", ")} also ran on ${machine}, which was lost less than a day ago: it may be the cause`);
       for (const other of recent) {
@@ -67,7 +69,7 @@ export function repeatGuard(options: {
         if (shared.length > 0) return asked(shared, other);
       }
       const common = new Set(recent.flatMap((other) => on(other, "workloads")));
-      if (common.size === 0) return allow("no workload in common with another lost machine");
+      if (common.size === 0) return nothingShared;
       const replicas = await options.replicas([...common]);
       for (const other of recent) {
         const alone = on(other, "workloads").filter((workload) => replicas.get(workload) === 1);

@@ -3,14 +3,9 @@ import type { Guard, Settings } from "#events";
 import { byOperator, disrupts } from "../rules/acts.ts";
 import { allow, ask } from "./verdict.ts";
 
-/** The trust that was set: by an operator for the machine, else by an operator for its pool, else in the configuration. */
-async function trustOf(machine: string, settings: Settings, inventory: Inventory): Promise<Trust> {
-  const { pool, trust } = inventory.machine(machine);
-  return (await settings.trust("machine", machine)) ?? (await settings.trust("pool", pool)) ?? trust;
-}
-
 /** Trust as it was set, and as it applies now. */
 export interface TrustNow {
+  /** By an operator for the machine, else by an operator for its pool, else in the configuration. */
   readonly set: Trust;
   /** `auto` counts as `ask` without a valid drill. */
   readonly inForce: Trust;
@@ -22,7 +17,8 @@ type Lapsed = ((machine: string) => Promise<string | undefined>) | undefined;
 
 /** @param lapsed returns why `auto` counts only as `ask` for this machine: it has passed no drill, or it has changed since its drill */
 export async function trustNow(machine: string, settings: Settings, inventory: Inventory, lapsed: Lapsed): Promise<TrustNow> {
-  const set = await trustOf(machine, settings, inventory);
+  const { pool, trust } = inventory.machine(machine);
+  const set = (await settings.trust("machine", machine)) ?? (await settings.trust("pool", pool)) ?? trust;
   const why = set === "auto" ? await lapsed?.(machine) : undefined;
   return why === undefined ? { set, inForce: set } : { set, inForce: "ask", why };
 }

@@ -30,7 +30,7 @@ export interface FleetView extends FleetSources {
   /** The Nodes by machine; `undefined` while the cluster does not answer. */
   readonly nodes: ReadonlyMap<string, NodeView> | undefined;
   /** Machines whose BMC does not answer. */
-  readonly silent: ReadonlySet<string>;
+  readonly silent: Pick<ReadonlySet<string>, "has">;
   /** All BMCs were read since then, ISO 8601; `undefined` if they have not been read yet. */
   readonly readAt: string | undefined;
 }
@@ -64,8 +64,11 @@ export async function viewFleet(
     const power = last?.silent ? ports.power.of(machine, "to-show") : ports.power.of(machine);
     return asSeen(power, last, async () => (await records.settings.attestation(machine, clock.now())) !== undefined);
   });
-  // `powerOf` notes that a BMC is silent, and callers may read `silent` before they ask for the power.
-  for (const machine of machines) if (seen.get(powerKey(machine))?.value.silent) powerOf(machine);
+  const isSilent = (machine: string) => {
+    // `powerOf` notes that a BMC is silent, and callers may ask this before they ask for the power.
+    if (seen.get(powerKey(machine))?.value.silent) powerOf(machine);
+    return silent.has(machine);
+  };
   const asking = (live ? machines : []).map(async (machine) => {
     const { capabilities, identity, state } = powerOf(machine);
     await Promise.allSettled([state(), identity(), capabilities()]);
@@ -75,10 +78,12 @@ export async function viewFleet(
   const nodes = all && byMachine(all);
   const noAnswer = (target: string, operation: string) =>
     withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
-  const pods = remembered((machine) => inTime("LO_CLUSTER_UNREACHABLE", machine, "read pods", (signal) => ports.cluster.pods(machine, signal)));
+  const pods = remembered((machine) =>
+    inTime("LO_CLUSTER_UNREACHABLE", machine, "read pods", (signal) => ports.cluster.pods(machine, signal)),
+  );
   return {
     nodes,
-    silent,
+    silent: { has: isSilent },
     readAt: live ? new Date(clock.now()).toISOString() : await readSince(store),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
@@ -88,10 +93,10 @@ export async function viewFleet(
       talos: etcdForAWhile(ports.talos, clock),
       cluster: {
         ...ports.cluster,
-        async node(machine) {
+        node: recent(async (machine) => {
           if (nodes) return nodes.get(machine);
           throw noAnswer(machine, "read node");
-        },
+        }),
         async nodes() {
           if (all) return [...all];
           throw noAnswer("nodes", "read");

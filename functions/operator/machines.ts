@@ -45,6 +45,7 @@ export interface MachineListOptions extends FleetSources {
 export async function listMachines(options: MachineListOptions, wanted: MachineFilter): Promise<MachineList> {
   const { after, limit = Number.POSITIVE_INFINITY, live = false, names, pool, rack } = wanted;
   const { inventory } = options.ports;
+  const pause = createPause();
   const among = names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();
   // The last machine of the page before may have moved to another pool or rack since, so it is looked up before the filter.
   const from = after === undefined ? 0 : among.indexOf(inventory.machine(after)) + 1;
@@ -61,7 +62,6 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
   const machines: MachineRow[] = [];
-  const pause = createPause();
   for (let at = 0; at < page.length; at += atOnce) {
     // An act must not wait until thousands of machines are listed.
     if (at > 0) await pause();

@@ -52,14 +52,16 @@ export const fleet = "the fleet";
 export function stormsIn({ lost, meant }: Outage, { most, share }: Pick<StormLimits, "most" | "share">): readonly string[] {
   // One lost machine is always allowed.
   if (lost.length < 2) return [];
-  const groupsOf = ({ domains }: Machine) => [fleet, ...domains];
-  const sizes = new Map<string, number>();
-  const losses = new Map<string, number>();
-  for (const machine of meant) for (const group of groupsOf(machine)) sizes.set(group, (sizes.get(group) ?? 0) + 1);
-  for (const machine of lost) for (const group of groupsOf(machine)) losses.set(group, (losses.get(group) ?? 0) + 1);
+  const [sizes, losses] = [countByGroup(meant), countByGroup(lost)];
   const limit = (group: string) =>
     Math.max(1, Math.min(share * (sizes.get(group) ?? 0), group === fleet ? most : Number.POSITIVE_INFINITY));
   return [...losses].flatMap(([group, count]) => (count > limit(group) ? [group] : []));
+}
+
+function countByGroup(machines: readonly Machine[]): ReadonlyMap<string, number> {
+  const counts = new Map([[fleet, machines.length]]);
+  for (const { domains } of machines) for (const domain of domains) counts.set(domain, (counts.get(domain) ?? 0) + 1);
+  return counts;
 }
 
 /** Updates the list of storms: keeps earlier storms until their cooldown is over, and adds the groups that are in a storm now. */

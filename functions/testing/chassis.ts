@@ -34,12 +34,12 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let reportedBoot = 1;
   let downAt = how === "on" ? timeline.now() : timeline.now() - longAgoMs;
 
-  const reaches = () => power === "on" && !hung && !isolated && timeline.now() >= upAt;
-  const serves = () => reaches() && mode === "running";
+  const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && now >= upAt;
+  const serves = (now = timeline.now()) => reaches(now) && mode === "running";
   /** Records when the machine was last up, and in which boot, before something changes. */
-  const note = () => {
-    if (!serves()) return;
-    downAt = timeline.now();
+  const note = (now = timeline.now()) => {
+    if (!serves(now)) return;
+    downAt = now;
     reportedBoot = boots;
   };
   const change = (work: () => void) => {
@@ -93,7 +93,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   };
   const advance = (): number => {
     const now = timeline.catchUp();
-    note();
+    note(now);
     forceDetach(now);
     return now;
   };
@@ -135,8 +135,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       return power;
     },
     up() {
-      advance();
-      return serves();
+      return serves(advance());
     },
     answers() {
       advance();
@@ -158,7 +157,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     },
     isReady() {
       const now = advance();
-      return serves() && now >= upAt + host.readyMs && host.sick === undefined && around.networked();
+      return serves(now) && now >= upAt + host.readyMs && host.sick === undefined && around.networked();
     },
     hang() {
       advance();

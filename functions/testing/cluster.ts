@@ -161,7 +161,8 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   const { facts, node, host, system } = machine;
   const lastUp = machine.lastUp();
   const ready = machine.up() ? (machine.isReady() ? "true" : "false") : now - lastUp >= monitorGraceMs ? "unknown" : "true";
-  const taints = Object.keys(node.taints).map((key) => `${key}=${node.taints[key]}`);
+  const taints: string[] = [];
+  for (const key in node.taints) taints.push(`${key}=${node.taints[key]}`);
   if (node.taintedAt !== undefined) taints.push("node.kubernetes.io/out-of-service=nodeshutdown:NoExecute");
   const view: { -readonly [Key in keyof NodeView]: NodeView[Key] } = {
     name: facts.node,

@@ -103,7 +103,11 @@ export function createFakeEtcd(options: {
     violations: [],
     revision: 1,
     of: (machine) => etcd.members.findLast((member) => member.machine === machine && !member.lost),
-    quorate: () => voters().filter(serves).length * 2 > voters().length,
+    quorate() {
+      let lead = 0;
+      for (const member of etcd.members) if (!member.learner) lead += serves(member) ? 1 : -1;
+      return lead > 0;
+    },
     leader() {
       if (!etcd.quorate()) return undefined;
       const able = voters().filter(serves);

@@ -1,6 +1,7 @@
 import { fleet, workers } from "./fleet.ts";
 import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
+import { quietDay } from "./quiet-day.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
 import { sweep } from "./sweep.ts";
@@ -10,6 +11,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   fleet,
   latency,
   netboot,
+  "quiet-day": quietDay,
   runs,
   "slow-readers": slowReaders,
   sweep,

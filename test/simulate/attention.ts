@@ -1,4 +1,4 @@
-import { type AttentionEntry, type Incident, isRecovery, type LedgerEntry, type RunSummary } from "#events";
+import { type AttentionEntry, createRuns, type EventStore, type Incident, isRecovery, type LedgerEntry, type RunSummary } from "#events";
 import type { Site } from "./invariants.ts";
 
 /** What Lightsout shows people, read at one moment. */
@@ -88,4 +88,14 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Sit
   return attention
     .filter((entry) => stillApplies[entry.id.split("/", 1)[0] ?? ""]?.(entry) === false)
     .map(({ id }) => `${id} stays on the list, and its cause is over`);
+}
+
+/** Returns a function that lists all runs, the newest first. It reads them again only after the index has changed. */
+export function runsIn(store: EventStore): () => Promise<Shown["runs"]> {
+  let known: { readonly version: string; readonly runs: Shown["runs"] } | undefined;
+  return async () => {
+    const version = `${await store.log.position("runs")} ${(await store.kv.list("runs")).map(({ revision }) => revision)}`;
+    if (known?.version !== version) known = { version, runs: await Array.fromAsync(createRuns(store).newest()) };
+    return known.runs;
+  };
 }

@@ -15,7 +15,7 @@ import { hardwareOf } from "#functions/drills.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { createVersionJudge, diskInvariants, maintenanceInvariants } from "./agreed.ts";
-import { askedAbout, createListJudge, type Shown } from "./attention.ts";
+import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { type Down, isHandled, periodicInvariants, requestInvariants } from "./invariants.ts";
 import { prepareMaintenance } from "./maintenance.ts";
@@ -236,16 +236,6 @@ interface Judging {
   readonly processes: readonly Process[];
   readonly over: AbortSignal;
   readonly wrong: (invariant: string, what: string | undefined) => void;
-}
-
-/** Returns a function that lists all runs, the newest first. It reads them again only after the index has changed. */
-function runsIn(store: EventStore): () => Promise<Shown["runs"]> {
-  let known: { readonly version: string; readonly runs: Shown["runs"] } | undefined;
-  return async () => {
-    const version = `${await store.log.position("runs")} ${(await store.kv.list("runs")).map(({ revision }) => revision)}`;
-    if (known?.version !== version) known = { version, runs: await Array.fromAsync(createRuns(store).newest()) };
-    return known.runs;
-  };
 }
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */

@@ -44,6 +44,8 @@ export function createControl(clock: Clock): Control {
   let ended: End | undefined;
   let stopping = false;
   let waiting: AbortController | undefined;
+  /** The controller of the last wait, if nothing woke it. Creating one costs more than the wait. */
+  let unused: AbortController | undefined;
   let missed = false;
   const wake = () => {
     if (waiting) waiting.abort("woken");
@@ -72,9 +74,12 @@ export function createControl(clock: Clock): Control {
         missed = false;
         return;
       }
-      waiting = new AbortController();
+      const mine = unused ?? new AbortController();
+      waiting = mine;
+      unused = undefined;
       try {
-        await clock.sleep(Math.max(0, ms), waiting.signal);
+        await clock.sleep(Math.max(0, ms), mine.signal);
+        if (!mine.signal.aborted) unused = mine;
       } catch {
         // Woken early.
       } finally {
