@@ -135,7 +135,7 @@ export function watchCluster(options: {
       one.healthyAt = clock.now();
       one.settled = false;
       one.lookAt = 0;
-      if (one.loss) one.loss = { ...one.loss, returned: true };
+      if (one.loss?.returned === false) one.loss = { ...one.loss, returned: true };
       if (!watch || healthyIn.get(machine) !== watch.number) fresh.add(machine);
     }
     one.node = node;

@@ -1,4 +1,4 @@
-import { setImmediate as turn } from "node:timers/promises";
+import { setImmediate } from "node:timers";
 import type { Clock } from "../clock.ts";
 
 /**
@@ -51,8 +51,11 @@ const epoch = Date.parse("2026-01-01T00:00:00Z");
 /** With `turns: 0`, the event loop still gets one turn after this many timers, so that this process stays responsive. */
 const mostWithoutTurn = 2000;
 
-/** Calls back when no microtask is left. */
-const afterMicrotasks = (callback: (nothing: undefined) => void) => process.nextTick(callback);
+const resolved = Promise.resolve();
+
+function afterTurns(turns: number, callback: () => void): void {
+  setImmediate(turns > 1 ? () => afterTurns(turns - 1, callback) : callback);
+}
 
 /**
  * @param options.turns how many turns of the event loop to wait before time jumps. Default 2; a store that answers in a later turn needs
@@ -79,18 +82,23 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
     return undefined;
   };
 
-  const pump = async () => {
+  const pump = () => {
     pumping = true;
-    for (;;) {
-      fired += 1;
-      if (turns === 0) await new Promise(afterMicrotasks);
-      for (let left = turns === 0 && fired % mostWithoutTurn === 0 ? 1 : turns; left > 0; left -= 1) await turn();
-      const next = due();
-      if (!next) break;
-      now = Math.max(now, next.at);
-      next.fire?.();
-    }
+    void resolved.then(settle);
+  };
+  const settle = () => {
+    fired += 1;
+    // Called from a microtask, `nextTick` calls back when no microtask is left.
+    if (turns === 0 && fired % mostWithoutTurn !== 0) process.nextTick(fireNext);
+    else afterTurns(turns, fireNext);
+  };
+  const fireNext = () => {
+    const next = due();
     pumping = false;
+    if (!next) return;
+    now = Math.max(now, next.at);
+    next.fire?.();
+    pump();
   };
 
   return {
@@ -117,7 +125,7 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
             const timer: Timer = { at: now + Math.max(0, ms), missed: owner.missed, order: order++, owner, fire };
             queue.put(timer);
             sleepers?.push(cancel);
-            if (!pumping) void pump();
+            if (!pumping) pump();
           }),
         set(anotherOffsetMs) {
           offsetMs = anotherOffsetMs + owner.missed;
@@ -131,7 +139,7 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
           if (owner.pausedAt !== undefined) owner.missed += now - owner.pausedAt;
           owner.pausedAt = undefined;
           for (const timer of owner.overdue.splice(0)) queue.put(timer);
-          if (!pumping) void pump();
+          if (!pumping) pump();
         },
         kill() {
           owner.state = "dead";

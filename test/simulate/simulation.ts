@@ -260,13 +260,13 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     const now = clock.mono();
     const unattended = !processes.some(({ state }) => state === "up");
     if (unattended) attendedSince = now;
+    const isSeen = world.api.reachable && !unattended;
     for (const { bmc, facts, lastUp, name, up } of world.machines()) {
       const known = down.get(name);
       // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
-      const isSeen = world.api.reachable && !unattended;
-      if (isSeen && (up() || lastUp() > Math.max(known?.since ?? 0, known?.unseenAt ?? 0))) down.delete(name);
+      if (known && isSeen && (up() || lastUp() > Math.max(known.since, known.unseenAt))) down.delete(name);
       if (up()) {
-        if (down.has(name) && known) down.set(name, { ...known, unseenAt: now });
+        if (known && down.has(name)) down.set(name, { ...known, unseenAt: now });
         continue;
       }
       const before = down.get(name) ?? { machine: name, since: now, excusedAt: now, unseenAt: now, listedAt: 0, handledAt: 0 };
@@ -279,8 +279,8 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
         observed.wanted.get(name)?.is === "off";
       down.set(name, {
         ...before,
-        ...(unattended || forbidden || bmc.silent || !facts.bmc ? { excusedAt: now } : {}),
-        ...(isSeen ? {} : { unseenAt: now }),
+        excusedAt: unattended || forbidden || bmc.silent || !facts.bmc ? now : before.excusedAt,
+        unseenAt: isSeen ? before.unseenAt : now,
       });
     }
     if (look % checksPerStoreRead !== 0) continue;
@@ -296,7 +296,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     };
     for (const [machine, one] of down) {
       const isListed = askedAbout(machine, shown, one.since) !== undefined;
-      down.set(machine, { ...one, ...(isListed && { listedAt: now }), ...(isHandled(machine, shown) && { handledAt: now }) });
+      down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
     }
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
