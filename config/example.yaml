@@ -58,11 +58,18 @@ snapshots:                       # of etcd
   # to: { s3: { endpoint: "http://10.0.10.5:3900", bucket: etcd, region: garage, accessKey: GK31c2f218, secretKey: "${env:S3_SECRET_KEY}" } }
   schedule: "0 */6 * * *"
   keep: { last: 7, daily: 7, weekly: 4 }
-# timezone: Europe/Berlin        # for schedules; default UTC
+# timezone: Europe/Berlin        # for schedules and quiet hours; default UTC
+# quiet: 22:00-07:00             # no drill or upgrade begins; or a list: ["16:00-09:00", "Fri 12:00-Mon 09:00"]
+# watts: { limit: 2800, price: 0.27 }             # a machine stays off if all at their most would draw more; also perRack
 
-storage: auto                    # checked before a machine is taken out of service: auto, ceph, longhorn or none
+storage:
+  replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
+  # No machine is shut down while it holds an iSCSI session (docs/storage-gates.md):
+  # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
+# ups:                           # shuts pools down on battery, and brings them back: docs/ups.md
+#   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }

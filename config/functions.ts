@@ -3,6 +3,8 @@ import { registerHooks } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { type EventDefinition, type FunctionSpec, LightsoutError } from "#events";
+import batteryBack from "#functions/battery-back.ts";
+import batteryOff from "#functions/battery-off.ts";
 import bootstrap from "#functions/bootstrap.ts";
 import coldStart from "#functions/cold-start.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
@@ -23,7 +25,10 @@ import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
 import recoverEach from "#functions/recover-each.ts";
 import rollout from "#functions/rollout.ts";
+import scaleUp from "#functions/scale-up.ts";
+import sleep from "#functions/sleep.ts";
 import upgrade from "#functions/upgrade.ts";
+import wake from "#functions/wake.ts";
 import type { Config } from "./schema.ts";
 
 const builtinFunctions: readonly FunctionSpec[] = [
@@ -35,6 +40,11 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerCycle,
   drill,
   coldStart,
+  batteryOff,
+  batteryBack,
+  scaleUp,
+  wake,
+  sleep,
   rebuild,
   install,
   bootstrap,

@@ -18,6 +18,8 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
+import { findInCapacity } from "#functions/scaling/attention.ts";
+import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
 import { endingLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { watchAttested } from "./attested.ts";
@@ -49,6 +51,8 @@ export async function startWatchers(
   const sources: Record<string, Source> = {
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
+    // Ends the entries of a UPS that was removed from the configuration.
+    ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
   started(forgetRemoved(worker, ports));
   started(await startRounds(runtime, runs));
@@ -61,9 +65,15 @@ export async function startWatchers(
     const graceMs = milliseconds(config.grace);
     started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
     started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
+    const stopScaler = await startScaler(runtime, ports);
+    if (stopScaler) {
+      started(stopScaler);
+      sources.capacity = async () => findInCapacity(await ports.capacity.fleet());
+    }
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
-  started(watchPower({ power: ports.power, machines, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
+  const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
+  started(watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   started(watchAttested({ power: ports.power, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;
@@ -75,6 +85,7 @@ export async function startWatchers(
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
   stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
+  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports));
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));

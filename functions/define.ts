@@ -5,6 +5,7 @@ import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
 import type { Netboot } from "#adapters/netboot/port.ts";
 import type { Os, TalosMachines } from "#adapters/os/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
+import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import type { ActVerb, Duration, EventDefinition, FunctionSpec, Intent, Json, Obligation, Rate, Step, StoredEventOf } from "#events";
@@ -13,12 +14,16 @@ import type { Drills } from "./drills.ts";
 import type { History } from "./history.ts";
 import type { Policy } from "./policy.ts";
 import type { MachineRestrictions } from "./restrictions.ts";
+import type { Capacity } from "./scaling/capacity.ts";
+import type { Shed } from "./ups/shed.ts";
+import type { Supply } from "./ups/supplies.ts";
 
 /** What functions may use. A function gets only the ports that its `uses` names. */
 export interface Ports {
   readonly inventory: Inventory;
   readonly power: Powers;
   readonly cluster: Cluster;
+  readonly scheduling: Scheduling;
   readonly os: Os;
   readonly talos: TalosMachines;
   readonly configs: MachineConfigs;
@@ -27,10 +32,13 @@ export interface Ports {
   readonly storage: Storage;
   readonly kubeconfig: Kubeconfig;
   readonly cni: Cni;
+  readonly supplies: readonly Supply[];
+  readonly shed: Shed;
   readonly childRuns: ChildRuns;
   readonly drills: Drills;
   readonly restrictions: MachineRestrictions;
   readonly history: History;
+  readonly capacity: Capacity;
   readonly policy: Policy;
 }
 

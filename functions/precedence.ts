@@ -1,5 +1,6 @@
-import { type Contender, type Entry, hasActed, type Precedence, tookAway, waitsFor } from "#events";
+import { type Contender, type Entry, hasActed, openObligations, type Precedence, tookAway, waitsFor } from "#events";
 import { incidentOf } from "./rules/acts.ts";
+import { keepsQuiet } from "./rules/quiet.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
@@ -12,9 +13,9 @@ const clusterOnly = ["csr-approver", "drift-repair"];
  * based on newer facts.
  */
 const always: Readonly<Record<string, readonly string[]>> = {
-  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "drill", ...clusterOnly],
-  "power-on": ["power-off", "node-lost", "recover", ...clusterOnly],
-  "power-cycle": ["power-off", ...clusterOnly],
+  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "drill", "wake", "sleep", ...clusterOnly],
+  "power-on": ["power-off", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
+  "power-cycle": ["power-off", "wake", "sleep", ...clusterOnly],
   "node-lost": clusterOnly,
   recover: clusterOnly,
   rebuild: ["node-lost", "recover", ...clusterOnly],
@@ -22,6 +23,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
+  wake: clusterOnly,
   "etcd-bootstrap": ["power-on", ...clusterOnly],
   "csr-approver": ["drift-repair"],
 };
@@ -41,9 +43,14 @@ const recoveries = ["node-lost", "recover"];
  * what was ordered.
  */
 export const precedence: Precedence = (by, holder) => {
+  if (by.function === "battery-off") return yieldsToBattery(holder);
+  if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap"].includes(by.function);
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  if (waitsForQuiet(holder.entries)) return cannotWait(by);
+  // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
+  if (holder.function === "sleep" && by.function === "wake") return tookAway(holder.entries) === undefined;
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
@@ -78,8 +85,26 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
  */
 const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
 
+/** A battery takes a machine from every run, except from an installation that is making progress: the machine could not start again. */
+function yieldsToBattery({ entries, function: name }: Contender): boolean {
+  const installs = openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
+  return name !== "battery-off" && (!installs || isHeldUp(entries));
+}
+
 /** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
 const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+
+/** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
+function waitsForQuiet(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && last.reason.startsWith("quiet: ");
+}
+
+/** Whether a run is a recovery, a wake, or an order that does not wait for the end of quiet hours itself. */
+function cannotWait(by: Contender): boolean {
+  if (recoveries.includes(by.function)) return isLoss(by);
+  return by.function === "wake" || (by.event.lsactor !== undefined && !keepsQuiet(by.event) && !clusterOnly.includes(by.function));
+}
 
 /** Whether a run waits for a person or for a timer. */
 function onlyWaits(entries: readonly Entry[]): boolean {

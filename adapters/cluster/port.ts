@@ -29,8 +29,8 @@ export interface Cluster {
    * are being deleted do not count.
    */
   replicas(workloads: readonly string[], signal?: AbortSignal): Promise<ReadonlyMap<string, number>>;
-  /** Names of the volumes still attached to the Node (VolumeAttachments). */
-  attachments(machine: string, signal?: AbortSignal): Promise<string[]>;
+  /** Names of the volumes still attached to the Node (VolumeAttachments). `exceptDaemonSets` leaves out those that only DaemonSets use. */
+  attachments(machine: string, signal?: AbortSignal, options?: { readonly exceptDaemonSets?: boolean }): Promise<string[]>;
   /**
    * Sets `node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`. `proof` is called immediately before the write and must throw if the
    * machine is not proven off. Needs a permit, because the taint force-detaches storage.
@@ -159,6 +159,8 @@ export interface PodView {
   readonly daemonSet: boolean;
   readonly mirror: boolean;
   readonly phase: string;
+  /** Its priority is below -10, so it keeps no machine awake. */
+  readonly expendable?: true;
   /** Why the pod cannot be replaced elsewhere: no controller, node-local volumes, or labelled/annotated `lightsout.dev/pet=true`. */
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
   /** Why the pod could take its machine down: it uses GPUs, has access to the host, or is bound to this machine by name. */

@@ -1,9 +1,10 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Os } from "#adapters/os/port.ts";
-import { type Clock, type Duration, LightsoutError, UnsupportedError } from "#events";
+import { type Clock, createMemoryStore, type Duration, LightsoutError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { isDisk } from "../fragments/disks.ts";
+import { createShed } from "../ups/shed.ts";
 import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";
@@ -23,15 +24,18 @@ import {
   type FakeRestrictions,
   type FakeSnapshots,
   type FakeStorage,
+  noCapacity,
   noChildRuns,
 } from "./keeping.ts";
 import type { FakeMachine } from "./machine.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
 import { createFakePower } from "./power.ts";
+import { createFakeScheduling } from "./scheduling.ts";
 import { createFakeTalos } from "./talos.ts";
 import { createTalosScene } from "./talos-scene.ts";
 import { createTimeline } from "./timeline.ts";
+import type { FakeWorkloads } from "./workloads.ts";
 
 /** A simulated rack: machines, and the ports that reach them. */
 export interface FakeWorld {
@@ -48,6 +52,7 @@ export interface FakeWorld {
   readonly drills: FakeDrills;
   readonly restrictions: FakeRestrictions;
   readonly history: FakeHistory;
+  readonly workloads: FakeWorkloads;
   /** A machine with its settings and counters. Throws if no machine has this name. */
   machine(name: string): FakeMachine;
   machines(): readonly FakeMachine[];
@@ -77,6 +82,8 @@ export interface FakeWorldOptions {
   readonly site?: string;
   /** How long a lost machine has to come back by itself. Default 30 s. */
   readonly patience?: Duration;
+  /** What differs from the default policy from the start. The guards `watts` and `quiet` exist only if it configures them. */
+  readonly policy?: Partial<FakePolicy>;
   /** If true, the cluster's API answers only while etcd has a majority. Default false: it always answers. */
   readonly etcd?: boolean;
   /** Called for each request of Lightsout when it reaches a machine, before it takes effect. */
@@ -167,7 +174,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const powerOf = ofEach(powers, "power");
   const snapshots = createFakeSnapshots(clock);
   const storage = createFakeStorage();
-  const policy = createFakePolicy();
+  const policy = { ...createFakePolicy(), ...options.policy };
   const drills = createFakeDrills(clock);
   const kubeconfig = createFakeKubeconfig();
   const cni = createFakeCni(() => {
@@ -175,6 +182,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   });
   const restrictions = createFakeRestrictions();
   const history = createFakeHistory(clock);
+  const { scheduling, workloads } = createFakeScheduling({ clock, machines, api });
   return {
     ports: {
       inventory,
@@ -185,6 +193,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
         },
       },
       cluster: createFakeCluster({ clock, site, machines, api }),
+      scheduling,
       os,
       talos: {
         of: (name, at) => (at === undefined ? talosOf(name) : talosAt(find(name), at)),
@@ -195,7 +204,10 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       netboot,
       snapshots,
       storage,
+      supplies: [],
+      shed: createShed(createMemoryStore({ clock }), () => clock.now()),
       childRuns: noChildRuns,
+      capacity: noCapacity(clock),
       drills,
       restrictions,
       history,
@@ -203,7 +215,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       kubeconfig,
       cni,
     },
-    ...{ api, etcd, configs, netboot, snapshots, storage, policy, drills, restrictions, history, kubeconfig, cni },
+    ...{ api, etcd, configs, netboot, snapshots, storage, policy, drills, restrictions, history, kubeconfig, cni, workloads },
     machine: find,
     machines: () => machines,
     askServing(name, change = {}) {

@@ -1,12 +1,13 @@
 import { createHash } from "node:crypto";
 import type { SnapshotRecord, Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import { type Clock, DeviceError, type Drill, LightsoutError } from "#events";
+import { type Clock, createMemoryStore, DeviceError, type Drill, LightsoutError } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
 import type { Drills } from "../drills.ts";
 import type { Drift, History } from "../history.ts";
 import type { Policy } from "../policy.ts";
 import type { MachineRestrictions } from "../restrictions.ts";
+import { type Capacity, createCapacity } from "../scaling/capacity.ts";
 import { isWholeSnapshot } from "./talos-etcd.ts";
 
 /** The store for snapshots of etcd in the fake world. Everything may be changed at any time. */
@@ -76,14 +77,37 @@ export interface FakeStorage extends Storage {
   why: string;
   /** If set, `health` throws this error. */
   throws: Error | undefined;
+  /** Whether power off, power cycle and drill wait for `sessions`. Default false. */
+  hasGates: boolean;
+  /** What machines hold on a storage server, by machine, such as `an iSCSI session`. */
+  readonly sessions: Map<string, string>;
+  /** Why Nodes are storage nodes, by Node. */
+  readonly holders: Map<string, string>;
+  /** If true, `held` and `nodes` throw. */
+  unreadable: boolean;
 }
 
 export function createFakeStorage(): FakeStorage {
+  const demand = (operation: string) => {
+    if (storage.unreadable) throw new DeviceError("LO_STORAGE", { target: "the storage", operation, effect: "none" }, "no answer");
+  };
   const storage: FakeStorage = {
     replicated: false,
     healthy: true,
     why: "every volume has all its replicas",
     throws: undefined,
+    hasGates: false,
+    sessions: new Map(),
+    holders: new Map(),
+    unreadable: false,
+    async held(machine) {
+      demand("list its clients");
+      return [storage.sessions.get(machine) ?? []].flat();
+    },
+    async nodes() {
+      demand("list its nodes");
+      return new Map(storage.holders);
+    },
     async health() {
       if (storage.throws) throw storage.throws;
       return { healthy: storage.healthy, why: storage.why, ...(storage.healthy && !storage.replicated && { none: true as const }) };
@@ -100,6 +124,10 @@ export const createFakePolicy = (): FakePolicy => ({
   coldStart: { pools: [], stagger: "10s" },
   drift: { repair: ["labels", "taints"] },
   serving: "approve",
+  watts: {},
+  hasQuiet: false,
+  quietUntil: () => undefined,
+  scale: new Map(),
 });
 
 /** The passed drills, kept in memory. */
@@ -150,6 +178,17 @@ export const noChildRuns: ChildRuns = {
   isTurnOf: async () => true,
   idOf: () => "no run",
 };
+
+/** Scaling needs a worker too. */
+export const noCapacity = (clock: Clock): Capacity =>
+  createCapacity(
+    () => {
+      throw new LightsoutError("LO_CAPACITY_UNKNOWN", "nothing can be planned: the fake world has no worker", {
+        hint: "Give the worker's ports `capacity: createCapacity(…)`",
+      });
+    },
+    { store: createMemoryStore({ clock }), clock, needsDrills: false },
+  );
 
 /** What happened to the fake machines before. */
 export interface FakeHistory extends History {

@@ -1,6 +1,7 @@
 import { fleet, workers } from "./fleet.ts";
 import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
+import { plan } from "./plan.ts";
 import { quietDay } from "./quiet-day.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
@@ -11,6 +12,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   fleet,
   latency,
   netboot,
+  plan,
   "quiet-day": quietDay,
   runs,
   "slow-readers": slowReaders,

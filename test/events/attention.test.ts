@@ -3,6 +3,7 @@ import { entriesOfMachines } from "#events/attention/machines.ts";
 import type { SiteRecords } from "#events/attention/site.ts";
 
 const since = "2026-01-01T00:00:00.000Z";
+const silent = ["gpu-01", "gpu-02"].map((machine) => ({ machine, silent: { since, why: "no answer in 3 s" } }));
 
 /** A site with two machines whose BMCs do not answer; one of them is lost. */
 const site = {
@@ -19,7 +20,8 @@ const site = {
   ],
   ledger: new Map(),
   incidents: new Map([["gpu-01", { machine: "gpu-01", id: "i", state: "open", reason: "gone", openedAt: Date.parse(since), round: 1 }]]),
-  power: new Map(["gpu-01", "gpu-02"].map((machine) => [machine, { machine, silent: { since, why: "no answer in 3 s" } }])),
+  power: new Map(silent.map((seen) => [seen.machine, seen])),
+  offOrSilent: silent,
   holds: [],
   attested: new Set(),
   specs: [],
@@ -43,7 +45,7 @@ test("a machine that is half installed is listed with its remedy, also while a r
   const half = { kind: "half-installed", machine: "gpu-01", undo: "lightsout rebuild gpu-01" } as const;
   const [run] = site.runs;
   const waits = { ...run, guard: "budget", obligations: [half] } as SiteRecords["runs"][number];
-  expect(entriesOfMachines({ ...site, power: new Map(), runs: [waits] })).toMatchObject([
+  expect(entriesOfMachines({ ...site, power: new Map(), offOrSilent: [], runs: [waits] })).toMatchObject([
     { id: "left/gpu-01", severity: "urgent", commands: ["lightsout rebuild gpu-01", "lightsout why gpu-01"] },
   ]);
 });

@@ -1,6 +1,8 @@
 import type { Clock } from "#events";
+import type { Scheduling } from "../../scheduling/port.ts";
 import type { Cluster, NodeView, Picture } from "../port.ts";
 import { applyManifests } from "./apply.ts";
+import { createAttachments } from "./attachments.ts";
 import { createKubeClient } from "./client.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
@@ -14,6 +16,7 @@ import { type Permission, review } from "./permissions.ts";
 import { LEASES, startPicture } from "./picture.ts";
 import { countReplicas, podView, readPods } from "./pods.ts";
 import { reportEvent } from "./report.ts";
+import { createScheduling } from "./scheduling/mod.ts";
 import { settleNode } from "./settle.ts";
 import { readSpareCapacity } from "./spare-capacity.ts";
 import { taintOutOfService, untaintOutOfService } from "./taint.ts";
@@ -52,6 +55,7 @@ interface KubernetesTimeouts {
 
 /** The port, and what only the Kubernetes API offers. */
 export interface KubernetesCluster extends Cluster {
+  readonly scheduling: Scheduling;
   /** The items of any collection, such as a custom resource; `undefined` when there is no such resource. */
   readObjects(path: string, signal?: AbortSignal): Promise<readonly unknown[] | undefined>;
   /** Whether the account of the kubeconfig has this permission, according to the API. */
@@ -79,6 +83,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       });
 
   return {
+    scheduling: createScheduling(access, { clock, idleMs: nodeIdle, maxBackoffMs: maxBackoff, onProblem }, stops),
     async node(machine, signal) {
       const read = await readNode(access, machine, "read node", signal);
       return read && nodeView(read.node, await lease(machine, signal), machineOf);
@@ -100,7 +105,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     drain: (machine, { deadlineMs }, signal) => drain(access, machine, { deadlineMs, clock, everyMs: drainEvery, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     replicas: (workloads, signal) => countReplicas(access, workloads, signal),
-    attachments: (machine, signal) => readAttachments(access, machine, signal),
+    attachments: createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),
@@ -144,16 +149,4 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       await client.close();
     },
   };
-}
-
-/** Names of the volumes attached to the Node. A volume that is being detached counts until its VolumeAttachment is deleted. */
-async function readAttachments({ client, nodeOf }: NodeAccess, machine: string, signal?: AbortSignal): Promise<string[]> {
-  const node = nodeOf(machine);
-  const path = "/apis/storage.k8s.io/v1/volumeattachments";
-  const { items } = await client.list({ path, target: machine, operation: "list volume attachments", signal });
-  return items
-    .filter((one) => field(one, "spec", "nodeName") === node)
-    .map(
-      (one) => text(field(one, "spec", "source", "persistentVolumeName")) ?? text(field(one, "metadata", "name")) ?? "an unnamed volume",
-    );
 }

@@ -88,6 +88,11 @@ const desiredPower = component<DesiredPower>()(
   z
     .strictObject({
       want: want.exactOptional(),
+      asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
+      shed: z
+        .lazy((): z.ZodType<DesiredPower> => desiredPower)
+        .exactOptional()
+        .describe("it is off because of a battery; this counts again when it is back"),
       why: text,
       by: text,
       since: text,
