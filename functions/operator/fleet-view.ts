@@ -55,7 +55,8 @@ export async function viewFleet(
   const records = recordsIn(store, clock, 0);
   const silent = new Set<string>();
   const seen = await picture.records<PowerSeen>("seen");
-  const powerOf = (live ? remembered : recent)((machine) => {
+  const keep: typeof recent = live ? remembered : recent;
+  const powerOf = keep((machine) => {
     // What was read of a machine without a BMC is a person's word.
     if (live || !ports.inventory.machine(machine).bmc) return askedOnce(ports.power.of(machine, "to-show"), silent);
     const last = seen.get(powerKey(machine))?.value;
