@@ -72,6 +72,7 @@ coldStart: { pools: [], stagger: 15s }            # the order of pools after a p
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
+# autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler decides about the pools with scale (docs/autoscaler.md)
 # cni: { manifests: [./cilium.yaml] }             # for a new cluster; or { command: [./install-cni.sh] }
 
 defaults:                        # keys for every machine that does not set them itself
@@ -93,6 +94,7 @@ pools:
     bootTime: 12m                # time from power on to Ready; large machines take long to check their memory
     # offFor: 30s                # how long a machine stays off, at least, in a power cycle; default 10s
     patience: 15m
+    # scale: { min: 1 }          # so many stay awake; the others sleep until a pod needs them (docs/scaling.md)
     talos:
       schematic:
         customization:

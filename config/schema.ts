@@ -2,12 +2,14 @@ import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import type { Duration } from "#events";
+import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autoscaler.ts";
 import { findings } from "./schema/findings.ts";
 import { guards } from "./schema/guards.ts";
 import { http } from "./schema/http.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
+import { type NightwatchConfig, nightwatch } from "./schema/nightwatch.ts";
 import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
@@ -34,6 +36,7 @@ export const writtenConfig = section({
   site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
   http: http.prefault({}).describe("The API."),
+  nightwatch: nightwatch.optional().describe("Serves the HTTP API of nightwatch, so that its clients change only a URL."),
   cluster: section({
     kubeconfig: path.describe("File with the login to the cluster."),
     context: text("the name of a context").optional().describe("Context of the kubeconfig; default: its current context."),
@@ -46,6 +49,7 @@ export const writtenConfig = section({
   guards: guards.prefault({}).describe("The limits on recoveries; they can be changed, but not turned off."),
   talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
   netboot: netboot.optional().describe("The boot server."),
+  autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler decide about the pools with scale."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
   ...policies,
@@ -65,6 +69,7 @@ export interface Config extends Policies {
   readonly site: string;
   readonly store: StoreConfig;
   readonly http: z.output<typeof http>;
+  readonly nightwatch?: NightwatchConfig | undefined;
   readonly cluster?: { readonly kubeconfig: string; readonly context?: string };
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;
@@ -77,6 +82,7 @@ export interface Config extends Policies {
   readonly scale: Readonly<Record<string, ScaleConfig>>;
   /** How to log in to the Talos API. The other settings in `talos` are merged into the machines. */
   readonly talos?: { readonly talosconfig?: string; readonly context?: string };
+  readonly autoscaler?: AutoscalerConfig | undefined;
   readonly netboot?: NetbootConfig;
   readonly snapshots?: SnapshotsConfig;
   readonly ups?: UpsConfig | undefined;
@@ -146,7 +152,11 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
       );
     }
-    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere, report);
+    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere || machines.length === 0, report);
+    for (const [name, { scale }] of Object.entries(shared)) {
+      const problem = scale && scalerProblem(scale, rest.autoscaler);
+      if (problem) report(["pools", name, "scale", ...problem.path], problem.message, problem.fix);
+    }
     for (const kind of unmeetable(rest.approvals, rest.http.tokens)) {
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);
