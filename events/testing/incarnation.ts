@@ -59,14 +59,13 @@ export function createIncarnation(options: {
       if (state !== "live") await live();
     }
   };
-  const read = async <Result>(work: () => Promise<Result>): Promise<Result> => {
+  const succeed = <Result>(result: Result) => (state === "live" ? result : live().then(() => result));
+  const fail = async (error: unknown): Promise<never> => {
     if (state !== "live") await live();
-    try {
-      return await work();
-    } finally {
-      if (state !== "live") await live();
-    }
+    throw error;
   };
+  const read = <Result>(work: () => Promise<Result>): Promise<Result> =>
+    (state === "live" ? work() : live().then(work)).then(succeed, fail);
   const subscribe = async (open: Promise<Stop>): Promise<Stop> => {
     const stop = await open;
     subscriptions.push(stop);
@@ -106,8 +105,8 @@ export function createIncarnation(options: {
         },
       },
       kv: {
-        get: (...args) => read(() => kv.get(...args)),
-        list: (...args) => read(() => kv.list(...args)),
+        get: (bucket, key) => read(() => kv.get(bucket, key)),
+        list: (bucket) => read(() => kv.list(bucket)),
         put: (bucket, ...args) =>
           quiet.has(bucket) ? read(() => kv.put(bucket, ...args)) : call(`${bucket}.put`, () => kv.put(bucket, ...args)),
         delete: (bucket, ...args) =>
@@ -172,9 +171,10 @@ function wrapper(call: Call, whileLive: (listener: Listener) => Listener): (name
         const last = functions.get(property);
         if (last && last.real === value) return last.ours;
         const label = `${name}.${String(property)}`;
+        const waits = isAsync(value);
         const through = (...given: unknown[]) => {
           const args = given.map((one) => (typeof one === "function" ? whileLive(one as Listener) : one));
-          if (isAsync(value)) return call(label, () => value.apply(target, args));
+          if (waits) return call(label, () => value.apply(target, args));
           const answer = value.apply(target, args);
           if (!(answer instanceof Promise)) return wrap(label, answer);
           // The promise may reject before anything awaits it.

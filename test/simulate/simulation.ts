@@ -15,7 +15,7 @@ import { hardwareOf } from "#functions/drills.ts";
 import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { createVersionJudge, diskInvariants, maintenanceInvariants } from "./agreed.ts";
-import { askedAbout, createListJudge, type Shown } from "./attention.ts";
+import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { type Down, isHandled, periodicInvariants, requestInvariants } from "./invariants.ts";
 import { prepareMaintenance } from "./maintenance.ts";
@@ -240,7 +240,7 @@ interface Judging {
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
 async function keepJudging({ clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
-  const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
+  const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
   const judgeVersions = createVersionJudge();
@@ -260,13 +260,13 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     const now = clock.mono();
     const unattended = !processes.some(({ state }) => state === "up");
     if (unattended) attendedSince = now;
+    const isSeen = world.api.reachable && !unattended;
     for (const { bmc, facts, lastUp, name, up } of world.machines()) {
       const known = down.get(name);
       // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
-      const isSeen = world.api.reachable && !unattended;
-      if (isSeen && (up() || lastUp() > Math.max(known?.since ?? 0, known?.unseenAt ?? 0))) down.delete(name);
+      if (known && isSeen && (up() || lastUp() > Math.max(known.since, known.unseenAt))) down.delete(name);
       if (up()) {
-        if (down.has(name) && known) down.set(name, { ...known, unseenAt: now });
+        if (known && down.has(name)) down.set(name, { ...known, unseenAt: now });
         continue;
       }
       const before = down.get(name) ?? { machine: name, since: now, excusedAt: now, unseenAt: now, listedAt: 0, handledAt: 0 };
@@ -279,13 +279,13 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
         observed.wanted.get(name)?.is === "off";
       down.set(name, {
         ...before,
-        ...(unattended || forbidden || bmc.silent || !facts.bmc ? { excusedAt: now } : {}),
-        ...(isSeen ? {} : { unseenAt: now }),
+        excusedAt: unattended || forbidden || bmc.silent || !facts.bmc ? now : before.excusedAt,
+        unseenAt: isSeen ? before.unseenAt : now,
       });
     }
     if (look % checksPerStoreRead !== 0) continue;
     const shown: Shown = {
-      runs: await Array.fromAsync(runs.newest()),
+      runs: await allRuns(),
       ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
       incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
       holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),
@@ -296,7 +296,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     };
     for (const [machine, one] of down) {
       const isListed = askedAbout(machine, shown, one.since) !== undefined;
-      down.set(machine, { ...one, ...(isListed && { listedAt: now }), ...(isHandled(machine, shown) && { handledAt: now }) });
+      down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
     }
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
