@@ -51,6 +51,8 @@ export async function startWatchers(
   const sources: Record<string, Source> = {
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
+    // Ends the entries of scaling when no pool scales any more.
+    capacity: async () => [],
     // Ends the entries of a UPS that was removed from the configuration.
     ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
@@ -68,7 +70,7 @@ export async function startWatchers(
     const stopScaler = await startScaler(runtime, ports);
     if (stopScaler) {
       started(stopScaler);
-      sources.capacity = async () => findInCapacity(await ports.capacity.fleet());
+      sources.capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
     }
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);

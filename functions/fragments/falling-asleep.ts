@@ -128,6 +128,14 @@ export async function orStayAwake<Result>(machine: string, step: Step, ports: Sl
   }
 }
 
+/** A Node stays Ready for a while after its machine hangs, and *asleep* would hide that loss. A silent BMC would keep it cordoned. */
+async function demandAnswers(machine: string, { power, talos }: Sleeping, signal: AbortSignal): Promise<void> {
+  const presence = async () => (await talos.of(machine).presence(signal)).is;
+  // It throws if Talos is not configured, or the machine's address is not known.
+  const [is] = await Promise.all([presence().catch(() => undefined), power.of(machine).state(signal)]);
+  if (is === "silent") throw staysAwake(machine, "its Talos does not answer", "lightsout doctor");
+}
+
 /** Saves what a wake needs, and writes *asleep*. Returns the saved Node. */
 export async function save(
   machine: string,
@@ -135,7 +143,7 @@ export async function save(
   ports: Sleeping,
   signal: AbortSignal,
 ): Promise<SavedNode> {
-  const [{ bootID, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
+  const [{ bootID, gpus, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
     servingNode(machine, ports, signal),
     ports.scheduling.saveNode(machine, signal),
     channelOf(machine, ports, signal),
@@ -143,6 +151,7 @@ export async function save(
       .of(machine)
       .powerReading(signal)
       .catch(() => undefined),
+    demandAnswers(machine, ports, signal),
   ]);
   if (!node) throw staysAwake(machine, "somebody has deleted its Node");
   const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
@@ -150,7 +159,7 @@ export async function save(
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(
     machine,
-    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, system },
+    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, gpus: gpus.allocatable, system },
     { ...about, idleWatts: watts || undefined },
   );
   return node;

@@ -4,6 +4,7 @@ import {
   type EventDefinition,
   isSameJson,
   listed,
+  milliseconds,
   nodeReady,
   RefusedError,
   type Step,
@@ -13,6 +14,7 @@ import {
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
+import { turnStep } from "../scaling/planner.ts";
 import type { Sleep } from "../scaling/records.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
 import { clearNextStart } from "./boot.ts";
@@ -100,7 +102,7 @@ export async function askIfDisturbed(machine: string, step: Step, ports: Waking,
 /** Waits for the machine's turn, so that the inrush currents of many machines do not add up. */
 export async function untilItsTurn(step: Step, { capacity }: Pick<Ports, "capacity">): Promise<void> {
   const inMs = await step.run("take a turn", () => capacity.takeTurn(), { guarded: true, planned: 0 });
-  if (inMs > 0) await step.sleep("let other machines start first", `${Math.ceil(inMs)}ms`);
+  if (inMs > 0) await step.sleep(turnStep, `${Math.ceil(inMs)}ms`);
 }
 
 /** Whether the planner would still choose to wake a machine, after this wake has waited for its turn, a guard or a person. */
@@ -125,9 +127,12 @@ export async function startSleeper(
     throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
   const on = await step.run("note when it was on", () => history.now());
   await proveAwake(machine, sleep, result === "done", step, ports);
-  await step.run("it is awake", () =>
-    capacity.wakeUp(machine, { run, why, by, bootMs: result === "done" ? history.now() - on : undefined }),
-  );
+  await step.run("it is awake", () => {
+    const tookMs = history.now() - on;
+    // Any other time includes an outage of the API or of Lightsout, or comes from a wrong clock.
+    const isBoot = result === "done" && tookMs > 0 && tookMs <= 2 * milliseconds(bootPatience(machine, ports));
+    return capacity.wakeUp(machine, { run, why, by, bootMs: isBoot ? tookMs : undefined });
+  });
 }
 
 /** Approves the serving certificate that a kubelet requests after a long sleep. The machine serves without it, so the wake does not fail. */
@@ -145,7 +150,8 @@ export async function certifyKubelet(machine: string, step: Step, ports: Waking)
  * @param booted this run has switched it on, so its Node must show a new boot
  */
 async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
-  const { node: name, gpus } = ports.inventory.machine(machine);
+  const { node: name, gpus: declared } = ports.inventory.machine(machine);
+  const gpus = declared || sleep.gpus;
   const look = { every: "2s", within: bootPatience(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
   const failed = (what: string, hint = "Look at its console") =>
     new TerminalError(`${machine} is on, but ${what}`, {
@@ -192,7 +198,9 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
   const isWhole = async (signal: AbortSignal) => {
     const node = await ports.cluster.node(machine, signal);
     const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
-    return isServing(machine, node, ports) && offered >= devices && { gpus: node?.gpus.allocatable ?? 0, devices: offered };
+    return (
+      node?.ready === "true" && node.gpus.allocatable >= gpus && offered >= devices && { gpus: node.gpus.allocatable, devices: offered }
+    );
   };
   if (await step.until("GPUs allocatable", isWhole, { every: "500ms", within: look.within, planned: { gpus, devices } })) return;
   throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);

@@ -13,7 +13,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { isPlanned, sleeps } from "../rules/acts.ts";
-import { createScaleRecords, dayMs } from "../scaling/records.ts";
+import { createScaleRecords, dayMs, isRecent } from "../scaling/records.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** After this many failed wakes in a row, the fault is hardly in the machines. */
@@ -21,6 +21,9 @@ const mostFailures = 2;
 
 /** How long the scaler leaves a machine alone after a wake or a sleep that ended like this. */
 const backoffMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
+
+/** Each sleep cordons, and may evict pods. So the pause doubles while sleeps do not succeed, up to this. */
+const longestPauseMs = 6 * 3_600_000;
 
 /**
  * A machine falls asleep only while its pool keeps its minimum without it. Each sleep first joins a list by compare-and-set. Then it reads
@@ -101,7 +104,12 @@ export function capacityGuard({
       const { at, reason = "", status } = finished;
       const forMs = backoffMs[status];
       if (forMs !== undefined && (isPlanned(started) || status !== "refused")) {
-        await records.learn(machine, () => ({ backoff: { of, until: at + forMs, why: `its last ${of} ended ${status}: ${reason}` } }));
+        await records.learn(machine, ({ backoff: last }) => {
+          if (last?.run === run) return {};
+          const times = last?.of === of && isRecent(last, at) ? (last.times ?? 1) + 1 : 1;
+          const pauseMs = of === "sleep" ? Math.max(forMs, Math.min(longestPauseMs, forMs * 2 ** (times - 1))) : forMs;
+          return { backoff: { of, run, times, until: at + pauseMs, why: `its last ${of} ended ${status}: ${reason}` } };
+        });
       }
       await (of === "wake" ? wakeEnded(machine, run, status) : sleepEnded(machine, run, entries));
     },

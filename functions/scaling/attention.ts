@@ -1,9 +1,15 @@
 import { byPlace, type Found, patienceMs } from "#events";
-import { type Fleet, isAwake, isSwitchedOn } from "./fleet.ts";
-import { wornBy } from "./records.ts";
+import type { Ports } from "../define.ts";
+import { whyNot } from "../rules/fit.ts";
+import { type Fleet, isAwake, isSwitchedOn, whyNotWoken } from "./fleet.ts";
+import { isRecent, wornBy } from "./records.ts";
+import { heldCauses, wattsBudgetOf } from "./up.ts";
+
+type Judging = Pick<Ports, "policy" | "scheduling">;
 
 /** What scaling needs a person for. */
-export function findInCapacity({ demands, load, members, now, pools }: Fleet): Found[] {
+export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
+  const { demands, load, members, now, pools } = fleet;
   if (!load) {
     const what = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps";
     return [{ id: "capacity", severity: "normal", what, machines: [], commands: ["lightsout doctor"], afterMs: patienceMs }];
@@ -61,5 +67,58 @@ export function findInCapacity({ demands, load, members, now, pools }: Fleet): F
       commands: ["lightsout capacity"],
     }),
   );
-  return [...stopped, ...short, ...switchedOn, ...keptAwake];
+  return [...stopped, ...short, ...switchedOn, ...keptAwake, ...stoppedPools(fleet), ...sleepless(fleet), ...blockedPods(fleet, ports)];
+}
+
+function stoppedPools({ pools }: Fleet): Found[] {
+  return [...pools.values()].flatMap(({ members, name }): Found[] => {
+    const next = members.find(({ entry, poolStopped, state }) => poolStopped && state === "asleep" && !entry.quarantine);
+    if (!next) return [];
+    const [what, why] = [`No more machines of pool ${name} are woken`, `${next.poolStopped}. It goes on when a wake succeeds`];
+    return [{ id: `wakes/${name}`, severity: "urgent", what, why, machines: [], commands: [`lightsout wake ${next.name}`] }];
+  });
+}
+
+/** A person is told after this many sleeps in a row that did not succeed. */
+const mostTries = 3;
+
+function sleepless({ members, now }: Fleet): Found[] {
+  const found = [...members.values()].flatMap(({ learned: { backoff, sleep }, name }) =>
+    backoff?.of === "sleep" && (backoff.times ?? 1) >= mostTries && isRecent(backoff, now) && !sleep?.off
+      ? { machine: name, why: backoff.why }
+      : [],
+  );
+  return byPlace("sleepless", "rack", found, (name) => members.get(name)?.machine).map(({ first: { machine, why }, who, ...rest }) => ({
+    ...rest,
+    severity: "normal",
+    what: `${who} idle, but cannot fall asleep`,
+    why: `${machine}: ${why}`,
+    commands: [`lightsout why ${machine}`, `lightsout sleep ${machine}`],
+  }));
+}
+
+/** Each shape is compared with each sleeper, so only this many are. */
+const mostShapes = 50;
+
+/** Finds a pod for which nothing wakes although a sleeper fits. Leaves out causes and sleepers that have an entry of their own. */
+function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Found[] {
+  const { demands, load, members, now, wakes } = fleet;
+  const handled = new Set([...heldCauses(fleet).keys(), ...Object.values(wakes).flatMap(({ causes }) => causes)]);
+  const waiting = load?.pending.filter(({ workload }) => demands.has(workload) && !handled.has(workload)) ?? [];
+  if (waiting.length === 0) return [];
+  const pods = [...new Map(waiting.map((pod) => [pod.shape.id, pod])).values().take(mostShapes)];
+  const budget = wattsBudgetOf([...members.values()], policy);
+  for (const member of members.values()) {
+    const { entry, learned, name, poolStopped, power, run, scale, state } = member;
+    const { template } = learned;
+    const isListed = run ?? entry.quarantine ?? poolStopped ?? power?.silent ?? power?.state === "on";
+    if (state !== "asleep" || scale?.by !== "lightsout" || !template || isListed) continue;
+    const pod = pods.find(({ shape }) => whyNot(shape, template, template.room, scheduling.selects) === undefined);
+    const block = pod && (whyNotWoken(member, now) ?? budget(name));
+    if (!pod || !block) continue;
+    const [what, why] = ["Pods wait for a sleeping machine that may not be woken", `${pod.name} fits on ${name}, but ${block}`];
+    const commands = [`lightsout why pod ${pod.name}`];
+    return [{ id: "blocked-pods", severity: "normal", what, why, machines: [name], commands, afterMs: patienceMs }];
+  }
+  return [];
 }

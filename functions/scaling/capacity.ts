@@ -113,7 +113,8 @@ export function createCapacity(
         await records.learn(machine, (now) => (now.sleep?.run === sleep.run && !now.sleep.off ? { sleep: undefined } : {}));
       throw ended;
     },
-    noteOff: (machine, log) => records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {})),
+    noteOff: (machine, log) =>
+      records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep }, keptAwake: undefined } : {})),
     excuse: (machine, happened) =>
       records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},

@@ -1,7 +1,7 @@
-import type { Load, PendingPod, Scheduling } from "#adapters/scheduling/port.ts";
+import type { Load, PendingPod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
 import { type Clock, forEachConcurrently, isSameJson } from "#events";
 import { whyNot } from "../rules/fit.ts";
-import { type Fleet, isAwake, takesPods } from "./fleet.ts";
+import { type Fleet, isAwake, type Member, takesPods } from "./fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "./records.ts";
 import { airingAt, type Plan } from "./up.ts";
 
@@ -39,13 +39,12 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
     const age = planned(over.map(([, { run }]) => run));
     for (const [machine, { causes, run, servesSince }] of over) {
       if (age(run) < (servesSince === undefined ? orphanMs : schedulerMs)) continue;
-      const node = members.get(machine)?.node;
       for (const cause of servesSince === undefined ? [] : causes) {
-        if (!takesPods(node) || node.pods.some(({ workload }) => workload === cause)) continue;
-        const shapes = new Map(pending.get(cause)?.map(({ shape }) => [shape.id, shape]));
-        if (!shapes.values().some((shape) => whyNot(shape, node.template, node.free, selects) === undefined)) continue;
-        const why = `${machine} was woken for it and has room, but the scheduler put none of its pods there`;
-        await records.changeDemand(cause, (demand) => demand && { ...demand, stopped: { at: now, why, shapes: [...shapes.keys()] } });
+        const pods = pending.get(cause) ?? [];
+        const why = whyUnhelped(cause, pods, members.get(machine), selects);
+        if (why === undefined) continue;
+        const shapes = [...new Set(pods.map(({ shape }) => shape.id))];
+        await records.changeDemand(cause, (demand) => demand && { ...demand, stopped: { at: now, why, shapes, machine } });
       }
       await records.changeWake(machine, run, () => undefined);
     }
@@ -75,7 +74,7 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
     const nextOf = (cause: string, demand: Demand | undefined): Demand | undefined => {
       if (!demand) return (settlesIn.get(cause) ?? 1) <= 0 ? { cause, since: now } : undefined;
       if (demand.request && demand.request.until <= now) return undefined;
-      if (mayWakeAgain(demand, fleet, pending.get(cause))) return { ...demand, failed: undefined, stopped: undefined };
+      if (mayWakeAgain(demand, fleet, pending.get(cause) ?? [], selects)) return { ...demand, failed: undefined, stopped: undefined };
       const isRemembered = (demand.stopped ?? demand.failed) && now - (demand.stopped?.at ?? demand.since) < rememberedMs;
       if (!demand.request && !settlesIn.has(cause) && !waking.has(cause) && !isRemembered) return undefined;
       return unusedFor(unmoved(cause)) >= schedulerMs ? { ...demand, refused: true } : demand;
@@ -92,10 +91,34 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
   };
 }
 
-/** Whether the reason is over for which a cause was stopped: its pods or a template have changed, or a machine that had failed serves. */
-function mayWakeAgain({ failed = [], stopped }: Demand, { members }: Fleet, pods: readonly PendingPod[] = []): boolean {
+type Selects = Scheduling["selects"];
+
+const anyFits = (pods: readonly PendingPod[], template: Template, room: Room, selects: Selects): boolean =>
+  new Map(pods.map(({ shape }) => [shape.id, shape])).values().some((shape) => whyNot(shape, template, room, selects) === undefined);
+
+const runs = (member: Member | undefined, cause: string): boolean => member?.node?.pods.some(({ workload }) => workload === cause) ?? false;
+
+/** Why a wake did not help the pending pods of its cause. `undefined` if it did, or if other pods have taken the room. */
+function whyUnhelped(cause: string, pods: readonly PendingPod[], member: Member | undefined, selects: Selects): string | undefined {
+  if (!pods[0] || !takesPods(member?.node) || runs(member, cause)) return undefined;
+  const { free, template } = member.node;
+  const woken = `${member.name} was woken for it`;
+  if (anyFits(pods, template, free, selects)) return `${woken} and has room, but the scheduler put none of its pods there`;
+  const before = member.learned.template;
+  const fitted = before && anyFits(pods, before, before.room, selects) && !anyFits(pods, template, template.room, selects);
+  return fitted ? `${woken}, but has changed: ${whyNot(pods[0].shape, template, template.room, selects)}` : undefined;
+}
+
+/**
+ * Whether the reason is over for which a cause was stopped: a machine that had failed serves, a pod has come to the woken machine after all,
+ * its pods have changed, or they fit a template that has changed.
+ */
+function mayWakeAgain({ cause, failed = [], stopped }: Demand, { members }: Fleet, pods: readonly PendingPod[], selects: Selects): boolean {
   if (!stopped) return false;
-  const { at, shapes } = stopped;
-  if (!shapes) return failed.some(({ machine }) => members.get(machine)?.state === "serving");
-  return pods.some(({ shape }) => !shapes.includes(shape.id)) || members.values().some(({ learned }) => (learned.templateAt ?? 0) > at);
+  const { at, machine = "", shapes } = stopped;
+  if (!shapes) return failed.some((one) => members.get(one.machine)?.state === "serving");
+  if (runs(members.get(machine), cause) || pods.some(({ shape }) => !shapes.includes(shape.id))) return true;
+  const fitsAnew = ({ learned: { template, templateAt = 0 } }: Member) =>
+    template && templateAt > at && anyFits(pods, template, template.room, selects);
+  return pods.length > 0 && members.values().some(fitsAnew);
 }

@@ -87,8 +87,13 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
     void readStorage();
     const verdicts = new Map<string, Verdict>();
     const serving = [...fleet.members.values()].filter(({ scale, state }) => scale && state === "serving");
+    const requested = new Map<string, string>();
+    for (const { cause, request } of fleet.demands.values()) {
+      if (request?.machine && request.until > fleet.now)
+        requested.set(request.machine, `${cause} needs it, until ${new Date(request.until).toISOString()}`);
+    }
     for (const member of serving) {
-      const stays = whyItStays(member, fleet.now);
+      const stays = whyItStays(member, fleet.now) ?? requested.get(member.name);
       if (stays !== undefined) verdicts.set(member.name, { stays });
     }
     const free = serving.filter(({ name }) => !verdicts.has(name));

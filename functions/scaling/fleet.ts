@@ -9,6 +9,7 @@ import {
   type Drill,
   encodeToken,
   type LedgerEntry,
+  listed,
   milliseconds,
   type PowerSeen,
   powerKey,
@@ -53,6 +54,8 @@ export interface Member {
   /** Why it must be left as it is: a freeze, a hold, a quarantine, a person's *off*, or a battery. */
   readonly restricted: string | undefined;
   readonly observed: boolean;
+  /** Set while so many wakes of its pool have failed that no more are planned. */
+  readonly poolStopped?: string;
 }
 
 /** All that scaling is decided on, at one moment. */
@@ -133,23 +136,39 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     const battery = entry.want === "off" ? batteryOf(name) : undefined;
     // With mains, what a battery has switched off comes back by itself.
     const comesBack = entry.shed && battery === undefined && !hold && !entry.quarantine && !waitsForPerson(run);
+    const power = seen.get(powerKey(name))?.value;
     members.set(name, {
       ...{ name, machine, scale, learned, drill, bootMs, ...facts },
-      state: comesBack ? "returning" : stateOf(facts, returns),
-      power: seen.get(powerKey(name))?.value,
+      state: comesBack ? "returning" : stateOf(facts, returns, power),
+      power,
       watts: records.get(wattsKey(name))?.value as Watts | undefined,
       restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,
       observed: trust?.set === "observe",
     });
   }
   const byPool = Map.groupBy(members.values(), ({ machine }) => machine.pool);
+  const requests = [...demands.values()].flatMap(({ request }) => (request && request.until > now ? request : []));
   const pools = [...policy.scale].map(([name, scale]): [string, Pool] => {
-    const requested = [...demands.values()].map(({ request }) =>
-      request?.pool === name && request.until > now ? (request.awake ?? 0) : 0,
-    );
-    return [name, { name, scale, members: byPool.get(name) ?? [], minimum: Math.max(scale.minAt(now), ...requested) }];
+    const requested = requests.map(({ awake = 0, pool }) => (pool === name ? awake : 0));
+    const ofPool = byPool.get(name) ?? [];
+    const poolStopped = whyPoolStops(ofPool);
+    if (poolStopped) for (const member of ofPool) Object.assign(member, { poolStopped });
+    return [name, { name, scale, members: ofPool, minimum: Math.max(scale.minAt(now), ...requested) }];
   });
   return { now, load, members, pools: new Map(pools), demands, wakes, open: new Set(open.map(({ run }) => run)) };
+}
+
+/** Each new cause may fail twice, and Jobs with ever new names are ever new causes. So a pool has a limit too. */
+const mostFailures = 4;
+
+/** Counts the quarantined sleepers that failed well after the pool's last good wake. Of many wakes together, the failed ones end last. */
+function whyPoolStops(members: readonly Member[]): string | undefined {
+  const wokeAt = members.reduce((last, { learned }) => Math.max(last, learned.lately?.at(-1)?.at ?? 0), 0);
+  const failed = members.filter(
+    ({ entry: { asleep, quarantine }, machine }) =>
+      asleep && quarantine && Date.parse(quarantine.since) - milliseconds(machine.bootTime) - returnMs > wokeAt,
+  );
+  return failed.length < mostFailures ? undefined : `the last wakes in the pool have failed: ${listed(failed.map(({ name }) => name))}`;
 }
 
 /** Pods wait for a machine that is being restarted, but only this much longer than its boot takes. */
@@ -163,12 +182,18 @@ export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?
 /** Whether the machine counts for its pool's minimum: it serves, or will soon. */
 export const isAwake = ({ state }: Member): boolean => state === "serving" || state === "waking" || state === "returning";
 
-function stateOf({ entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">, returns: boolean): MachineState {
+function stateOf(
+  { entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">,
+  returns: boolean,
+  power: Member["power"],
+): MachineState {
   if (entry.want === "off" && !entry.asleep) return "away";
   const works = !waitsForPerson(run);
   const serves = !entry.asleep && takesPods(node);
   if (works && isSleep(run) && !entry.asleep && !planned) return "leaving";
   if (serves) return "serving";
+  // Its wake waits for the BMC, and pods must not wait with it.
+  if (entry.asleep && power?.silent && run?.guard !== undefined) return "asleep";
   if (works && (planned || (run && isWake(run)))) return "waking";
   if (works && returns && run?.guard === undefined) return "returning";
   return entry.asleep ? "asleep" : "away";
@@ -194,7 +219,9 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
   if (restricted !== undefined) return restricted;
   if (observed) return "trust is observe";
   if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) holds it: ${run.reason}`;
-  if (power?.silent) return `its BMC does not answer: ${power.silent.why}`;
+  if (member.poolStopped && !node?.ready) return member.poolStopped;
+  // A sleep is called off without the BMC.
+  if (power?.silent && member.state !== "leaving") return `its BMC does not answer: ${power.silent.why}`;
   if (isSwitchedOn(member) && !node?.ready) return "it is on, but its Node is not Ready: somebody may be working on it";
   return learned.backoff?.of === "wake" && learned.backoff.until > now ? learned.backoff.why : undefined;
 }

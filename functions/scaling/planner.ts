@@ -2,7 +2,7 @@ import type { Cluster } from "#adapters/cluster/port.ts";
 import { type EventDefinition, isSameJson, LightsoutError, listed, RefusedError, type RuntimeContext, wakeRequested } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
 import { type Fleet, type FleetSources, isAwake, type Member, readFleet, whyNotWoken } from "./fleet.ts";
-import { airingCause, type Demand, type PlannedWake, type ScaleRecords, withKeptAwake } from "./records.ts";
+import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "./records.ts";
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
 export interface Planner {
@@ -35,6 +35,9 @@ export interface PlannerSources extends FleetSources {
 
 /** The name of the step that starts a machine's wake. The id of that run follows from it. */
 export const wakeStep = (machine: string): string => `wake ${machine}`;
+
+/** The name of the step in which a wake waits for its turn. */
+export const turnStep = "let other machines start first";
 
 /** Programs may send requests without a token, and each cause is a record. */
 const mostRequests = 1000;
@@ -85,9 +88,14 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     async request(cause, run, asked) {
       const fleet = await readFleet(sourcesOf());
       const request = requestOf(fleet, cause, run, asked);
-      const [{ now }, { machine, until }] = [fleet, request];
+      const { demands, members, now } = fleet;
       await records.changeDemand(cause, (demand) => (demand?.request?.run === run ? demand : { cause, since: now, ...demand, request }));
-      if (machine !== undefined) await records.learn(machine, (learned) => withKeptAwake(learned, { until, why: `${cause} needs it` }));
+      if (asked.to !== 0 || isAnonymous(cause)) return;
+      // An operator who asks for none also ends what programs have asked of the pool.
+      for (const { cause: other, request: its } of demands.values()) {
+        const pool = its?.pool ?? members.get(its?.machine ?? "")?.machine.pool;
+        if (its && pool === request.pool && isAnonymous(other)) await records.changeDemand(other, () => undefined);
+      }
     },
 
     retry: (cause) =>
@@ -124,8 +132,16 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
       const member = fleet.members.get(machine);
       if (!fleet.load || !member) return true;
       if (causes.includes(airingCause)) return ports.policy.quietUntil(fleet.now) === undefined;
-      // Plans as if this wake did not exist, and its machine were the only sleeper.
-      const members = new Map([...fleet.members].filter(([, { state }]) => state !== "asleep"));
+      // Plans as if this wake did not exist, and its machine were the only sleeper. Pods do not wait for the later turn of an equal machine.
+      const own = member.learned.template;
+      const comesLater = ({ learned: { template }, planned, run }: Member) =>
+        run?.step === turnStep &&
+        Date.parse(run.nextWake ?? "") > fleet.now &&
+        isSameJson(planned?.causes, causes) &&
+        own &&
+        template &&
+        isSameSize(own, template);
+      const members = new Map([...fleet.members].filter(([, one]) => one.state !== "asleep" && !comesLater(one)));
       members.set(machine, { ...member, state: "asleep", run: undefined, planned: undefined });
       const pools = new Map(
         [...fleet.pools].map(([name, pool]) => [name, { ...pool, members: pool.members.flatMap((one) => members.get(one.name) ?? []) }]),
@@ -164,12 +180,16 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
     throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
   }
   if (!load) throw unseen();
-  if (!demands.has(cause) && [...demands.values()].filter(({ request }) => request).length >= mostRequests) {
+  const isOfItsKind = (other: Demand) => other.request && isAnonymous(other.cause) === isAnonymous(cause);
+  if (!demands.has(cause) && [...demands.values()].filter(isOfItsKind).length >= mostRequests) {
     throw new RefusedError(`${mostRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
   }
   const until = now + forMs;
-  const awake = Math.min(pool.members.length, to ?? pool.members.filter(isAwake).length + add);
-  return { run, until, ...(machine === undefined ? { pool: name, awake } : { machine }) };
+  // Programs repeat their requests, and must not get more each time.
+  const earlier = isAnonymous(cause) ? demands.get(cause)?.request : undefined;
+  const before = earlier?.before ?? pool.members.filter(isAwake).length;
+  const awake = Math.min(pool.members.length, to ?? before + add);
+  return { run, until, ...(machine === undefined ? { pool: name, awake, ...(to === undefined && { before }) } : { machine }) };
 }
 
 const membersFor = ({ machine, pool }: Recorded, { members }: Fleet) =>

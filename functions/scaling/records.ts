@@ -6,7 +6,7 @@ import { createRecords, type EventStore, encodeToken, isSameJson, stableId } fro
 /** What Lightsout has learned about a machine of a pool that scales. */
 export type Learned = {
   readonly machine: string;
-  /** What its Node offered when it last served, and when that last changed. */
+  /** What its Node offered when it last served, and when that last changed by more than a boot changes it. */
   readonly template?: Template;
   readonly templateAt?: number;
   /** From power on until it served, at its last wake. */
@@ -23,7 +23,7 @@ export type Learned = {
   /** It does not fall asleep by itself before then. */
   readonly keptAwake?: Until | undefined;
   /** Its last wake or sleep did not succeed, so the next one does not start by itself before then. */
-  readonly backoff?: (Until & { readonly of: "wake" | "sleep" }) | undefined;
+  readonly backoff?: Backoff | undefined;
   /** The scaler's last verdict on an awake machine: why it stays awake, or when it falls asleep. */
   readonly stays?: string | undefined;
   readonly sleepsAt?: number | undefined;
@@ -33,6 +33,12 @@ export type Learned = {
 
 type Until = { readonly until: number; readonly why: string };
 
+/** `times` counts how many wakes or sleeps in a row did not succeed; `run` is the last of them. */
+export type Backoff = Until & { readonly of: "wake" | "sleep"; readonly run?: string; readonly times?: number };
+
+/** Whether a backoff lasts, or the attempt after it may still be under way. */
+export const isRecent = ({ until }: Backoff, now: number): boolean => now < until + 3_600_000;
+
 export type Sleep = {
   readonly run: string;
   readonly at: number;
@@ -40,6 +46,8 @@ export type Sleep = {
   readonly bootId: string;
   readonly osImage: string;
   readonly kubelet: string;
+  /** How many GPUs its Node offered. */
+  readonly gpus: number;
   /** What Talos ran; `null` if Lightsout cannot ask Talos. */
   readonly system: { readonly version: string; readonly schematic: string | null } | null;
   /** When it was seen off, and what its BMC had logged about mains, buttons and its case by then; `null` if the log could not be read. */
@@ -70,13 +78,17 @@ export type Demand = {
     readonly machine?: string;
     readonly pool?: string;
     readonly awake?: number;
+    /** How many were awake when it first asked for more. */
+    readonly before?: number;
   };
-  /** The scheduler refuses its pods on awake machines that have room for them, so that room does not count. */
+  /** The scheduler refuses its pods on awake machines that have room for them, so a sleeper is tried. */
   readonly refused?: true;
   /** Its wakes that have failed in a row. */
   readonly failed?: readonly { readonly machine: string; readonly run: string }[] | undefined;
-  /** Set while it wakes nothing. `shapes` are those of its pods when a wake did not help them. */
-  readonly stopped?: { readonly at: number; readonly why: string; readonly shapes?: readonly string[] } | undefined;
+  /** Set while it wakes nothing. `shapes` are those of its pods when the wake of `machine` did not help them. */
+  readonly stopped?:
+    | { readonly at: number; readonly why: string; readonly shapes?: readonly string[]; readonly machine?: string }
+    | undefined;
 };
 
 /** A wake that a planner has reserved. It is kept until the scheduler has had time to use the machine. */
@@ -104,6 +116,8 @@ export const airingCause = "airing";
 /** It names the sender, so that a program without a token cannot replace a person's request. */
 export const requestCause = (target: string, name: string | undefined, actor: string | undefined): string =>
   `request:${target}${name === undefined ? "" : `:${encodeURIComponent(name)}`}${actor === undefined ? "" : `@${actor}`}`;
+/** Whether the cause of a request names no operator. */
+export const isAnonymous = (cause: string): boolean => !cause.includes("@");
 export const minimumCause = (pool: string): string => `minimum:${pool}`;
 
 /** The records of scaling in the store. A change that changes nothing is not written. */
@@ -145,9 +159,22 @@ const lasting = (template: Template) => ({
   labels: Object.fromEntries(Object.entries(template.labels).filter(([key]) => !key.endsWith("timestamp"))),
 });
 
+/** Whether two Nodes have the same room, within 2 %. The kernel reserves a little more or less memory at each boot. */
+export const isSameSize = ({ room: a }: Template, { room: b }: Template): boolean =>
+  a.devices.length === b.devices.length &&
+  Object.keys({ ...a.amounts, ...b.amounts }).every(
+    (name) => Math.abs((a.amounts[name] ?? 0) - (b.amounts[name] ?? 0)) <= 0.02 * (a.amounts[name] ?? 0),
+  );
+
+/** Whether two templates of one machine differ by no more than a boot changes. */
+export const isAlike = (a: Template, b: Template): boolean =>
+  isSameSize(a, b) && isSameJson([lasting(a).labels, a.taints, a.room.devices], [lasting(b).labels, b.taints, b.room.devices]);
+
 /** The change that remembers a template; none if it is known. */
-export const withTemplate = (now: Learned, template: Template | undefined, at: number): Partial<Learned> =>
-  !template || (now.template && isSameJson(lasting(now.template), lasting(template))) ? {} : { template, templateAt: at };
+export function withTemplate({ template: known }: Learned, template: Template | undefined, at: number): Partial<Learned> {
+  if (!template || (known && isSameJson(lasting(known), lasting(template)))) return {};
+  return known && isAlike(known, template) ? { template } : { template, templateAt: at };
+}
 
 /** The change that keeps a machine awake; none if it is kept for longer already. */
 export const withKeptAwake = (now: Learned, keptAwake: Until): Partial<Learned> =>
@@ -162,10 +189,13 @@ export const savingOf = ({ idleWatts, sleep }: Learned, standbyWatts: number | u
 const mostWakesADay = 6;
 export const dayMs = 86_400_000;
 
-/** The cause that woke the machine too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
+/** Says that the machine was woken too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
 export function wornBy({ lately = [] }: Learned, now: number): string | undefined {
   const last = lately.at(-1);
   if (!last || now - last.at >= dayMs) return undefined;
   const cause = last.causes.find((one) => lately.filter(({ causes }) => causes.includes(one)).length >= mostWakesADay);
-  return cause && `${cause} woke it ${mostWakesADay} times in a day`;
+  if (cause) return `${cause} woke it ${mostWakesADay} times in a day`;
+  // Each bare pod, and each Job with a new name, is another cause.
+  const { length } = lately.filter(({ causes }) => causes.length > 0);
+  return length >= 2 * mostWakesADay ? `it was woken ${length} times in a day` : undefined;
 }

@@ -4,7 +4,6 @@ import {
   createControl,
   explain,
   forEachConcurrently,
-  type LedgerEntry,
   listed,
   type RuntimeContext,
   type Stop,
@@ -20,7 +19,7 @@ import { type Fleet, isSleepUnfinished, isSwitchedOn, type Member } from "./flee
 import { createScaleRecords, dayMs, type Learned, withTemplate } from "./records.ts";
 import { planWakes } from "./up.ts";
 
-type Scaling = Pick<Ports, "capacity" | "policy" | "scheduling" | "storage">;
+type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 
 /** The time between two rounds if nothing changes: while machines are wanted, and otherwise. */
 const busyMs = 10_000;
@@ -36,11 +35,12 @@ const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
 /**
  * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
  * watches, because any of them may plan. Only the one whose lease comes first publishes. Nothing is watched unless a pool scales or a
- * machine sleeps.
+ * machine has not served since it fell asleep.
  */
 export async function startScaler(runtime: RuntimeContext, ports: Scaling): Promise<Stop | undefined> {
   const { clock, log, picture, store } = runtime;
-  const anySleeps = async () => (await picture.records<LedgerEntry>("ledger")).values().some(({ value }) => value.asleep);
+  const anySleeps = async () =>
+    (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
   if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;
   const control = createControl(clock);
   let round: ReturnType<typeof createRound> | undefined;

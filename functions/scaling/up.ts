@@ -13,7 +13,7 @@ import {
   waitsForPerson,
   whyNotWoken,
 } from "./fleet.ts";
-import { airingCause, minimumCause } from "./records.ts";
+import { airingCause, isAlike, minimumCause } from "./records.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
 
@@ -33,8 +33,9 @@ type Planning = Pick<FleetSources["ports"], "policy" | "scheduling">;
 
 /** After a blackout every sleeper has lost mains. A cause asks about a few of them, not about all. */
 const mostQuestions = 3;
-/** Keeps the record of planned wakes small. The other machines follow when these serve. */
+/** The planned wakes are one record, and NATS takes 1 MiB. The other machines follow when these serve. */
 const mostAtOnce = 500;
+const mostBytes = 500_000;
 
 /** The causes that wake nothing now, each with the reason. */
 export function heldCauses({ demands, members }: Fleet): ReadonlyMap<string, string> {
@@ -91,9 +92,13 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
     member.state === "serving"
       ? member.planned !== undefined
       : isAwake(member) || chosen.has(member.name) || (member.state === "leaving" && isOurs(member));
-  const coming = members.filter(isComing).flatMap(asHost);
-  const trusted = pods.filter(({ workload }) => !demands.get(workload)?.refused);
-  const onServing = placeOnServing(trusted, load, new Set(coming.map(({ template }) => template.node)), selects);
+  const coming = members.filter(isComing).flatMap((member) => asPromised(member) ?? asHost(member));
+  const onServing = new Map(placeOnServing(pods, load, new Set(coming.map(({ template }) => template.node)), selects));
+  // If the scheduler does not use that room for a workload, a sleeper is tried for one of its pods.
+  const refused = pods.filter(({ workload }) => demands.get(workload)?.refused);
+  for (const same of Map.groupBy(refused, ({ shape, workload }) => `${workload} ${shape.id}`).values()) {
+    if (same[0] && same.every(({ name }) => onServing.has(name))) onServing.delete(same[0].name);
+  }
   const sleepers = members.filter((member) => member.state === "asleep" && isOurs(member)).flatMap(asSleeper);
   const placing = { pods: pods.filter(({ name }) => !onServing.has(name)), serving: [], coming, sleepers, selects, admit };
   const placement = place(placing);
@@ -117,8 +122,15 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
     const slept = ({ learned }: Member) => humanDuration(now - (learned.sleep?.at ?? now));
     members.some((member) => airingAt(member) <= now && wake(member, [airingCause], `it has slept for ${slept(member)}`));
   }
-  const wakes = [...chosen.values()].slice(0, Math.max(0, mostAtOnce - Object.keys(fleet.wakes).length));
-  return { wakes, onServing, placing, placement, vetoed };
+  return { wakes: withinOneRecord([...chosen.values()], fleet), onServing, placing, placement, vetoed };
+}
+
+function withinOneRecord(chosen: readonly Wake[], { wakes }: Fleet): Wake[] {
+  let bytes = JSON.stringify(wakes).length;
+  return chosen.slice(0, Math.max(0, mostAtOnce - Object.keys(wakes).length)).filter((wake) => {
+    bytes += JSON.stringify(wake).length;
+    return bytes <= mostBytes;
+  });
 }
 
 /** Returns a function that counts a machine as on, or says which limit of watts that would break. */
@@ -172,6 +184,14 @@ export function asHost({ learned, name, node, state }: Member): Host[] {
 /** A machine as the placement compares it; nothing if its template is unknown. */
 export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
   template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
+
+/** Labels and devices may come some time after a wake. Until that wake is judged, its pods wait for them instead of waking more machines. */
+function asPromised({ learned: { template }, name, node, planned, state }: Member): Host | undefined {
+  if (state !== "serving" || !node || !template || isAlike(template, node.template)) return undefined;
+  return node.pods.some(({ workload }) => planned?.causes.includes(workload))
+    ? undefined
+    : { machine: name, template, free: template.room };
+}
 
 /** The order in which machines are woken if any of them will do: those that are still on come first. */
 export function cheapestFirst(members: readonly Member[]): Member[] {

@@ -145,7 +145,7 @@ export async function startRig(
     const placeOf = (machine: string) => (inventory.has(machine) ? inventory.machine(machine) : undefined);
     const stopScaler = await startScaler(runtime, ports);
     if (stopScaler) stops.push(stopScaler);
-    const capacity = async () => findInCapacity(await ports.capacity.fleet());
+    const capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
     const inCluster = findInCluster({ runtime, placeOf });
     if (stopScaler) stops.push(await cluster.watch(inCluster.saw));
     stops.push(keepAttention({ runtime, placeOf, sources: stopScaler ? { capacity, cluster: inCluster.find } : {}, own: () => [] }));
