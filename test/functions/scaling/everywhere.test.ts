@@ -120,8 +120,11 @@ test.each([
   ["lying", "crash"],
   ["answer-losing", "crash"],
 ] as const)("sleep, %s BMC, %s at every point: the machine is shut down once, or a person is asked", slow, async (device, how) => {
-  // The BMC gets the request only if Talos does not answer.
-  const prepare = (world: FakeWorld) => Object.assign(world.machine(machine).system.faults, { silent: device !== "honest" });
+  // The BMC gets the request only if Talos would not obey.
+  const prepare = (world: FakeWorld) => {
+    const reader = { ...world.ports.talos.credential(), roles: ["os:reader"] };
+    if (device !== "honest") world.ports.talos.credential = () => reader;
+  };
   const ends = await everywhere({ spec: sleep, data: { machine }, prepare }, device, how);
   expect(ends[0]?.status).toBe("ok");
   for (const end of ends) {
