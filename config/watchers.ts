@@ -37,7 +37,7 @@ export async function startWatchers(
     watchesCluster: boolean;
     watchesTalos: boolean;
     /** Intervals that override the defaults. */
-    lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos", number>>;
+    lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
     /** Why a newer configuration is not in use. */
     refused: () => RefusedConfig | undefined;
     started: (stop: Stop) => void;
@@ -65,7 +65,7 @@ export async function startWatchers(
     const graceMs = milliseconds(config.grace);
     started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
     started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
-    const stopScaler = await startScaler(runtime, ports);
+    const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);
     if (stopScaler) {
       started(stopScaler);
       sources.capacity = async () => findInCapacity(await ports.capacity.fleet());
@@ -85,7 +85,7 @@ export async function startWatchers(
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
   stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
-  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports));
+  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));

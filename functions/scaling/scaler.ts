@@ -22,9 +22,8 @@ import { planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "policy" | "scheduling" | "storage">;
 
-/** The time between two rounds if nothing changes: while machines are wanted, and otherwise. */
+/** The time between two rounds if nothing changes while machines are wanted. */
 const busyMs = 10_000;
-const quietMs = 60_000;
 /** The shortest pause after a round, because many changes come at once. */
 const gatherMs = 100;
 /** The same event is not published again for this long, so that its run has time to begin. */
@@ -37,8 +36,10 @@ const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
  * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
  * watches, because any of them may plan. Only the one whose lease comes first publishes. Nothing is watched unless a pool scales or a
  * machine sleeps.
+ *
+ * @param quietMs the time between two rounds if nothing changes and no machine is wanted
  */
-export async function startScaler(runtime: RuntimeContext, ports: Scaling): Promise<Stop | undefined> {
+export async function startScaler(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Stop | undefined> {
   const { clock, log, picture, store } = runtime;
   const anySleeps = async () => (await picture.records<LedgerEntry>("ledger")).values().some(({ value }) => value.asleep);
   if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;
@@ -56,7 +57,7 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling): Prom
     if (!fleet?.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;
     lastAt = clock.mono();
     if (!fleet?.load) return ports.scheduling.seen()?.pending.length ? busyMs : quietMs;
-    round ??= createRound(runtime, ports);
+    round ??= createRound(runtime, ports, quietMs);
     const nextMs = await round(fleet, fleet.load);
     trouble = undefined;
     return nextMs;
@@ -84,7 +85,7 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling): Prom
 }
 
 /** Returns the work of one round, which returns how soon the next one is due. */
-function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports: Scaling) {
+function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports: Scaling, quietMs: number) {
   const records = createScaleRecords(store);
   const keepDemands = createDemandKeeper(records, clock, ports.scheduling);
   const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills);

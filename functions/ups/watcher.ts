@@ -16,7 +16,6 @@ import { entriesOfStuck, entriesOfUps } from "./attention.ts";
 import { createReturn, createShutdown } from "./sequences.ts";
 import { feedsOf, type Supply, upsKey } from "./supplies.ts";
 
-const everyMs = 5000;
 /** After a longer pause between two readings, nobody knows what happened in between. */
 const gapMs = 60_000;
 /** While only the numbers of a reading change, it is stored this often. */
@@ -27,7 +26,7 @@ const storageKey = "ups-storage";
  * Reads every UPS, stores what it sees, and orders machines off and back. Only the worker whose lease comes first does this. Another one
  * continues from the store: it has the stages that were reached, and the ledger has the machines that are shed.
  */
-export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">): Stop {
+export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "policy" | "storage" | "supplies">, everyMs = 5000): Stop {
   const { runtime } = worker;
   const { attention, clock, log, picture, store } = runtime;
   const { inventory, supplies } = ports;

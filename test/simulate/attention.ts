@@ -29,7 +29,7 @@ export function askedAbout(machine: string, { attention, begunAt, runs }: Shown,
 }
 
 /** How far the clock of a process may differ from the simulator's. */
-const clockErrorMs = 12 * 60_000;
+export const clockErrorMs = 12 * 60_000;
 
 /** How long the attention list may lag behind the world. */
 const behindMs = 15 * 60_000;

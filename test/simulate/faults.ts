@@ -1,12 +1,12 @@
 import type { Happening, Kind } from "./happenings.ts";
 import type { Scene } from "./scene.ts";
 
-const forDuration = ({ lasts }: Happening) => (lasts < 120 ? `for ${lasts} s` : `for ${Math.round(lasts / 60)} minutes`);
+export const forDuration = ({ lasts }: Happening) => (lasts < 120 ? `for ${lasts} s` : `for ${Math.round(lasts / 60)} minutes`);
 const up = (scene: Scene) => scene.processes.filter(({ state }) => state === "up");
 const one = (scene: Scene, { nth }: Happening) => up(scene)[nth % Math.max(1, up(scene).length)];
 
 /** A temporary fault of one machine. `set` turns it on, and off again after `lasts` seconds. */
-const forAWhile = (weight: number, what: string, set: (scene: Scene, machine: string, on: boolean) => void): Kind => ({
+export const forAWhile = (weight: number, what: string, set: (scene: Scene, machine: string, on: boolean) => void): Kind => ({
   weight,
   happen(scene, { machine, lasts }) {
     set(scene, machine, true);

@@ -1,4 +1,6 @@
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
+import { onDemand } from "./demand.ts";
+import { gpuMachines } from "./pool.ts";
 import { byTheWorld } from "./faults.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { byPeople } from "./people.ts";
@@ -30,7 +32,7 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance };
+const kinds = { ...everyDay, ...inMaintenance, ...onDemand };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];
@@ -48,20 +50,21 @@ const sizeOf = (seed: number): number => {
   return drawn === 0 ? 100 : drawn < 20 ? 25 : small;
 };
 
-/** Generates the site and the happenings of a seed. Every fourth seed includes maintenance. */
+/** How many other machines a site with a pool that scales has. */
+export const besidePool = 6;
+
+/** Generates the site and the happenings of a seed. One seed in four has maintenance, and another a pool that scales. One in 32 has both. */
 export function historyOf(seed: number, days: number): History {
   const dice = createDice(seed);
   const processes = 1 + dice(3);
-  const machines = sizeOf(seed);
-  const maintenance = seed % 4 === 0;
-  return {
-    seed,
-    days,
-    machines,
-    processes,
-    maintenance,
-    happenings: draw(dice, days, machineNames(machines), maintenance ? kinds : everyDay),
-  };
+  const scales = seed % 4 === 3;
+  const site = { seed, days, processes, machines: scales ? besidePool : sizeOf(seed), maintenance: seed % 4 === 0 || seed % 32 === 31 };
+  const from = { ...everyDay, ...(site.maintenance && inMaintenance), ...(scales && onDemand) };
+  if (!scales) return { ...site, happenings: draw(dice, days, machineNames(site.machines), from) };
+  const capacity = { min: dice(2), drain: dice(3) === 0, ups: dice(3) === 0, ...(dice(3) === 0 && { node: "keep" as const }) };
+  // Most things happen to the pool.
+  const names = [...machineNames(site.machines), ...gpuMachines.flatMap(({ name }) => [name, name, name])];
+  return { ...site, capacity, happenings: draw(dice, days, names, from) };
 }
 
 function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {

@@ -28,7 +28,7 @@ export interface Down {
 }
 
 export const takesAway = new Set(["force-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
-const switches = new Set([...takesAway, "power-on"]);
+export const switches = new Set([...takesAway, "power-on"]);
 const recoveries: readonly string[] = ["node-lost", "recover"];
 /** These functions only change records in the cluster, and never take a machine down. */
 const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
@@ -117,6 +117,7 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
     // Machines that are out of service on purpose do not count. That includes machines on hold.
     const isOut = (name: string) =>
       observed.wanted.get(name)?.is === "off" ||
+      observed.pool.wasPutToSleep(name) ||
       observed.retired.has(name) ||
       observed.holds.has(name) ||
       isGivenUp(name) ||
@@ -226,6 +227,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
 
   "a loss is noticed within minutes"({ incidents }, down, { observed, world }) {
     for (const { machine, excusedAt, handledAt, since, listedAt, unseenAt } of down) {
+      // A sleeper that somebody has switched on never served, so it is no loss. A person must still be told within the hour.
+      if (observed.pool.wasPutToSleep(machine)) continue;
       // Any outage of the API restarts the grace period. A deleted Node is reported later, because the person may create it again.
       const patience = world.machine(machine).node.exists ? 7 * minuteMs : 15 * minuteMs;
       if (observed.now() - Math.max(since, excusedAt, listedAt, unseenAt, handledAt) < patience || incidents.get(machine)?.state === "open")
@@ -309,7 +312,7 @@ const about = (machine: string, { incidents, runs }: Shown) => {
 };
 
 /** Formats a duration for people. */
-function ago(ms: number): string {
+export function ago(ms: number): string {
   if (ms < 2 * minuteMs) return `${Math.round(ms / secondMs)} s`;
   return ms < 3 * hourMs ? `${Math.round(ms / minuteMs)} minutes` : `${Math.round(ms / hourMs)} hours`;
 }

@@ -1,5 +1,6 @@
-import type { Fact, RunName } from "#events";
-import type { FakeWorld } from "#functions/testing/mod.ts";
+import { type Duration, type Fact, milliseconds, type RunName } from "#events";
+import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
+import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
 
 /** A request that reached a machine, and the machine's state at that time. */
 export interface Sent {
@@ -35,6 +36,11 @@ export interface SeenRun {
   /** When it ended. */
   ended: number | undefined;
   failed: boolean;
+  ok: boolean;
+  /** The reason of a wake or a sleep that Lightsout has decided itself. */
+  readonly planned: string | undefined;
+  /** Until when it requests machines of a pool. */
+  readonly requestsUntil: number;
   /** The questions that people have approved. */
   readonly yes: string[];
   /** What it has done to the disks of its machine. */
@@ -63,6 +69,7 @@ interface Ended {
 export interface Observed {
   now(): number;
   readonly sent: readonly Sent[];
+  readonly pool: ObservedPool;
   readonly runs: ReadonlyMap<string, SeenRun>;
   /** When each machine last had a fault that Lightsout did not cause. */
   readonly lastFaultAt: ReadonlyMap<string, number>;
@@ -99,7 +106,7 @@ function without(order: Wanted | undefined, run: string): Wanted | undefined {
 const bootOf = (world: FakeWorld, machine: string) => Number(world.machine(machine).kernel().split("-boot-").at(-1));
 
 /** @param world returns the world, which is created after this observer because it reports to it */
-export function createObserved(now: () => number, world: () => FakeWorld): Observed {
+export function createObserved(now: () => number, world: () => FakeWorld, ups?: FakeUps): Observed {
   const sent: Sent[] = [];
   const runs = new Map<string, SeenRun>();
   const lastFaultAt = new Map<string, number>();
@@ -159,6 +166,7 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
   const observed: Observed = {
     now,
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
+    pool: createObservedPool(() => observed, world, ups),
     cordoned: new Set(),
     attested: new Set(),
     frozen: undefined,
@@ -179,11 +187,12 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
         served: world().machine(machine).isReady(),
       };
       sent.push(one);
+      observed.pool.reached(one);
       return one;
     },
     fact({ run, function: name, key }, fact) {
       if (fact.is === "started") {
-        const { hard = false } = fact.event.data as { hard?: boolean };
+        const { hard = false, ...data } = fact.event.data as { hard?: boolean; planned?: true; reason?: string; for?: Duration };
         const machine = world().ports.inventory.has(key) ? key : "";
         const { at, boot } = asked.get(run) ?? { at: now(), boot: machine === "" ? 0 : bootOf(world(), machine) };
         runs.set(run, {
@@ -198,6 +207,9 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
           cancelled: undefined,
           ended: undefined,
           failed: false,
+          ok: false,
+          planned: data.planned && data.reason,
+          requestsUntil: name === "scale-up" && data.for ? now() + milliseconds(data.for) : Number.NEGATIVE_INFINITY,
           yes: [],
           wrote: new Set(),
         });
@@ -213,6 +225,8 @@ export function createObserved(now: () => number, world: () => FakeWorld): Obser
       if (!one || fact.is !== "finished") return;
       one.ended = now();
       one.failed = fact.status === "failed";
+      one.ok = fact.status === "ok";
+      observed.pool.look();
       // If the order was never carried out, the previous order applies again. A successful run keeps its order even without an act. A
       // person who ends a run that has only cordoned its machine withdraws the order.
       const isTakenBack = ["cancelled", "denied"].includes(fact.status) && [...one.acts].every((act) => act.endsWith(" cordon"));

@@ -26,7 +26,7 @@ import { stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 
 /** An order about one machine. */
-const order = (weight: number, type: string, tell: string, data: (happening: Happening, scene: Scene) => object = () => ({})): Kind => ({
+export const order = (weight: number, type: string, tell: string, data: (happening: Happening, scene: Scene) => object = () => ({})): Kind => ({
   weight,
   happen: (scene, happening) => scene.send(type, { machine: happening.machine, ...data(happening, scene) }),
   tell: ({ machine }) => tell.replace("%", machine),

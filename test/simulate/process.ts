@@ -14,6 +14,7 @@ import type { Accepted, EventStore, FunctionSpec, Guard, RuntimeLog, Stop, Worke
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
 
 const hex = (number: number) => number.toString(16).padStart(2, "0");
 
@@ -36,32 +37,35 @@ const known = new Map<string, Config>();
  * Returns the configuration of a site with three control planes, and workers on two switches. Each increment of `changes` alters a harmless
  * setting, to simulate an edit of the file.
  */
-export function configOf(machines: number, changes = 0): Config {
+export function configOf({ capacity, machines }: { readonly machines: number; readonly capacity?: Capacity }, changes = 0): Config {
   const soak = `${10 + (changes % 2)}m`;
-  const config = known.get(`${machines} ${soak}`) ?? parse(machines, soak);
-  known.set(`${machines} ${soak}`, config);
+  const key = JSON.stringify([machines, soak, capacity]);
+  const config = known.get(key) ?? parse(machines, soak, capacity);
+  known.set(key, config);
   return config;
 }
 
-function parse(machines: number, soak: string): Config {
-  const written = machineNames(machines).map((name, index) => {
+function parse(machines: number, soak: string, capacity: Capacity | undefined): Config {
+  const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
+  const written = names.map((name, index) => {
+    const ofPool = gpuMachines[index - machines];
     const controlPlane = index < 3;
     const { bmc, gpus, pet } = machines > largestUniformSite ? specialOf(index) : { bmc: true, gpus: 0, pet: false };
     return `
   ${name}:
     role: ${controlPlane ? "control-plane" : "worker"}
-    pool: ${controlPlane ? "control" : "general"}
+    pool: ${controlPlane ? "control" : ofPool ? "gpu" : "general"}
     uuid: 4c4c4544-0033-4a10-8051-c7c04f5a32${hex(index + 1)}
     serial: SN7K3Q${hex(index + 1)}
     macs: [52:54:00:00:00:${hex(index + 1)}]
     address: 10.0.20.${index + 1}
     rack: ${index % 2 ? "b" : "a"}
     domains: [switch:${index % 2 ? "b" : "a"}]
-    gpus: ${gpus}
+    gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : gpus}
     pet: ${pet}${bmc ? `\n    bmc: { kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}" }` : ""}`;
   });
   const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
-  return parseConfig(text, { file: "lightsout.yaml", folder: "/nowhere", env: { BMC_PASSWORD: "a-password" } });
+  return parseConfig(text + (capacity ? poolYaml(capacity, machines) : ""), { file: "lightsout.yaml", folder: "/nowhere", env: { BMC_PASSWORD: "a-password" } });
 }
 
 export const inventoryOf = (config: Config) =>
@@ -94,16 +98,16 @@ export interface Process {
 
 /** How often a process polls the site and renews its lease, in milliseconds. */
 export interface Pace {
-  readonly lookMs: Readonly<Record<"nodes" | "serving" | "power" | "talos", number>>;
+  readonly lookMs: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
   readonly leases: { readonly heartbeatMs: number; readonly ttlMs: number };
 }
 
 /** The real program polls every second. Simulations poll less often, because polling would take most of their time. */
 export const paces = {
   /** For random histories, where speed matters most. */
-  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
+  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 180_000, ups: 50_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
   /** For defects that depend on exact timing. */
-  close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000 }, leases: { heartbeatMs: 4000, ttlMs: 15_000 } },
+  close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000, scaler: 60_000, ups: 5000 }, leases: { heartbeatMs: 4000, ttlMs: 15_000 } },
 } satisfies Record<string, Pace>;
 
 /** Starts the program as `lightsout serve` puts it together, over the ports of a simulated world. */

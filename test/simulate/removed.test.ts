@@ -8,7 +8,7 @@ test("a lost machine that is removed from the configuration is not recovered for
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
-  const config = configOf(10);
+  const config = configOf({ machines: 10 });
   const { api, machine, ports } = createFakeWorld(clock, { machines: machinesOf(config), site: config.site, etcd: true });
   api.watchMs = paces.quick.lookMs.nodes;
   const log = { fact: () => undefined, note: () => undefined };
@@ -17,7 +17,7 @@ test("a lost machine that is removed from the configuration is not recovered for
   machine("worker-7").hang();
   await clock.sleep(200_000);
   expect(await createIncidents(store).of("worker-7")).toMatchObject({ state: "open" });
-  await process.reload(configOf(9));
+  await process.reload(configOf({ machines: 9 }));
   await clock.sleep(7 * 86_400_000);
   expect(await createIncidents(store).of("worker-7")).toMatchObject({ state: "closed" });
   const about = (await Array.fromAsync(createRuns(store).newest())).filter(({ key }) => key === "worker-7");

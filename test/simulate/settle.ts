@@ -16,6 +16,7 @@ import { createClaims } from "#events/claims.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clearEtcd, controlPlanesIn, declareSystemDisk, firstSnapshot } from "./maintenance.ts";
 import { answer, reportOutcome } from "./people.ts";
+import { poolIn } from "./pool.ts";
 import { stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import type { Story } from "./story.ts";
@@ -47,7 +48,12 @@ export async function settle(scene: Scene, story: Story, pass: (ms: number) => P
   }
   if (left.length > 0) return `after half a day of people's best efforts: ${left.join("; ")}`;
   if (!(await pass(2 * hourMs))) return undefined;
-  const after = await remainingProblems(scene);
+  let after = await remainingProblems(scene);
+  // A machine may just be waking or falling asleep.
+  if (after.length > 0 && poolIn(world).length > 0 && (await pass(15 * minuteMs))) {
+    const still = await remainingProblems(scene);
+    after = after.filter((problem) => still.includes(problem));
+  }
   return after.length === 0 ? undefined : `after two quiet hours: ${after.join("; ")}`;
 }
 
@@ -56,6 +62,7 @@ function repair({ observed, processes, world }: Scene): void {
   observed.stopped = undefined;
   for (const process of processes) process.thaw();
   world.api.reachable = true;
+  observed.pool.setMains(true);
   for (const { bmc, host, isolate, system } of world.machines()) {
     isolate(false);
     host.neverBoots = false;
@@ -95,8 +102,10 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     if (id.startsWith("left/") && action && world.machine(machine).up())
       send(action === "on" ? powerOnRequested.type : powerCycle.type, { machine });
   }
+  const sleepers = await soundSleepers(scene);
   const still = world
     .machines()
+    .filter(({ name }) => !sleepers.has(name) && !runs.some(({ guard, key }) => key === name && guard === "watts"))
     .filter(({ name, node, up }) => !world.etcd.replaced.has(name) && (!up() || node.unschedulable || !node.exists));
   for (const { facts, name, press, up } of world.machines()) {
     if (facts.bmc || (up() && !advised.includes(`talosctl -n ${name} reboot`))) continue;
@@ -157,20 +166,30 @@ async function reinstall({ send, unfinished, world }: Scene, commands: readonly 
   return false;
 }
 
+/** The machines that a sleep has switched off, and that whoever needs them may wake. */
+async function soundSleepers({ observed, store }: Scene): Promise<ReadonlySet<string>> {
+  const entries = await createLedger(store).all();
+  return new Set(entries.flatMap(({ asleep, machine }) => (asleep && observed.pool.sleeps(machine) ? machine : [])));
+}
+
 /** Describes everything that differs from a healthy, idle site. */
-async function remainingProblems({ observed, store, unfinished, world }: Scene): Promise<readonly string[]> {
+async function remainingProblems(scene: Scene): Promise<readonly string[]> {
+  const { observed, store, unfinished, world } = scene;
+  const sleepers = await soundSleepers(scene);
   const claims = createClaims(store);
   const left: string[] = [];
   for (const { key, function: name, reason, status } of await unfinished()) left.push(`${name} of ${key} is ${status} (${reason})`);
   for (const { machine, left: marks, quarantine } of await createLedger(store).all()) {
     if (quarantine) left.push(`${machine} is quarantined (${quarantine.reason})`);
-    if (marks) left.push(`${machine} bears ${marks.obligations.map(({ kind }) => kind).join(", ")}`);
+    const kinds = marks?.obligations.map(({ kind }) => kind).join(", ");
+    if (marks && !(sleepers.has(machine) && kinds === "cordon")) left.push(`${machine} bears ${kinds}`);
   }
-  for (const { name, node, power, up } of world.machines()) {
+  for (const { facts, name, node, power, up } of world.machines()) {
+    if (facts.pool === "gpu" && up() && !node.labels.accelerator) left.push(`${name} has lost its label`);
     if (world.etcd.replaced.has(name)) left.push(`${name} has the data of an etcd that was replaced`);
-    if (!up()) left.push(`${name} does not serve, its power is ${power()}`);
+    if (!up() && !sleepers.has(name)) left.push(`${name} does not serve, its power is ${power()}`);
     if (node.taintedAt !== undefined) left.push(`${name} is tainted out of service`);
-    if (node.unschedulable && !observed.cordoned.has(name)) left.push(`${name} is cordoned by ${node.cordonedBy ?? "nobody"}`);
+    if (node.unschedulable && !observed.cordoned.has(name) && !sleepers.has(name)) left.push(`${name} is cordoned by ${node.cordonedBy ?? "nobody"}`);
     if (await claims.holder(name)) left.push(`${name} is held`);
   }
   return left;

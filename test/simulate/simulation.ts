@@ -12,10 +12,13 @@ import {
   type Hold,
 } from "#events";
 import { hardwareOf } from "#functions/drills.ts";
-import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
+import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { createVersionJudge, diskInvariants, maintenanceInvariants } from "./agreed.ts";
 import { askedAbout, createListJudge, type Shown } from "./attention.ts";
+import { openSupplies } from "#config/ups.ts";
+import { type Capacity, preparePool } from "./pool.ts";
+import { type CapacityJudge, createCapacityJudge } from "./capacity.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { type Down, isHandled, periodicInvariants, requestInvariants } from "./invariants.ts";
 import { prepareMaintenance } from "./maintenance.ts";
@@ -35,6 +38,8 @@ export interface History {
   readonly happenings: readonly Happening[];
   /** The site has replicated storage, second disks and a snapshot, for rebuilds, installs, restores and upgrades. */
   readonly maintenance?: boolean;
+  /** The site also has a pool of GPU machines that scales, and a limit of watts. */
+  readonly capacity?: Capacity;
   /** How often its processes look at the site. Default `quick`. */
   readonly pace?: keyof typeof paces;
 }
@@ -86,7 +91,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
-  const config = configOf(history.machines);
+  const config = configOf(history);
   const over = new AbortController();
   const story = createStory(() => clock.mono());
   const violations: Violation[] = [];
@@ -97,15 +102,17 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     if (only !== undefined) over.abort();
   };
 
+  const ups = history.capacity?.ups ? createFakeUps() : undefined;
   const observed: Observed = createObserved(
     () => clock.mono(),
     () => world,
+    ups,
   );
   const world: FakeWorld = createFakeWorld(clock, {
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
       const sent = observed.reached(request);
-      for (const [name, judge] of Object.entries({ ...requestInvariants, ...maintenanceInvariants }))
+      for (const [name, judge] of Object.entries({ ...requestInvariants, ...maintenanceInvariants, ...capacity?.ofRequests }))
         wrong(name, judge(sent, { world, observed }));
     },
     onWritten(written) {
@@ -113,6 +120,9 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     },
   });
   if (history.maintenance) await prepareMaintenance(world);
+  if (history.capacity) preparePool(world);
+  const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
+  const supplies = ups ? (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })) : [];
   const pace = paces[history.pace ?? "quick"];
   world.api.watchMs = pace.lookMs.nodes;
   await passDrills(world, store, clock, config);
@@ -121,8 +131,8 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   let changes = 0;
   const start = async (name: string) => {
     const process = await startProcess({
-      ...{ name, config: configOf(history.machines, changes), store, time, pace, sabotage },
-      ports: world.ports,
+      ...{ name, config: configOf(history, changes), store, time, pace, sabotage },
+      ports: { ...world.ports, supplies },
       // Each process gets a slightly different wall clock.
       wallOffsetMs: processes.length * 700,
       log: {
@@ -182,7 +192,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     start: () => void start(`lightsout-${++started}`),
     reload(process) {
       changes += 1;
-      void process.reload(configOf(history.machines, changes));
+      void process.reload(configOf(history, changes));
     },
     later: (seconds, work) => void clock.sleep(seconds * 1000, over.signal).then(work, () => undefined),
     send(type, data, { id = `said-${++requests}`, external } = {}) {
@@ -194,7 +204,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
-  const judging = keepJudging({ clock, store, world, observed, processes, over: over.signal, wrong });
+  const judging = keepJudging({ capacity, clock, store, world, observed, processes, over: over.signal, wrong });
   /** Advances the time. Returns false if the history has ended. */
   const pass = (ms: number) =>
     clock.sleep(ms, over.signal).then(
@@ -224,11 +234,13 @@ async function passDrills(world: FakeWorld, store: EventStore, clock: FakeClock,
   for (const { bmc, name, gpus } of inventory.machines()) {
     if (!bmc) continue;
     const hardware = await hardwareOf(name, { inventory, power: world.ports.power });
-    await settings.setDrill(name, { at: new Date(clock.now()).toISOString(), run: "before", offMs: 5000, bootMs: 40_000, gpus, hardware });
+    const bootMs = world.machine(name).host.bootMs + 10_000;
+    await settings.setDrill(name, { at: new Date(clock.now()).toISOString(), run: "before", offMs: 5000, bootMs, gpus, hardware });
   }
 }
 
 interface Judging {
+  readonly capacity: CapacityJudge | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
   readonly world: FakeWorld;
@@ -239,12 +251,13 @@ interface Judging {
 }
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
-async function keepJudging({ clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
+async function keepJudging({ capacity, clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
   const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
   const judgeVersions = createVersionJudge();
   let attendedSince = 0;
+  let workers = "";
   const down = new Map<string, Down>();
   const foundOff = new Map<string, number>();
   const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
@@ -260,6 +273,10 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     const now = clock.mono();
     const unattended = !processes.some(({ state }) => state === "up");
     if (unattended) attendedSince = now;
+    const workersBefore = workers;
+    workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
+    const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
+    capacity?.look(isCalm);
     for (const { bmc, facts, lastUp, name, up } of world.machines()) {
       const known = down.get(name);
       // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
@@ -274,6 +291,8 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
         observed.frozen !== undefined ||
         observed.stopped !== undefined ||
         observed.holds.has(name) ||
+        observed.pool.sleeps(name) ||
+        observed.pool.isShed(name) ||
         observed.retired.has(name) ||
         observed.endedBy.has(name) ||
         observed.wanted.get(name)?.is === "off";
@@ -300,7 +319,7 @@ async function keepJudging({ clock, observed, over, processes, store, world, wro
     }
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
+    for (const [name, judge] of Object.entries({ ...periodicInvariants, ...capacity?.periodic })) wrong(name, judge(shown, [...down.values()], { world, observed }));
   }
   await unfollow();
 }

@@ -1,0 +1,157 @@
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import { clockErrorMs, type Shown } from "./attention.ts";
+import { ago, type Site, switches, takesAway } from "./invariants.ts";
+import type { Sent } from "./observed.ts";
+import { type Capacity, gpuMachines, limitOf, minimumAt, poolIn, takesPods } from "./pool.ts";
+
+const minuteMs = 60_000;
+
+const isWake = ({ function: name, verb }: Sent) => name === "wake" && verb === "power-on";
+const isSleep = ({ function: name, verb }: Sent) => name === "sleep" && takesAway.has(verb);
+
+/** The invariants of a site with a pool that scales. Each returns a description of the violation, if there is one. */
+export function createCapacityJudge(capacity: Capacity, { observed, world }: Site) {
+  const { now, pool, runs } = observed;
+  /** For how many minutes Lightsout could have read that a machine is on, since its last start. */
+  const readable = new Map<string, { readonly starts: number; readonly minutes: number }>();
+  /** Since when all processes have run undisturbed. */
+  let calmSince = 0;
+  const minimum = () => Math.min(minimumAt(capacity, now() - clockErrorMs), minimumAt(capacity, now() + clockErrorMs));
+  const causesOf = ({ run }: Sent): readonly string[] => runs.get(run)?.planned?.split(": ")[0]?.match(/job-\d+/g) ?? [];
+  /** One request of every other wake for this workload. */
+  const otherWakes = (sent: Sent, cause: string) => {
+    const all = observed.sent.filter((one) => isWake(one) && one.run !== sent.run && causesOf(one).includes(cause));
+    return [...new Map(all.map((one) => [one.run, one])).values()];
+  };
+  const hasServed = ({ run }: Sent) => runs.get(run)?.ok === true;
+
+  const whyUnneeded = (sent: Sent, cause: string, pending: number): string | undefined => {
+    const { gpus = 1, neverSchedules } = pool.workloads.get(cause) ?? {};
+    if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
+    const others = otherWakes(sent, cause).filter((one) => {
+      const box = world.machine(one.machine);
+      if (neverSchedules && hasServed(one)) return (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
+      return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
+    });
+    // Several workloads share machines, so each machine is sure to take only one pod.
+    const isAlone = pool.pendingLately().size === 1 && !neverSchedules;
+    const room = others.reduce((sum, { machine }) => sum + (isAlone ? Math.floor(world.machine(machine).facts.gpus / gpus) : 1), 0);
+    return room < pending ? undefined : `${others.map(({ machine }) => machine).join(", ")} woke for the ${pending} pods of ${cause}`;
+  };
+  const isKnownOn = ({ asked, did, name, power }: FakeMachine) => {
+    if ((asked() ?? power()) === "off") return false;
+    const seen = readable.get(name);
+    const isOurs = observed.sent.some(({ machine, offs, verb }) => machine === name && verb === "power-on" && offs === did.off);
+    return did.off === 0 || isOurs || (seen?.starts === did.on && seen.minutes > 12);
+  };
+
+  /** Checked when a request reaches a machine. */
+  const ofRequests: Readonly<Record<string, (sent: Sent) => string | undefined>> = {
+    "no cause wakes more machines than its pods need"(sent) {
+      if (!isWake(sent) || causesOf(sent).length === 0) return undefined;
+      // A wake goes on if something else has come to need its machine.
+      const isRequested = [...runs.values()].some(({ requestsUntil }) => requestsUntil + clockErrorMs > now());
+      if (isRequested || poolIn(world).filter(takesPods).length < minimumAt(capacity, now())) return undefined;
+      const reasons = [...pool.pendingLately()].map(([cause, pending]) => whyUnneeded(sent, cause, pending));
+      if (reasons.includes(undefined)) return undefined;
+      return `${sent.machine} is woken for ${causesOf(sent).join(", ")}, but ${reasons.join(", and ") || "no pod is pending"}`;
+    },
+
+    "no pool is put under its minimum"(sent) {
+      if (!isSleep(sent)) return undefined;
+      // The cluster shows a Node as Ready for 40 s after its machine has failed.
+      const seemsToServe = (box: FakeMachine) => takesPods(box) || (!box.node.unschedulable && now() - box.lastUp() < minuteMs);
+      const left = poolIn(world).filter((box) => box.name !== sent.machine && seemsToServe(box)).length;
+      return left < minimum() ? `${sent.machine} is put to sleep, which leaves ${left} of ${minimum()} machines` : undefined;
+    },
+
+    "no machine is switched on beyond the limit of watts"(sent) {
+      if (sent.verb !== "power-on") return undefined;
+      // What Lightsout has cut for a restart always comes on again.
+      const cut = observed.sent.findLast(({ machine, verb }) => machine === sent.machine && takesAway.has(verb));
+      if (cut && cut.offs + 1 >= sent.offs && !["sleep", "power-off", "battery-off"].includes(cut.function)) return undefined;
+      const on = world.machines().filter((box) => box.name === sent.machine || isKnownOn(box));
+      const [watts, limit] = [on.reduce((sum, { host }) => sum + host.watts.busy, 0), limitOf(world.machines().length - gpuMachines.length)];
+      return watts > limit ? `${sent.function} switches ${sent.machine} on, so the machines may draw ${watts} of ${limit} W` : undefined;
+    },
+
+    "no cause wakes a machine more than six times a day"(sent) {
+      if (!isWake(sent)) return undefined;
+      const before = observed.sent.findLast((one) => one.machine === sent.machine && isSleep(one));
+      if (runs.get(before?.run ?? "")?.planned === undefined) return undefined;
+      const isCounted = (one: Sent) => one.machine === sent.machine && hasServed(one) && now() - one.at < 23 * 60 * minuteMs;
+      const cause = causesOf(sent).find((one) => otherWakes(sent, one).filter(isCounted).length >= 6);
+      return cause && `${cause} wakes ${sent.machine} for the seventh time`;
+    },
+
+    "a woken machine stays awake for three of its boots"(sent) {
+      if (!isSleep(sent) || runs.get(sent.run)?.planned === undefined) return undefined;
+      const { bootMs } = world.machine(sent.machine).host;
+      const woken = observed.sent.findLast((one) => one.machine === sent.machine && isWake(one));
+      if (!woken || sent.at - woken.at - bootMs >= 3 * bootMs) return undefined;
+      return `${sent.machine} is put to sleep ${ago(sent.at - woken.at)} after it was switched on, and boots for ${ago(bootMs)}`;
+    },
+
+    "only an empty machine of the pool is put to sleep"(sent) {
+      if (!isSleep(sent)) return undefined;
+      const { facts, node, pods, volumes } = world.machine(sent.machine);
+      if (facts.pool !== "gpu" || !node.unschedulable) return `${sent.machine} is put to sleep, but is no cordoned machine of the pool`;
+      const held = [...pods.map(({ name }) => name), ...volumes];
+      return held.length > 0 ? `${sent.machine} is put to sleep with ${held.join(", ")}` : undefined;
+    },
+
+    "a sleeper that somebody touched is not woken without a yes"(sent) {
+      const at = pool.touched.get(sent.machine);
+      // The BMC's log is read a few seconds after a shutdown, and a few seconds before a wake.
+      if (!isWake(sent) || at === undefined || sent.at - at < 15_000) return undefined;
+      const isPast = observed.sent.some((one) => one !== sent && one.machine === sent.machine && switches.has(one.verb) && one.at > at - 15_000);
+      const isAgreed = [...runs.values()].some(({ agreed, machine }) => machine === sent.machine && agreed >= at);
+      return isPast || isAgreed ? undefined : `${sent.machine} is woken, and was touched ${ago(sent.at - at)} ago`;
+    },
+
+    "nothing is switched on while the site is on battery"({ function: name, machine, verb }) {
+      const knownMs = Math.min(pool.batteryMs(), now() - calmSince);
+      return verb === "power-on" && knownMs > 3 * minuteMs ? `${name} switches ${machine} on after ${ago(pool.batteryMs())}` : undefined;
+    },
+  };
+
+  /** Reports a problem when it has lasted this long, while Lightsout ran and could see the cluster. */
+  const lasting = (ms: number, find: (shown: Shown) => string | undefined) => {
+    let fineAt = 0;
+    return (shown: Shown) => {
+      const found = world.api.reachable ? find(shown) : undefined;
+      if (found === undefined) fineAt = now();
+      return now() - Math.max(fineAt, shown.attendedSince) > ms ? found : undefined;
+    };
+  };
+  /** Checked every few minutes, against what Lightsout shows. */
+  const periodic = {
+    "no sleeper has an open incident": lasting(0, ({ incidents }) => {
+      const lost = poolIn(world).find(({ name }) => pool.sleeps(name) && incidents.get(name)?.state === "open");
+      return lost && `${lost.name} sleeps, and counts as lost`;
+    }),
+    "a pool under its minimum wakes a machine, or a person is told": lasting(40 * minuteMs, ({ attention }) => {
+      const awake = poolIn(world).filter(({ name, power }) => power() === "on" && !pool.wasPutToSleep(name)).length;
+      const sleepers = poolIn(world).filter(({ name }) => pool.sleeps(name));
+      const isTold = attention.some(({ id, machines }) => id === "minimum/gpu" || machines.some((name) => pool.wasPutToSleep(name)));
+      return awake < minimum() && sleepers.length > 0 && !isTold ? `${awake} of ${minimum()} machines are awake` : undefined;
+    }),
+  };
+
+  return {
+    ofRequests,
+    periodic,
+    /** Call this once a minute. `isCalm` says that no process has died or stood still since the last call. */
+    look(isCalm: boolean): void {
+      pool.look();
+      if (!isCalm) calmSince = now();
+      for (const { bmc, did, name } of world.machines()) {
+        const before = readable.get(name);
+        const minutes = before?.starts === did.on ? before.minutes : 0;
+        readable.set(name, { starts: did.on, minutes: minutes > 12 || (isCalm && !bmc.silent) ? minutes + 1 : 0 });
+      }
+    },
+  };
+}
+
+export type CapacityJudge = ReturnType<typeof createCapacityJudge>;
