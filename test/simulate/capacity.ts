@@ -2,7 +2,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clockErrorMs, type Shown } from "./attention.ts";
 import { ago, type Site, switches, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
-import { type Capacity, gpuMachines, limitOf, minimumAt, poolIn, takesPods } from "./pool.ts";
+import { type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
 
 const minuteMs = 60_000;
 
@@ -71,7 +71,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       const cut = observed.sent.findLast(({ machine, verb }) => machine === sent.machine && takesAway.has(verb));
       if (cut && cut.offs + 1 >= sent.offs && !["sleep", "power-off", "battery-off"].includes(cut.function)) return undefined;
       const on = world.machines().filter((box) => box.name === sent.machine || isKnownOn(box));
-      const [watts, limit] = [on.reduce((sum, { host }) => sum + host.watts.busy, 0), limitOf(world.machines().length - gpuMachines.length)];
+      const [watts, limit] = [on.reduce((sum, { host }) => sum + host.watts.busy, 0), limitIn(world)];
       return watts > limit ? `${sent.function} switches ${sent.machine} on, so the machines may draw ${watts} of ${limit} W` : undefined;
     },
 

@@ -2,6 +2,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
+import type { WhyPod } from "#adapters/operator/port.ts";
+import { planWakes } from "#functions/scaling/up.ts";
+import { whyPod } from "#functions/scaling/why-pod.ts";
 import { createDeclared } from "#config/declared.ts";
 import { limited, loadFunctions } from "#config/functions.ts";
 import { parseConfig } from "#config/load.ts";
@@ -85,6 +88,8 @@ export interface Process {
   readonly state: "up" | "frozen" | "dead";
   /** Sends an event as a person does over HTTP, with all checks that such a request passes. */
   submit(type: string, data: object, id: string): Promise<Accepted>;
+  /** What `lightsout why pod` says about a pending pod. */
+  whyPod(pod: string): Promise<WhyPod | undefined>;
   /** Sets the offset of its wall clock. */
   setClock(offsetMs: number): void;
   kill(): void;
@@ -125,6 +130,7 @@ export async function startProcess(options: {
   const { log, name, pace, ports: world, sabotage, time } = options;
   const store = sabotage.store?.(options.store) ?? options.store;
   const clock = time.clock({ wallOffsetMs: options.wallOffsetMs });
+  const outside = time.clock();
   let callsLeft = Number.POSITIVE_INFINITY;
   const life: Incarnation = createIncarnation({
     ...{ store, clock, ports: { ...world } },
@@ -140,7 +146,7 @@ export async function startProcess(options: {
   };
 
   let workers = 0;
-  const serve = async (config: Config): Promise<{ worker: Worker; submit: Process["submit"]; close: Stop }> => {
+  const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "whyPod"> & { close: Stop }> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
     const functions = limited(await loadFunctions(undefined), config);
@@ -176,6 +182,11 @@ export async function startProcess(options: {
     return {
       worker,
       submit: (type, data, id) => submit(alice, { type, data, id, source: "people" }),
+      async whyPod(name) {
+        const fleet = await ports.capacity.fleet();
+        const pod = fleet.load?.pending.find((one) => one.name === name);
+        return fleet.load && pod && whyPod(pod, fleet, fleet.load, planWakes(fleet, fleet.load, ports));
+      },
       async close() {
         for (const stop of stops) await stop();
       },
@@ -192,6 +203,8 @@ export async function startProcess(options: {
       return state;
     },
     submit: (...event) => serving.submit(...event),
+    // A process that dies or stands still meanwhile gives no answer.
+    whyPod: (pod) => Promise.race([serving.whyPod(pod), outside.sleep(1000).then(() => undefined)]),
     setClock: (offsetMs) => clock.set(offsetMs),
     kill: () => die(life),
     killAfter(calls) {

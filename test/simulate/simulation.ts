@@ -25,6 +25,7 @@ import { prepareMaintenance } from "./maintenance.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
+import { createWaitJudge } from "./waiting.ts";
 import { settle } from "./settle.ts";
 import { createStory } from "./story.ts";
 
@@ -204,7 +205,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
-  const judging = keepJudging({ capacity, clock, store, world, observed, processes, over: over.signal, wrong });
+  const judging = keepJudging({ happenings: history.happenings, capacity, clock, store, world, observed, processes, over: over.signal, wrong });
   /** Advances the time. Returns false if the history has ended. */
   const pass = (ms: number) =>
     clock.sleep(ms, over.signal).then(
@@ -240,6 +241,7 @@ async function passDrills(world: FakeWorld, store: EventStore, clock: FakeClock,
 }
 
 interface Judging {
+  readonly happenings: readonly Happening[];
   readonly capacity: CapacityJudge | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
@@ -251,12 +253,13 @@ interface Judging {
 }
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
-async function keepJudging({ capacity, clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
+async function keepJudging({ capacity, clock, happenings, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
   const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
   const judgeVersions = createVersionJudge();
   let attendedSince = 0;
+  const judgeWaits = createWaitJudge(happenings, { world, observed });
   let workers = "";
   const down = new Map<string, Down>();
   const foundOff = new Map<string, number>();
@@ -277,6 +280,8 @@ async function keepJudging({ capacity, clock, observed, over, processes, store, 
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
     const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
     capacity?.look(isCalm);
+    const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
+    if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
     for (const { bmc, facts, lastUp, name, up } of world.machines()) {
       const known = down.get(name);
       // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.

@@ -1,0 +1,80 @@
+import type { WhyPod } from "#adapters/operator/port.ts";
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import type { Happening } from "./happenings.ts";
+import { ago, type Site } from "./invariants.ts";
+import type { SeenRun } from "./observed.ts";
+import { limitIn, poolIn, takesPods } from "./pool.ts";
+
+const minuteMs = 60_000;
+/** What Lightsout knows of a BMC may be this old. */
+const readMs = 12 * minuteMs;
+
+/**
+ * Checks that no pod waits for a sleeper longer than its boot and a minute, unless `lightsout why pod` gives a reason that the world
+ * confirms. Call the result once a minute, with `undefined` while Lightsout cannot work.
+ */
+export function createWaitJudge(happenings: readonly Happening[], { observed, world }: Site) {
+  const { now, pool } = observed;
+  /** When each pod last had a reason to wait. */
+  let excusedAt = new Map<string, number>();
+  const hasRun = (name: string, is: (run: SeenRun) => boolean) => observed.runs.values().some((run) => run.machine === name && is(run));
+  const isBusy = (name: string) => hasRun(name, ({ ended }) => ended === undefined);
+  const wasSilent = (name: string) =>
+    happenings.some(
+      ({ at, lasts, machine, what }) => what === "its BMC is silent" && machine === name && at * 1000 <= now() && now() < (at + lasts) * 1000 + readMs,
+    );
+  const mayDraw = ({ lastUp, name, power }: FakeMachine) =>
+    power() === "on" || isBusy(name) || wasSilent(name) || now() - Math.max(lastUp(), observed.lastFaultAt.get(name) ?? 0) < readMs;
+
+  /** The reasons not to wake a sleeper, each with what makes it true. */
+  const reasons: readonly (readonly [RegExp, (name: string) => boolean])[] = [
+    [/frozen by/, () => observed.frozen !== undefined || observed.runs.values().some(({ failed }) => failed)],
+    [/STOP file/, () => observed.stopped !== undefined],
+    [/held by/, (name) => observed.holds.has(name)],
+    [/quarantined/, (name) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok)],
+    [/node-retired/, (name) => observed.retired.has(name)],
+    [/holds it|wakes for other pods|waits|is at the step/, isBusy],
+    [/BMC does not answer/, wasSilent],
+    [/its last wake ended/, (name) => hasRun(name, ({ ended = 0, function: of, ok }) => of === "wake" && !ok && now() - ended < 25 * 60 * minuteMs)],
+    [/it is on, but/, (name) => mayDraw(world.machine(name))],
+    [/battery|mains/, () => pool.wasOnBattery(readMs)],
+    [
+      /watts\.limit/,
+      (name) => world.machines().reduce((sum, box) => sum + (box.name === name || mayDraw(box) ? box.host.watts.busy : 0), 0) > limitIn(world),
+    ],
+  ];
+
+  /** Returns the part of an answer that is not true, or that is no reason to wait this long. */
+  const untrue = (workload: string, sleepers: readonly FakeMachine[], { answer, machine, others, reason }: WhyPod): string | undefined => {
+    const { neverSchedules } = pool.workloads.get(workload) ?? {};
+    const unless = (isTrue: boolean | undefined) => (isTrue ? undefined : answer);
+    const wakes = [...observed.runs.values()].filter(({ planned }) => planned?.includes(workload));
+    if (reason === "waking") return unless(machine !== undefined && isBusy(machine));
+    if (reason === "has-room") return unless(neverSchedules && machine !== undefined && takesPods(world.machine(machine)));
+    if (reason === "stopped") return unless(answer.includes("the scheduler") ? neverSchedules : wakes.filter(({ ok }) => !ok).length >= 2);
+    for (const { name } of sleepers) {
+      const why = others.find(({ machines }) => machines.includes(name))?.why ?? "";
+      if (!reasons.some(([says, isTrue]) => says.test(why) && isTrue(name)) || machine !== undefined) return `${answer} (${name}: ${why})`;
+    }
+    return undefined;
+  };
+
+  return async (ask: ((pod: string) => Promise<WhyPod | undefined>) | undefined): Promise<string | undefined> => {
+    const before = excusedAt;
+    excusedAt = new Map();
+    if (!ask) return undefined;
+    for (const [workload, { gpus = 0, replicas }] of pool.workloads) {
+      const pod = replicas === 0 ? undefined : world.workloads.pending(workload).at(-1);
+      const sleepers = pod === undefined ? [] : poolIn(world).filter(({ facts, name }) => facts.gpus >= gpus && pool.sleeps(name));
+      if (pod === undefined || sleepers.length === 0) continue;
+      const said = await ask(pod);
+      const wrong = said && untrue(workload, sleepers, said);
+      const since = wrong === undefined ? now() : (before.get(pod) ?? now());
+      excusedAt.set(pod, since);
+      // The second minute is the time between two checks.
+      if (now() - since > Math.min(...sleepers.map(({ host }) => host.bootMs)) + 2 * minuteMs)
+        return `${pod} fits ${sleepers.map(({ name }) => name).join(", ")} and has waited for ${ago(now() - since)}. Lightsout says: ${wrong}`;
+    }
+    return undefined;
+  };
+}
