@@ -35,6 +35,13 @@ const prefix = "power.";
 export const powerKey = (machine: string): string => `${prefix}${encodeToken(machine)}`;
 export const isPowerKey = (key: string): boolean => key.startsWith(prefix);
 
+/** Records that a run has read the machine as off. Otherwise nobody would notice a start that comes before the watcher's next reading. */
+export async function noteSeenOff({ kv }: Pick<EventStore, "kv">, machine: string, since: string): Promise<void> {
+  await createRecords<PowerSeen>(kv, "seen").change(powerKey(machine), (seen) =>
+    seen?.state === "on" ? { ...seen, state: "off", raw: "Off", since, was: "on", untold: true } : undefined,
+  );
+}
+
 /** Since when the machine is off according to its BMC; `undefined` if the BMC reports another state or does not respond. */
 export async function offSince({ kv }: Pick<EventStore, "kv">, machine: string): Promise<number | undefined> {
   const seen = (await kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined;

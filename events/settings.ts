@@ -94,6 +94,23 @@ export interface Settings {
 
 /** Holds with the scope `all` are stored together under this key, so that a check of one machine finds them. */
 const everything = "holds-on-all";
+const drillKey = (machine: string) => `drill.${encodeToken(machine)}`;
+const nodeHolds = "node-hold.";
+const nodeHoldKey = (machine: string) => `${nodeHolds}${encodeToken(machine)}`;
+const trustKey = (scope: string, name: string) => `trust.${scope}.${encodeToken(name)}`;
+
+/** What is set for one machine, from the records of the fleet picture. Its own trust comes before that of its pool. */
+export function settingsOf(
+  { name, pool }: { readonly name: string; readonly pool: string },
+  records: ReadonlyMap<string, { readonly value: unknown }>,
+) {
+  const trust = records.get(trustKey("machine", name)) ?? records.get(trustKey("pool", pool));
+  return {
+    drill: records.get(drillKey(name))?.value as Drill | undefined,
+    nodeHold: records.get(nodeHoldKey(name))?.value as NodeHold | undefined,
+    trust: (trust?.value as { trust: Trust } | undefined)?.trust,
+  };
+}
 
 export function createSettings(store: EventStore): Settings {
   const records = createRecords<unknown>(store.kv, "settings");
@@ -114,12 +131,8 @@ export function createSettings(store: EventStore): Settings {
     await records.change(everything, (now) => change(now as readonly Hold[]));
   };
   const attestedKey = (machine: string) => `attested.${encodeToken(machine)}`;
-  const drillKey = (machine: string) => `drill.${encodeToken(machine)}`;
-  const nodeHolds = "node-hold.";
-  const nodeHoldKey = (machine: string) => `${nodeHolds}${encodeToken(machine)}`;
   const releases = "release.";
   const releaseKey = (id: string) => `${releases}${encodeToken(id)}`;
-  const trustKey = (scope: string, name: string) => `trust.${scope}.${encodeToken(name)}`;
   return {
     gather,
     freeze: async () => (await records.get("freeze"))?.value as Awaited<ReturnType<Settings["freeze"]>>,

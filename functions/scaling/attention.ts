@@ -1,5 +1,5 @@
 import { byPlace, type Found, patienceMs } from "#events";
-import { type Fleet, isAwake, isSwitchedOn } from "./fleet.ts";
+import { type Fleet, isAwake } from "./fleet.ts";
 import { wornBy } from "./records.ts";
 
 /** What scaling needs a person for. */
@@ -31,8 +31,7 @@ export function findInCapacity({ demands, load, members, now, pools }: Fleet): F
       one.state === "asleep" &&
       !one.run &&
       !one.entry.quarantine &&
-      one.power?.state === "on" &&
-      (isSwitchedOn(one) || !one.learned.sleep?.off),
+      one.power?.state === "on",
   );
   const switchedOn = byPlace(
     "sleeper-on",

@@ -5,6 +5,7 @@ import {
   endAsleep,
   type LedgerEntry,
   milliseconds,
+  noteSeenOff,
   RefusedError,
   type RuntimeContext,
   replaceDesired,
@@ -90,7 +91,10 @@ export function createCapacity(
         return replaceDesired(now, { want: "off", asleep: true, emitted: true, why, by, since: since(), event: sleep.run });
       });
     },
-    noteOff: (machine, log) => records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {})),
+    async noteOff(machine, log) {
+      await noteSeenOff(store, machine, since());
+      await records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {}));
+    },
     excuse: (machine, happened) =>
       records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},

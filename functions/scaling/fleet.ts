@@ -5,7 +5,7 @@ import {
   covers,
   createPause,
   createRuns,
-  createSettings,
+  settingsOf,
   type Drill,
   encodeToken,
   type LedgerEntry,
@@ -19,7 +19,6 @@ import {
   wakeRequested,
   wattsKey,
 } from "#events";
-import { trustNow } from "../guards/trust.ts";
 import type { Policy, Scale } from "../policy.ts";
 import { leftAlone } from "../restrictions.ts";
 import { annotationText } from "../rules/holds.ts";
@@ -101,7 +100,7 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     createRuns(store).open(),
     onBattery(ports.supplies, store),
   ]);
-  const [now, load, settings] = [clock.now(), ports.scheduling.seen(), createSettings(store)];
+  const [now, load] = [clock.now(), ports.scheduling.seen()];
   const { freeze, holds } = activeSettings(set, now);
   const stop = stopFile();
   const frozen = stop === undefined ? freeze && `frozen by ${freeze.by}: ${freeze.reason}` : `the STOP file ${stop} exists`;
@@ -117,14 +116,13 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
   const members = new Map<string, Member>();
   const pause = createPause();
   for (const machine of inventory.machines()) {
+    if (members.size % 256 === 255) await pause();
     const { name } = machine;
     const scale = policy.scale.get(machine.pool);
     const entry = ledger.get(encodeToken(name))?.value ?? { machine: name };
     const learned = (records.get(learnedKey(name))?.value ?? { machine: name }) as Learned;
-    const [drill, nodeHold, trust] =
-      scale || entry.asleep
-        ? await Promise.all([settings.drill(name), settings.nodeHold(name), trustNow(name, settings, inventory, undefined), pause()])
-        : [];
+    const own = scale || entry.asleep ? settingsOf(machine, set) : undefined;
+    const { drill, nodeHold, trust = machine.trust } = own ?? {};
     const hold = holds.find((one) => covers(one, machine));
     const run = runs.get(name)?.find(isWake) ?? runs.get(name)?.[0];
     const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
@@ -139,7 +137,7 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
       power: seen.get(powerKey(name))?.value,
       watts: records.get(wattsKey(name))?.value as Watts | undefined,
       restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,
-      observed: trust?.set === "observe",
+      observed: own !== undefined && trust === "observe",
     });
   }
   const byPool = Map.groupBy(members.values(), ({ machine }) => machine.pool);

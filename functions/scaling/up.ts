@@ -158,10 +158,11 @@ function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, sca
 const isKnownOff = (member: Member): boolean =>
   member.state === "asleep" && member.learned.sleep?.off !== undefined && !isSwitchedOn(member);
 
-function asHost({ learned, name, node, state }: Member): Host[] {
+function asHost({ entry, learned, name, node, state }: Member): Host[] {
   if (node && (state === "serving" || state === "leaving")) return [{ machine: name, ...node }];
   const template = learned.template ?? node?.template;
-  return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
+  // A restored Node offers nothing until its kubelet reports, and a pod that names the Node may be there before that.
+  return template ? [{ machine: name, template, free: node?.pods.length && !entry.asleep ? node.free : template.room }] : [];
 }
 
 /** A machine as the placement compares it; nothing if its template is unknown. */

@@ -1,3 +1,4 @@
+import type { FakePod } from "#functions/testing/faults.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import type { Scene } from "./scene.ts";
 
@@ -14,6 +15,16 @@ export const forAWhile = (weight: number, what: string, set: (scene: Scene, mach
   },
   tell: (happening) => `${happening.machine} ${what} ${forDuration(happening)}`,
 });
+
+/** Puts a pod on a machine. In a pool that scales it leaves again, or else no machine would sleep any more. */
+function put({ later, world }: Scene, { lasts, machine }: Happening, pod: FakePod): void {
+  const box = world.machine(machine);
+  box.pods.push(pod);
+  if (box.facts.pool !== "gpu") return;
+  later(lasts, () => {
+    box.pods = box.pods.filter((one) => one !== pod);
+  });
+}
 
 /** Whether a freeze pauses the whole virtual machine of the process, including its clocks. Every second freeze does. */
 const isGuest = ({ nth }: Happening): boolean => nth % 2 === 1;
@@ -93,17 +104,16 @@ export const byTheWorld = {
   "a pet moves in": {
     weight: 1,
     larger: true,
-    happen({ world }, { machine, at }) {
-      world.machine(machine).pods.push({ name: `pet-${at}`, irreplaceable: "pet" });
-    },
+    happen: (scene, happening) => put(scene, happening, { name: `pet-${happening.at}`, irreplaceable: "pet" }),
     tell: ({ machine, at }) => `a pod that is a pet (pet-${at}) is put on ${machine}`,
   },
   "a service runs everywhere": {
     weight: 1,
     larger: true,
-    happen({ world }, { at }) {
-      const workers = world.machines().filter(({ facts }) => facts.role === "worker");
-      for (const { name, pods } of workers) pods.push({ name: `web-${at}-${name}`, owner: `ReplicaSet/web-${at}` });
+    happen(scene, happening) {
+      const { at } = happening;
+      const workers = scene.world.machines().filter(({ facts }) => facts.role === "worker");
+      for (const { name } of workers) put(scene, { ...happening, machine: name }, { name: `web-${at}-${name}`, owner: `ReplicaSet/web-${at}` });
     },
     tell: ({ at }) => `a service (web-${at}) gets a replica on every worker`,
   },
