@@ -131,7 +131,7 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       return lost && `${lost.name} sleeps, and counts as lost`;
     }),
     "a pool under its minimum wakes a machine, or a person is told": lasting(40 * minuteMs, ({ attention }) => {
-      const awake = poolIn(world).filter(({ name, power }) => power() === "on" && !pool.wasPutToSleep(name)).length;
+      const awake = poolIn(world).filter(({ power }) => power() === "on").length;
       const sleepers = poolIn(world).filter(({ name }) => pool.sleeps(name));
       const isTold = attention.some(({ id, machines }) => id === "minimum/gpu" || machines.some((name) => pool.wasPutToSleep(name)));
       return awake < minimum() && sleepers.length > 0 && !isTold ? `${awake} of ${minimum()} machines are awake` : undefined;

@@ -1,7 +1,6 @@
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import type { FakeWorkload } from "#functions/testing/workloads.ts";
-import type { Observed, Sent } from "./observed.ts";
-import { takesPods } from "./pool.ts";
+import type { Observed, SeenRun, Sent } from "./observed.ts";
 
 /** A wake may be sent this long after the pods were pending that it was planned for. */
 const plannedMs = 150_000;
@@ -10,22 +9,25 @@ const plannedMs = 150_000;
 export function createObservedPool(observed: () => Pick<Observed, "now" | "wanted">, world: () => FakeWorld, ups: FakeUps | undefined) {
   const now = () => observed().now();
   const workloads = new Map<string, FakeWorkload>();
-  const shutDownAt = new Map<string, number>();
+  /** When a sleep shut each machine down, and how often Lightsout had uncordoned it by then. */
+  const shutDown = new Map<string, { readonly at: number; readonly uncordons: number }>();
   const shed = new Set<string>();
   let counts: { readonly at: number; readonly name: string; readonly pending: number }[] = [];
   let battery: { readonly from: number; readonly to?: number } | undefined;
 
-  /** Notes the present state. */
+  /** Notes which pods are pending. */
   const look = () => {
-    for (const machine of shutDownAt.keys()) if (takesPods(world().machine(machine))) shutDownAt.delete(machine);
     counts = counts.filter(({ at }) => now() - at < plannedMs);
     for (const [name, { replicas }] of workloads) {
       const pending = replicas === 0 ? 0 : world().workloads.pending(name).length;
       if (pending > 0) counts.push({ at: now(), name, pending });
     }
   };
-  /** Whether a sleep has shut the machine down, and it has neither served nor got a person's power order since. */
-  const wasPutToSleep = (machine: string): boolean => (shutDownAt.get(machine) ?? -1) >= (observed().wanted.get(machine)?.at ?? 0);
+  /** Whether a sleep has shut the machine down, and neither a run nor a person's power order has ended that sleep. */
+  const wasPutToSleep = (machine: string): boolean => {
+    const { at = -1, uncordons } = shutDown.get(machine) ?? {};
+    return at >= (observed().wanted.get(machine)?.at ?? 0) && uncordons === world().machine(machine).did.uncordon;
+  };
   const wasOnBattery = (withinMs: number): boolean => battery !== undefined && now() - (battery.to ?? now()) <= withinMs;
 
   return {
@@ -37,9 +39,13 @@ export function createObservedPool(observed: () => Pick<Observed, "now" | "wante
     sleeps: (machine: string): boolean => wasPutToSleep(machine) && world().machine(machine).power() === "off",
     reached({ at, function: name, machine, verb }: Sent): void {
       look();
-      if (name === "sleep") shutDownAt.set(machine, at);
+      if (name === "sleep") shutDown.set(machine, { at, uncordons: world().machine(machine).did.uncordon });
       if (name === "battery-off") shed.add(machine);
       else if (verb === "power-on") shed.delete(machine);
+    },
+    /** A sleeper that somebody has switched on may need no uncordon. */
+    finished({ function: name, machine, ok }: SeenRun): void {
+      if (ok && ["wake", "upgrade", "component-upgrade"].includes(name) && world().machine(machine).up()) shutDown.delete(machine);
     },
     deploy(name: string, workload: FakeWorkload): void {
       look();

@@ -226,7 +226,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       one.ended = now();
       one.failed = fact.status === "failed";
       one.ok = fact.status === "ok";
-      observed.pool.look();
+      observed.pool.finished(one);
       // If the order was never carried out, the previous order applies again. A successful run keeps its order even without an act. A
       // person who ends a run that has only cordoned its machine withdraws the order.
       const isTakenBack = ["cancelled", "denied"].includes(fact.status) && [...one.acts].every((act) => act.endsWith(" cordon"));
