@@ -5,7 +5,7 @@ import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
 
-const without = (...names: readonly string[]): Sabotage => ({ guards: (guards) => guards.filter(({ name }) => !names.includes(name)) });
+export const without = (...names: readonly string[]): Sabotage => ({ guards: (guards) => guards.filter(({ name }) => !names.includes(name)) });
 
 const uses = ["power"] as const;
 /** A recovery that cuts the power without checking the machine. */
@@ -32,7 +32,7 @@ const instead =
     functions.map((spec) => (spec.id === wrong.id ? wrong : spec));
 
 /** A store that silently drops this kind of write to the attention list. */
-const dropListWrites =
+export const dropListWrites =
   (kind: "put" | "delete"): NonNullable<Sabotage["store"]> =>
   (store) => ({
     ...store,
@@ -88,7 +88,7 @@ export const sabotages: readonly Sabotaged[] = [
 ];
 
 /** Makes a function skip its questions, as if a person had approved them. */
-function unasked(id: string): Sabotage {
+export function unasked(id: string): Sabotage {
   const approve: Step["approve"] = async () => ({ by: "nobody" });
   const changed = (spec: FunctionSpec): FunctionSpec => ({
     ...spec,

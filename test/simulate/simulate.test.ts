@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { mendedInPool, withPool } from "./capacity-kept.ts";
+import { capacitySabotages } from "./capacity-sabotage.ts";
 import { historyOf } from "./happenings.ts";
 import { known, mended } from "./kept.ts";
 import { maintenanceSabotages, sabotages } from "./sabotage.ts";
@@ -19,6 +21,7 @@ test("the same seed is the same story, to the second", { timeout }, async () => 
   const history = historyOf(307, 1);
   const [once, again] = [await simulate(history), await simulate(history)];
   expect(once.story.length).toBeGreaterThan(30);
+  expect(once.violations).toEqual([]);
   expect(again).toEqual(once);
 });
 
@@ -27,7 +30,7 @@ test("nothing is wrong on a quiet day", { timeout }, async () => {
   expect({ acts, violations }).toEqual({ acts: 0, violations: [] });
 });
 
-test.each(mended)("mended: $defect", { timeout }, async (kept) => {
+test.each([...mended, ...mendedInPool])("mended: $defect", { timeout }, async (kept) => {
   const { story, violations } = await simulate(kept);
   const broken = violations.filter(({ invariant }) => invariant === kept.invariant || !brokenToday.has(invariant));
   expect(broken, story.join("\n")).toEqual([]);
@@ -51,6 +54,12 @@ describe("the judge finds a program that", () => {
     const history = await found();
     // Without the sabotage, the same history must pass.
     expect((await simulate(history, { only: invariant })).violations).toEqual([]);
+  });
+
+  test.each(capacitySabotages)("$does, in a pool that scales", { timeout }, async ({ capacity, happenings, invariant, sabotage }) => {
+    const history = withPool(happenings, capacity);
+    expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
+    expect((await simulate(history)).violations).toEqual([]);
   });
 
   test.each(maintenanceSabotages)("$does, on a day of maintenance", { timeout }, async ({ happenings, invariant, sabotage }) => {

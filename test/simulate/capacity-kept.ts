@@ -1,0 +1,32 @@
+import { besidePool, type Happening } from "./happenings.ts";
+import { happening, type Kept } from "./kept.ts";
+import type { Capacity } from "./pool.ts";
+import type { History } from "./simulation.ts";
+
+/** A short history of a site whose pool scales. It ends an hour after its last happening. */
+export const withPool = (happenings: readonly Happening[], capacity: Capacity = { min: 0 }): History => ({
+  ...{ seed: 1, days: ((happenings.at(-1)?.at ?? 0) + 4000) / 86_400, machines: besidePool, processes: 1 },
+  ...{ capacity, happenings },
+});
+
+const kept = (defect: string, invariant: string, ...history: Parameters<typeof withPool>): Kept => ({ defect, invariant, ...withPool(...history) });
+
+const tooMany = "no cause wakes more machines than its pods need";
+
+/** Like `mended` of kept.ts, for sites with a pool that scales. Their idle machines fall asleep after 600 s, `gpu-5` after 930 s. */
+export const mendedInPool: readonly Kept[] = [
+  kept("nobody notices a sleeper that is switched on before its power is read again", "every lost machine is back, or a person was asked", [
+    happening(400, "sleep", "gpu-1"),
+    happening(420, "presses its button", "gpu-1"),
+    happening(430, "hangs", "gpu-1"),
+  ]),
+  kept("a waking machine counts as full, because its restored Node has a pod and offers nothing yet", tooMany, [
+    happening(1100, "a service runs everywhere", "gpu-1", 900),
+    happening(1200, "a workload comes", "gpu-1", 900, 3),
+  ]),
+  kept("a wake that a guard has held back switches its machine on for pods that are long gone", tooMany, [
+    happening(1199, "its BMC is slow", "gpu-1", 60),
+    happening(1200, "a workload comes", "gpu-1", 90),
+    happening(1206, "freeze", "gpu-1", 900),
+  ]),
+];
