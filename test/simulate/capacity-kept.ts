@@ -1,5 +1,5 @@
 import { besidePool, type Happening } from "./happenings.ts";
-import { happening, type Kept } from "./kept.ts";
+import { ends, happening, type Kept } from "./kept.ts";
 import type { Capacity } from "./pool.ts";
 import type { History } from "./simulation.ts";
 
@@ -27,6 +27,14 @@ export const mendedInPool: readonly Kept[] = [
   kept("a wake that a guard has held back switches its machine on for pods that are long gone", tooMany, [
     happening(1199, "its BMC is slow", "gpu-1", 60),
     happening(1200, "a workload comes", "gpu-1", 90),
-    happening(1206, "freeze", "gpu-1", 900),
+    happening(1217, "freeze", "gpu-1", 900),
   ]),
+  kept("a sleeper that a person wants off, and that starts anyway, serves without its labels and taints", ends, [
+    happening(1000, "off", "gpu-1"),
+    happening(1100, "presses its button", "gpu-1"),
+  ]),
+  kept("a sleeper that somebody has switched on stays cordoned, because its wake waits for watts that it draws already", "only a machine that is off waits for watts", [
+    happening(1000, "a workload comes", "gpu-1", 3000, 7),
+    happening(1800, "presses its button", "gpu-3"),
+  ], { min: 0, node: "keep" }),
 ];

@@ -130,6 +130,11 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       const lost = poolIn(world).find(({ name }) => pool.sleeps(name) && incidents.get(name)?.state === "open");
       return lost && `${lost.name} sleeps, and counts as lost`;
     }),
+    "only a machine that is off waits for watts": lasting(20 * minuteMs, ({ runs: shown }) => {
+      const isOn = ({ bmc, power }: FakeMachine) => power() === "on" && !bmc.silent;
+      const run = shown.find(({ guard, key, status }) => status === "waiting" && guard === "watts" && isOn(world.machine(key)));
+      return run && `${run.key} is on, and its ${run.function} waits: ${run.reason}`;
+    }),
     "a pool under its minimum wakes a machine, or a person is told": lasting(40 * minuteMs, ({ attention }) => {
       const awake = poolIn(world).filter(({ power }) => power() === "on").length;
       const sleepers = poolIn(world).filter(({ name }) => pool.sleeps(name));

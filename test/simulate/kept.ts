@@ -26,7 +26,7 @@ const understood = "a quarantine is for what nobody understands";
 const list = "what needs a person is on the list, and nothing stays there";
 const falseAlarm = "everything is frozen only where another machine fell silent by itself";
 const harms = "no act of ours takes etcd's majority, or harms what it touches";
-const ends = "every state has a command that ends it, and nothing of ours is left over";
+export const ends = "every state has a command that ends it, and nothing of ours is left over";
 
 /** Regression tests for fixed defects. These histories must not violate any invariant. */
 export const mended: readonly Kept[] = [
