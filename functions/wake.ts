@@ -1,8 +1,10 @@
-import { milliseconds, wakeRequested } from "#events";
+import { milliseconds, RefusedError, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { isColdStart } from "./fragments/blackout.ts";
 import { uncordon } from "./fragments/service.ts";
 import { askIfDisturbed, certifyKubelet, isStillWanted, sleepOf, startSleeper, untilItsTurn, untilPodsArrive } from "./fragments/waking.ts";
+
+const unneeded = "it is no longer needed, and sleeps on";
 
 /**
  * Wake a sleeping machine: restore its Node, switch it on, check that it is what it was before, and let pods in. A machine that fails is
@@ -39,10 +41,19 @@ export default defineFunction(
       await ports.scheduling.restoreNode(machine, sleep.node, signal);
       return true;
     };
-    if (!(await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true })))
-      return "it is no longer needed, and sleeps on";
+    if (!(await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true }))) return unneeded;
 
-    await startSleeper(machine, { sleep, untouched, why, by }, step, ports);
+    // A guard may hold the power back for hours.
+    const mayStart = async (signal: AbortSignal) => {
+      if (planned && !(await isStillWanted(machine, run, ports))) throw new RefusedError(unneeded);
+      await untouched(signal);
+    };
+    try {
+      await startSleeper(machine, { sleep, untouched: mayStart, why, by }, step, ports);
+    } catch (error) {
+      if (error instanceof RefusedError && error.message.includes(unneeded)) return unneeded;
+      throw error;
+    }
     await keepAwake();
     await uncordon(machine, step, ports);
     if (sleep.system) await certifyKubelet(machine, step, ports);

@@ -92,6 +92,13 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
     askMs,
   );
 
+  /** The steps before an act are judged without a reading, and somebody may have switched the machine on. */
+  const isOn = async (machine: string): Promise<boolean> => {
+    if ((await picture.records<PowerSeen>("seen")).get(powerKey(machine))?.value.state !== "on") return false;
+    const status = await power.of(machine).state(AbortSignal.timeout(askMs)).catch(() => undefined);
+    return status?.state === "on";
+  };
+
   const reserve = async ({ machine, observed, run }: ActIntent): Promise<string | undefined> => {
     const judge = await judgeOf(machine);
     let veto: string | undefined;
@@ -115,7 +122,8 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
       const { function: spec, machine, observed, run, verb } = intent;
       if (verb === "power-on") {
         await dropNeedless();
-        return answer(await reserve(intent));
+        const veto = await reserve(intent);
+        return veto !== undefined && (await isOn(machine)) ? allow("it is on already") : answer(veto);
       }
       if (spec.aim === "off") await endReturn((share) => share.machine === machine);
       else if (cuts(verb) && observed.is !== "done") await change((shares) => including(shares, { machine, run, returns: true }));

@@ -91,6 +91,8 @@ function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports:
   const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills);
   const templates = createAges<Template | undefined>(clock);
   const remembered = new WeakSet<Template>();
+  /** The sleeps whose labels and taints were given back to a machine that started although it is meant to be off. */
+  const restored = new Set<string>();
   const published = new Map<string, number>();
   const once = async (what: string, publish: (about: { id: string; source: string }) => Promise<unknown>) => {
     for (const [earlier, at] of published) if (clock.mono() - at >= againMs) published.delete(earlier);
@@ -106,6 +108,11 @@ function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports:
       await records.learn(name, ({ sleep }) => (sleep && sleep.run === learned.sleep?.run ? { sleep: { ...sleep, disturbed } } : {}));
     }
     if (learned.sleep && entry.want !== "off" && node?.ready && !run) await ports.capacity.adopt(name);
+    const isStray = entry.want === "off" && !entry.asleep && node?.ready && !run && isSwitchedOn(member);
+    if (isStray && learned.sleep && !restored.has(learned.sleep.run)) {
+      await ports.scheduling.restoreNode(name, learned.sleep.node);
+      restored.add(learned.sleep.run);
+    }
     if (state === "serving" && node && !remembered.has(node.template) && (!learned.template || steadyFor >= steadyMs)) {
       await records.learn(name, (stored) => withTemplate(stored, node.template, now));
       remembered.add(node.template);
