@@ -58,8 +58,19 @@ export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
-export { type BmcIdentity, isPowerKey, noteRound, noteSeenOff, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
+export {
+  type BmcIdentity,
+  isPowerKey,
+  noteRound,
+  noteSeenOff,
+  offSince,
+  type PowerSeen,
+  powerKey,
+  readSince,
+  readsOff,
+} from "./power-seen.ts";
 export { createRecords } from "./records.ts";
+export { remembered } from "./remembered.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";

@@ -30,10 +30,11 @@ function createMarkCleanup(
     if (now - lookedAt < missingMs) return;
     lookedAt = now;
     const missing = new Map<string, number>();
-    const nodeOf = new Map(nodes.map((node) => [node.machine, node]));
+    let nodeOf: ReadonlyMap<string | undefined, NodeView> | undefined;
     for (const { left, machine, want } of await ledger.all()) {
       // The Node of a machine that is not in the inventory is unknown.
       if (!left || !placeOf(machine)) continue;
+      nodeOf ??= new Map(nodes.map((node) => [node.machine, node]));
       const node = nodeOf.get(machine);
       // The Node of a sleeper comes back with its cordon.
       if (!node && want === "off") continue;
@@ -65,8 +66,16 @@ function findOverlooked(
   let served: Set<string> | undefined;
   return async ({ nodes }: Picture): Promise<Overlooked> => {
     served ??= new Set((await createSeenHealthy(store, clock).all()).keys());
+    let present = 0;
+    const unreachable: string[] = [];
+    for (const { machine, ready } of nodes) {
+      if (machine === undefined) continue;
+      if (ready === "true") served.add(machine);
+      if (ready === "true" || served.has(machine)) present += 1;
+      else if (ready === "unknown" && placeOf(machine)) unreachable.push(machine);
+    }
+    if (present === served.size && unreachable.length === 0) return { deleted: [], neverServed: [] };
     const there = new Set(nodes.map(({ machine }) => machine));
-    for (const { machine, ready } of nodes) if (machine !== undefined && ready === "true") served.add(machine);
     const isUnattended = async (machine: string) => {
       const [entry, holder, incident] = await Promise.all([ledger.of(machine), claims.holder(machine), incidents.of(machine)]);
       // A run without an `aim` only maintains records in the cluster, such as certificates, and does not repair the machine.
@@ -74,9 +83,6 @@ function findOverlooked(
       return entry.want !== "off" && entry.quarantine === undefined && !isHeld && incident?.state !== "open";
     };
     const gone = [...served].filter((machine) => !there.has(machine) && placeOf(machine));
-    const unreachable = nodes.flatMap(({ machine, ready }) =>
-      machine !== undefined && ready === "unknown" && !served?.has(machine) && placeOf(machine) ? machine : [],
-    );
     const [deleted, neverServed] = await Promise.all([
       filterAsync(gone, isUnattended),
       // Machines that are off are reported separately.
@@ -105,12 +111,14 @@ export function findInCluster({
   const forgetMissing = createMarkCleanup(runtime, placeOf);
   const left = async () => {
     await forgetMissing(last?.nodes ?? []);
-    const marked = (last?.nodes ?? []).flatMap((node) => {
-      const run = cordonedByUs(node, runtime.site);
-      return run !== undefined && node.machine !== undefined && node.ready === "true"
-        ? [{ machine: node.machine, node: node.name, run }]
-        : [];
-    });
+    const marked = (last?.nodes ?? [])
+      .filter(({ cordonedBy }) => cordonedBy !== undefined)
+      .flatMap((node) => {
+        const run = cordonedByUs(node, runtime.site);
+        return run !== undefined && node.machine !== undefined && node.ready === "true"
+          ? [{ machine: node.machine, node: node.name, run }]
+          : [];
+      });
     const forgotten = await filterAsync(marked, async ({ machine }) => {
       const [holder, entry] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);
       return isForgotten(entry, holder);
@@ -129,9 +137,9 @@ export function findInCluster({
   };
   /** Finds Ready Nodes with the out-of-service taint, whoever set it: Kubernetes evicts every pod from them. */
   const evicting = async () => {
-    const tainted = (last?.nodes ?? []).flatMap(({ machine, name, outOfService, ready }) =>
-      outOfService && ready === "true" && machine !== undefined ? [{ machine, node: name }] : [],
-    );
+    const tainted = (last?.nodes ?? [])
+      .filter(({ outOfService }) => outOfService)
+      .flatMap(({ machine, name, ready }) => (ready === "true" && machine !== undefined ? [{ machine, node: name }] : []));
     const forgotten = await filterAsync(tainted, async ({ machine }) => {
       const [holder, { left }] = await Promise.all([runtime.claims.holder(machine), runtime.ledger.of(machine)]);
       return !holder && !left?.obligations.some(({ kind }) => kind === "out-of-service-taint");

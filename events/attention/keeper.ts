@@ -4,7 +4,7 @@ import type { Incident } from "../incidents.ts";
 import { workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Mirrored } from "../mirror.ts";
-import { isPowerKey, type PowerSeen } from "../power-seen.ts";
+import { isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/run/control.ts";
@@ -49,7 +49,7 @@ export function keepAttention(options: {
   const listed = async () => [...(await picture.records<KeptEntry>("attention")).values()].map(({ value }) => value);
   const ofStore: Source = async () => {
     const told = (await listed()).filter(({ source }) => source === undefined);
-    const site = { ...(await readSite(runtime, placeOf)), told };
+    const site = await readSite(runtime, placeOf, told);
     return [...entriesOfWaits(site), ...entriesOfMachines(site)];
   };
   const sources = Object.entries({ store: ofStore, ...options.sources }).map(([name, find]) => ({
@@ -112,6 +112,7 @@ export function keepAttention(options: {
 function createLasting(clock: Clock) {
   let firstSeen: ReadonlyMap<string, number> = new Map();
   return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
+    if (found.length === 0 && firstSeen.size === 0) return [];
     const now = clock.mono();
     firstSeen = new Map(found.map(({ id }) => [id, firstSeen.get(id) ?? now]));
     return found
@@ -124,7 +125,8 @@ function createLasting(clock: Clock) {
 async function readSite(
   { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
   placeOf: SiteRecords["placeOf"],
-): Promise<Omit<SiteRecords, "told">> {
+  told: SiteRecords["told"],
+): Promise<SiteRecords> {
   const [runs, ledger, incidents, seen, settings] = await Promise.all([
     picture.records<RunSummary>("runs"),
     picture.records<LedgerEntry>("ledger"),
@@ -133,6 +135,7 @@ async function readSite(
     picture.records<unknown>("settings"),
   ]);
   const now = clock.now();
+  const isOffOrSilent = ({ key, value }: Mirrored<PowerSeen>) => (value.state === "off" || value.silent !== undefined) && isPowerKey(key);
   return {
     now,
     runs: [...runs.values()]
@@ -140,10 +143,12 @@ async function readSite(
       .toSorted((one, other) => (orderOf(one) < orderOf(other) ? -1 : 1)),
     ledger: byMachine(ledger),
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
-    power: byMachine(seen, ({ key }) => isPowerKey(key)),
-    ...activeSettings(settings, now),
+    power: { get: (machine) => seen.get(powerKey(machine))?.value },
+    offOrSilent: [...byMachine(seen, isOffOrSilent).values()],
     specs,
     placeOf,
+    told,
+    ...activeSettings(settings, now),
   };
 }
 

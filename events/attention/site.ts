@@ -29,7 +29,9 @@ export interface SiteRecords {
   readonly runs: readonly RunSummary[];
   readonly ledger: ReadonlyMap<string, LedgerEntry>;
   readonly incidents: ReadonlyMap<string, Incident>;
-  readonly power: ReadonlyMap<string, PowerSeen>;
+  readonly power: Pick<ReadonlyMap<string, PowerSeen>, "get">;
+  /** The machines that were last seen off, or whose BMC does not answer. */
+  readonly offOrSilent: readonly PowerSeen[];
   readonly freeze: { readonly reason: string; readonly by: string; readonly since: string } | undefined;
   readonly holds: readonly Hold[];
   /** Machines that a person has attested to be off. */
@@ -93,6 +95,7 @@ export function byPlace<Of extends Troubled>(
   found: readonly Of[],
   placeOf: SiteRecords["placeOf"],
 ): Shared<Of>[] {
+  if (found.length === 0) return [];
   const where = ({ machine }: Of) => sharedPlace(placeOf(machine), domain) ?? machine;
   const places = Map.groupBy(
     found.toSorted((one, other) => (one.machine < other.machine ? -1 : 1)),

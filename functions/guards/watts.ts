@@ -95,7 +95,10 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
   /** The steps before an act are judged without a reading, and somebody may have switched the machine on. */
   const isOn = async (machine: string): Promise<boolean> => {
     if ((await picture.records<PowerSeen>("seen")).get(powerKey(machine))?.value.state !== "on") return false;
-    const status = await power.of(machine).state(AbortSignal.timeout(askMs)).catch(() => undefined);
+    const status = await power
+      .of(machine)
+      .state(AbortSignal.timeout(askMs))
+      .catch(() => undefined);
     return status?.state === "on";
   };
 

@@ -26,13 +26,7 @@ export function findInCapacity({ demands, load, members, now, pools }: Fleet): F
   });
   const all = [...members.values()];
   const placeOf = (name: string) => members.get(name)?.machine;
-  const on = all.filter(
-    (one) =>
-      one.state === "asleep" &&
-      !one.run &&
-      !one.entry.quarantine &&
-      one.power?.state === "on",
-  );
+  const on = all.filter((one) => one.state === "asleep" && !one.run && !one.entry.quarantine && one.power?.state === "on");
   const switchedOn = byPlace(
     "sleeper-on",
     "pdu:",

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Cluster, NodeView, Owner, Picture, PodView } from "#adapters/cluster/port.ts";
-import { admit, type Clock, DeviceError } from "#events";
+import { admit, type Clock, DeviceError, remembered } from "#events";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
@@ -29,8 +29,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   let shown: Picture = { reachable: false, nodes: [], changed: [] };
   /** Reads the state once for all watchers, and notifies them if it has changed. */
   const look = () => {
-    const nodes = api.reachable ? all() : shown.nodes;
-    const next: Picture = { reachable: api.reachable, nodes, changed: nodes };
+    const { reachable } = api;
+    const nodes = reachable ? all() : shown.nodes;
+    const next: Picture = { reachable, nodes, changed: nodes };
     // Leases change most often and are quick to compare, so they come first.
     const renewed = next.nodes.some(({ leaseRenewed }, index) => leaseRenewed !== shown.nodes[index]?.leaseRenewed);
     if (!renewed && isDeepStrictEqual(next, shown)) return;
@@ -164,12 +165,17 @@ export function readyOf(machine: FakeMachine, now: number): NodeView["ready"] {
 /** The uid of a machine's Node. */
 export const uidOf = ({ facts, node }: FakeMachine): string => `uid-${facts.node}${node.deletions > 0 ? `-${node.deletions}` : ""}`;
 
+const osImageOf = remembered((version: string | undefined) => `Talos (${version})`);
+const kubeletOf = remembered((configuration: string | undefined) => lineOf(configuration, "kubelet") ?? fakeKubernetes, 1000);
+const renewalOf = remembered((count: number) => `renewal ${count}`, 100);
+
 /** Called thousands of times a day for every Node, so it copies as little as possible. */
 function viewOf(machine: FakeMachine, now: number): NodeView {
   const { facts, node, host, system } = machine;
   const lastUp = machine.lastUp();
   const ready = readyOf(machine, now);
-  const taints = Object.entries(node.taints).map(([key, taint]) => `${key}=${taint}`);
+  const taints: string[] = [];
+  for (const key in node.taints) taints.push(`${key}=${node.taints[key]}`);
   if (node.taintedAt !== undefined) taints.push("node.kubernetes.io/out-of-service=nodeshutdown:NoExecute");
   const view: { -readonly [Key in keyof NodeView]: NodeView[Key] } = {
     name: facts.node,
@@ -177,8 +183,8 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     uid: uidOf(machine),
     systemUUID: node.systemUUID ?? facts.uuid ?? "",
     bootID: machine.bootID(),
-    osImage: `Talos (${system.running?.version})`,
-    kubeletVersion: lineOf(system.configuration, "kubelet") ?? fakeKubernetes,
+    osImage: osImageOf(system.running?.version),
+    kubeletVersion: kubeletOf(system.configuration),
     ready,
     controlPlane: facts.role === "control-plane",
     unschedulable: node.unschedulable,
@@ -186,7 +192,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     taints,
     labels: { ...node.labels },
     gpus: { allocatable: gpusOf(machine), capacity: facts.gpus },
-    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : `renewal ${Math.floor(lastUp / leaseEveryMs)}`,
+    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastUp / leaseEveryMs)),
     leaseSeconds: 40,
     addresses: facts.address === undefined ? [] : [facts.address],
   };

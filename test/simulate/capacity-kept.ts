@@ -9,7 +9,11 @@ export const withPool = (happenings: readonly Happening[], capacity: Capacity = 
   ...{ capacity, happenings },
 });
 
-const kept = (defect: string, invariant: string, ...history: Parameters<typeof withPool>): Kept => ({ defect, invariant, ...withPool(...history) });
+const kept = (defect: string, invariant: string, ...history: Parameters<typeof withPool>): Kept => ({
+  defect,
+  invariant,
+  ...withPool(...history),
+});
 
 const tooMany = "no cause wakes more machines than its pods need";
 
@@ -33,8 +37,10 @@ export const mendedInPool: readonly Kept[] = [
     happening(1000, "off", "gpu-1"),
     happening(1100, "presses its button", "gpu-1"),
   ]),
-  kept("a sleeper that somebody has switched on stays cordoned, because its wake waits for watts that it draws already", "only a machine that is off waits for watts", [
-    happening(1000, "a workload comes", "gpu-1", 3000, 7),
-    happening(1800, "presses its button", "gpu-3"),
-  ], { min: 0, node: "keep" }),
+  kept(
+    "a sleeper that somebody has switched on stays cordoned, because its wake waits for watts that it draws already",
+    "only a machine that is off waits for watts",
+    [happening(1000, "a workload comes", "gpu-1", 3000, 7), happening(1800, "presses its button", "gpu-3")],
+    { min: 0, node: "keep" },
+  ),
 ];

@@ -22,7 +22,12 @@ const miswritten = <Value extends object>(start: string, change: (value: Value) 
     kv: {
       ...store.kv,
       put: (bucket, key, value, ...rest) =>
-        store.kv.put(bucket, key, `${bucket}/${key}`.startsWith(start) ? ({ ...value as Value, ...change(value as Value) } as Json) : value, ...rest),
+        store.kv.put(
+          bucket,
+          key,
+          `${bucket}/${key}`.startsWith(start) ? ({ ...(value as Value), ...change(value as Value) } as Json) : value,
+          ...rest,
+        ),
     },
   }),
 });
@@ -119,7 +124,9 @@ export const capacitySabotages: readonly {
   {
     does: "blames BMCs that answer",
     invariant: "no pod waits for a sleeper without a true reason",
-    sabotage: miswritten("seen/power.", ({ since, state }: Record<string, string>) => (state === "off" ? { silent: { since, why: "timeout" } } : {})),
+    sabotage: miswritten("seen/power.", ({ since, state }: Record<string, string>) =>
+      state === "off" ? { silent: { since, why: "timeout" } } : {},
+    ),
     happenings: [onePod],
   },
 ];

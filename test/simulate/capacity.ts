@@ -1,8 +1,9 @@
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clockErrorMs, type Shown } from "./attention.ts";
-import { ago, type Site, switches, takesAway } from "./invariants.ts";
+import { type Site, switches, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
 import { type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
+import { ago } from "./story.ts";
 
 const minuteMs = 60_000;
 
@@ -17,7 +18,11 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
   /** Since when all processes have run undisturbed. */
   let calmSince = 0;
   const minimum = () => Math.min(minimumAt(capacity, now() - clockErrorMs), minimumAt(capacity, now() + clockErrorMs));
-  const causesOf = ({ run }: Sent): readonly string[] => runs.get(run)?.planned?.split(": ")[0]?.match(/job-\d+/g) ?? [];
+  const causesOf = ({ run }: Sent): readonly string[] =>
+    runs
+      .get(run)
+      ?.planned?.split(": ")[0]
+      ?.match(/job-\d+/g) ?? [];
   /** One request of every other wake for this workload. */
   const otherWakes = (sent: Sent, cause: string) => {
     const all = observed.sent.filter((one) => isWake(one) && one.run !== sent.run && causesOf(one).includes(cause));
@@ -104,7 +109,9 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       const at = pool.touched.get(sent.machine);
       // The BMC's log is read a few seconds after a shutdown, and a few seconds before a wake.
       if (!isWake(sent) || at === undefined || sent.at - at < 15_000) return undefined;
-      const isPast = observed.sent.some((one) => one !== sent && one.machine === sent.machine && switches.has(one.verb) && one.at > at - 15_000);
+      const isPast = observed.sent.some(
+        (one) => one !== sent && one.machine === sent.machine && switches.has(one.verb) && one.at > at - 15_000,
+      );
       const isAgreed = [...runs.values()].some(({ agreed, machine }) => machine === sent.machine && agreed >= at);
       return isPast || isAgreed ? undefined : `${sent.machine} is woken, and was touched ${ago(sent.at - at)} ago`;
     },

@@ -113,7 +113,8 @@ export const byTheWorld = {
     happen(scene, happening) {
       const { at } = happening;
       const workers = scene.world.machines().filter(({ facts }) => facts.role === "worker");
-      for (const { name } of workers) put(scene, { ...happening, machine: name }, { name: `web-${at}-${name}`, owner: `ReplicaSet/web-${at}` });
+      for (const { name } of workers)
+        put(scene, { ...happening, machine: name }, { name: `web-${at}-${name}`, owner: `ReplicaSet/web-${at}` });
     },
     tell: ({ at }) => `a service (web-${at}) gets a replica on every worker`,
   },

@@ -1,9 +1,9 @@
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { onDemand } from "./demand.ts";
-import { gpuMachines } from "./pool.ts";
 import { byTheWorld } from "./faults.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { byPeople } from "./people.ts";
+import { gpuMachines } from "./pool.ts";
 import { machineNames } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import type { History } from "./simulation.ts";

@@ -1,6 +1,7 @@
 import type { FakeWorld } from "#functions/testing/mod.ts";
 import { askedAbout, type Shown } from "./attention.ts";
-import type { Observed, SeenRun, Sent } from "./observed.ts";
+import type { Down, Observed, SeenRun, Sent } from "./observed.ts";
+import { ago } from "./story.ts";
 
 const secondMs = 1000;
 const minuteMs = 60_000;
@@ -10,21 +11,6 @@ const hourMs = 60 * minuteMs;
 export interface Site {
   readonly world: FakeWorld;
   readonly observed: Observed;
-}
-
-/** The state of a machine that is out of service. */
-export interface Down {
-  readonly machine: string;
-  /** When it went down. */
-  readonly since: number;
-  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold, a person's order or a silent BMC. */
-  readonly excusedAt: number;
-  /** When Lightsout was last unable to detect losses, because the cluster's API was unreachable or no process ran. */
-  readonly unseenAt: number;
-  /** When the attention list last named it. */
-  readonly listedAt: number;
-  /** When a run last worked on it. */
-  readonly handledAt: number;
 }
 
 export const takesAway = new Set(["force-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
@@ -310,9 +296,3 @@ const about = (machine: string, { incidents, runs }: Shown) => {
   const incident = incidents.get(machine);
   return ` (${run ? `${run.function} is ${run.status}: ${run.reason}` : "no run is about it"}; ${incident ? `its incident is ${incident.state}` : "no incident"})`;
 };
-
-/** Formats a duration for people. */
-export function ago(ms: number): string {
-  if (ms < 2 * minuteMs) return `${Math.round(ms / secondMs)} s`;
-  return ms < 3 * hourMs ? `${Math.round(ms / minuteMs)} minutes` : `${Math.round(ms / hourMs)} hours`;
-}

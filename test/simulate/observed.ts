@@ -17,6 +17,21 @@ export interface Sent {
   readonly served: boolean;
 }
 
+/** The state of a machine that is out of service. */
+export interface Down {
+  readonly machine: string;
+  /** When it went down. */
+  readonly since: number;
+  /** When Lightsout last had a valid reason not to recover it: no running process, a freeze, a hold, a person's order or a silent BMC. */
+  readonly excusedAt: number;
+  /** When Lightsout was last unable to detect losses, because the cluster's API was unreachable or no process ran. */
+  readonly unseenAt: number;
+  /** When the attention list last named it. */
+  readonly listedAt: number;
+  /** When a run last worked on it. */
+  readonly handledAt: number;
+}
+
 /** The facts about a run that the invariants need. */
 export interface SeenRun {
   readonly function: string;

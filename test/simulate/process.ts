@@ -3,8 +3,6 @@ import { join } from "node:path";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { WhyPod } from "#adapters/operator/port.ts";
-import { planWakes } from "#functions/scaling/up.ts";
-import { whyPod } from "#functions/scaling/why-pod.ts";
 import { createDeclared } from "#config/declared.ts";
 import { limited, loadFunctions } from "#config/functions.ts";
 import { parseConfig } from "#config/load.ts";
@@ -16,6 +14,8 @@ import { startWatchers } from "#config/watchers.ts";
 import type { Accepted, EventStore, FunctionSpec, Guard, RuntimeLog, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
+import { planWakes } from "#functions/scaling/up.ts";
+import { whyPod } from "#functions/scaling/why-pod.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
 import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
 
@@ -68,7 +68,11 @@ function parse(machines: number, soak: string, capacity: Capacity | undefined): 
     pet: ${pet}${bmc ? `\n    bmc: { kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}" }` : ""}`;
   });
   const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
-  return parseConfig(text + (capacity ? poolYaml(capacity, machines) : ""), { file: "lightsout.yaml", folder: "/nowhere", env: { BMC_PASSWORD: "a-password" } });
+  return parseConfig(text + (capacity ? poolYaml(capacity, machines) : ""), {
+    file: "lightsout.yaml",
+    folder: "/nowhere",
+    env: { BMC_PASSWORD: "a-password" },
+  });
 }
 
 export const inventoryOf = (config: Config) =>
@@ -110,9 +114,15 @@ export interface Pace {
 /** The real program polls every second. Simulations poll less often, because polling would take most of their time. */
 export const paces = {
   /** For random histories, where speed matters most. */
-  quick: { lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 180_000, ups: 50_000 }, leases: { heartbeatMs: 20_000, ttlMs: 65_000 } },
+  quick: {
+    lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 180_000, ups: 50_000 },
+    leases: { heartbeatMs: 20_000, ttlMs: 65_000 },
+  },
   /** For defects that depend on exact timing. */
-  close: { lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000, scaler: 60_000, ups: 5000 }, leases: { heartbeatMs: 4000, ttlMs: 15_000 } },
+  close: {
+    lookMs: { nodes: 15_000, serving: 10_000, power: 120_000, talos: 120_000, scaler: 60_000, ups: 5000 },
+    leases: { heartbeatMs: 4000, ttlMs: 15_000 },
+  },
 } satisfies Record<string, Pace>;
 
 /** Starts the program as `lightsout serve` puts it together, over the ports of a simulated world. */

@@ -5,7 +5,9 @@ import type { Happening } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
 
-export const without = (...names: readonly string[]): Sabotage => ({ guards: (guards) => guards.filter(({ name }) => !names.includes(name)) });
+export const without = (...names: readonly string[]): Sabotage => ({
+  guards: (guards) => guards.filter(({ name }) => !names.includes(name)),
+});
 
 const uses = ["power"] as const;
 /** A recovery that cuts the power without checking the machine. */

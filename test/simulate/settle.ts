@@ -189,7 +189,8 @@ async function remainingProblems(scene: Scene): Promise<readonly string[]> {
     if (world.etcd.replaced.has(name)) left.push(`${name} has the data of an etcd that was replaced`);
     if (!up() && !sleepers.has(name)) left.push(`${name} does not serve, its power is ${power()}`);
     if (node.taintedAt !== undefined) left.push(`${name} is tainted out of service`);
-    if (node.unschedulable && !observed.cordoned.has(name) && !sleepers.has(name)) left.push(`${name} is cordoned by ${node.cordonedBy ?? "nobody"}`);
+    if (node.unschedulable && !observed.cordoned.has(name) && !sleepers.has(name))
+      left.push(`${name} is cordoned by ${node.cordonedBy ?? "nobody"}`);
     if (await claims.holder(name)) left.push(`${name} is held`);
   }
   return left;

@@ -1,31 +1,20 @@
 import { rmSync } from "node:fs";
 import { machinesOf } from "#config/machines.ts";
-import {
-  createAttention,
-  createIncidents,
-  createLedger,
-  createMemoryStore,
-  createRuns,
-  createSettings,
-  type EventStore,
-  freezeReleased,
-  type Hold,
-} from "#events";
+import { openSupplies } from "#config/ups.ts";
+import { createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
 import { hardwareOf } from "#functions/drills.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
-import { createVersionJudge, diskInvariants, maintenanceInvariants } from "./agreed.ts";
-import { askedAbout, createListJudge, type Shown } from "./attention.ts";
-import { openSupplies } from "#config/ups.ts";
-import { type Capacity, preparePool } from "./pool.ts";
-import { type CapacityJudge, createCapacityJudge } from "./capacity.ts";
+import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
+import { createCapacityJudge } from "./capacity.ts";
 import { type Happening, kindOf } from "./happenings.ts";
-import { type Down, isHandled, periodicInvariants, requestInvariants } from "./invariants.ts";
+import { requestInvariants } from "./invariants.ts";
+import { keepJudging } from "./judging.ts";
 import { prepareMaintenance } from "./maintenance.ts";
 import { createObserved, type Observed } from "./observed.ts";
+import { type Capacity, preparePool } from "./pool.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
-import { createWaitJudge } from "./waiting.ts";
 import { settle } from "./settle.ts";
 import { createStory } from "./story.ts";
 
@@ -67,10 +56,6 @@ export interface SimulationOptions {
   /** Checks only this invariant, and stops at its first violation. Default: checks all invariants until the end. */
   readonly only?: string;
 }
-
-const judgeMs = 60_000;
-/** Only every fifth check reads the store. That is enough, because the time limits of the invariants are longer. */
-const checksPerStoreRead = 5;
 
 /**
  * Runs the whole program through a history and checks the invariants throughout. Afterwards it repairs all faults and waits until the site
@@ -205,7 +190,17 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
-  const judging = keepJudging({ happenings: history.happenings, capacity, clock, store, world, observed, processes, over: over.signal, wrong });
+  const judging = keepJudging({
+    happenings: history.happenings,
+    capacity,
+    clock,
+    store,
+    world,
+    observed,
+    processes,
+    over: over.signal,
+    wrong,
+  });
   /** Advances the time. Returns false if the history has ended. */
   const pass = (ms: number) =>
     clock.sleep(ms, over.signal).then(
@@ -238,93 +233,4 @@ async function passDrills(world: FakeWorld, store: EventStore, clock: FakeClock,
     const bootMs = world.machine(name).host.bootMs + 10_000;
     await settings.setDrill(name, { at: new Date(clock.now()).toISOString(), run: "before", offMs: 5000, bootMs, gpus, hardware });
   }
-}
-
-interface Judging {
-  readonly happenings: readonly Happening[];
-  readonly capacity: CapacityJudge | undefined;
-  readonly clock: FakeClock;
-  readonly store: EventStore;
-  readonly world: FakeWorld;
-  readonly observed: Observed;
-  readonly processes: readonly Process[];
-  readonly over: AbortSignal;
-  readonly wrong: (invariant: string, what: string | undefined) => void;
-}
-
-/** Checks the world every minute, and what Lightsout shows every five minutes. */
-async function keepJudging({ capacity, clock, happenings, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
-  const [runs, ledger, incidents, settings] = [createRuns(store), createLedger(store), createIncidents(store), createSettings(store)];
-  const attention = createAttention(store, clock);
-  const judgeList = createListJudge();
-  const judgeVersions = createVersionJudge();
-  let attendedSince = 0;
-  const judgeWaits = createWaitJudge(happenings, { world, observed });
-  let workers = "";
-  const down = new Map<string, Down>();
-  const foundOff = new Map<string, number>();
-  const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
-    const { type, subject } = data as { type: string; subject: string };
-    if (type !== "machine-found-off") return;
-    const before = foundOff.get(subject);
-    if (before !== undefined && before > (observed.lastFaultAt.get(subject) ?? 0))
-      wrong("news is told once", `${subject} is told to be off a second time`);
-    foundOff.set(subject, clock.mono());
-  });
-  for (let look = 0; !over.aborted; look += 1) {
-    await clock.sleep(judgeMs, over).catch(() => undefined);
-    const now = clock.mono();
-    const unattended = !processes.some(({ state }) => state === "up");
-    if (unattended) attendedSince = now;
-    const workersBefore = workers;
-    workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
-    const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
-    capacity?.look(isCalm);
-    const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
-    if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
-    for (const { bmc, facts, lastUp, name, up } of world.machines()) {
-      const known = down.get(name);
-      // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
-      const isSeen = world.api.reachable && !unattended;
-      if (isSeen && (up() || lastUp() > Math.max(known?.since ?? 0, known?.unseenAt ?? 0))) down.delete(name);
-      if (up()) {
-        if (down.has(name) && known) down.set(name, { ...known, unseenAt: now });
-        continue;
-      }
-      const before = down.get(name) ?? { machine: name, since: now, excusedAt: now, unseenAt: now, listedAt: 0, handledAt: 0 };
-      const forbidden =
-        observed.frozen !== undefined ||
-        observed.stopped !== undefined ||
-        observed.holds.has(name) ||
-        observed.pool.sleeps(name) ||
-        observed.pool.isShed(name) ||
-        observed.retired.has(name) ||
-        observed.endedBy.has(name) ||
-        observed.wanted.get(name)?.is === "off";
-      down.set(name, {
-        ...before,
-        ...(unattended || forbidden || bmc.silent || !facts.bmc ? { excusedAt: now } : {}),
-        ...(isSeen ? {} : { unseenAt: now }),
-      });
-    }
-    if (look % checksPerStoreRead !== 0) continue;
-    const shown: Shown = {
-      runs: await Array.fromAsync(runs.newest()),
-      ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
-      incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
-      holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),
-      freeze: await settings.freeze(),
-      attention: await attention.all(),
-      begunAt: clock.now() - now,
-      attendedSince,
-    };
-    for (const [machine, one] of down) {
-      const isListed = askedAbout(machine, shown, one.since) !== undefined;
-      down.set(machine, { ...one, ...(isListed && { listedAt: now }), ...(isHandled(machine, shown) && { handledAt: now }) });
-    }
-    wrong("no version goes backwards", judgeVersions({ world, observed }));
-    wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries({ ...periodicInvariants, ...capacity?.periodic })) wrong(name, judge(shown, [...down.values()], { world, observed }));
-  }
-  await unfollow();
 }

@@ -48,6 +48,12 @@ export function createStory(now: () => number): Story {
   };
 }
 
+/** Formats a duration for people. */
+export function ago(ms: number): string {
+  if (ms < 2 * 60_000) return `${Math.round(ms / 1000)} s`;
+  return ms < 3 * 3_600_000 ? `${Math.round(ms / 60_000)} minutes` : `${Math.round(ms / 3_600_000)} hours`;
+}
+
 /** Day and time of day. */
 function when(ms: number): string {
   const two = (value: number) => String(Math.floor(value)).padStart(2, "0");

@@ -1,9 +1,10 @@
 import type { WhyPod } from "#adapters/operator/port.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Happening } from "./happenings.ts";
-import { ago, type Site } from "./invariants.ts";
+import type { Site } from "./invariants.ts";
 import type { SeenRun } from "./observed.ts";
 import { limitIn, poolIn, takesPods } from "./pool.ts";
+import { ago } from "./story.ts";
 
 const minuteMs = 60_000;
 /** What Lightsout knows of a BMC may be this old. */
@@ -21,26 +22,33 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
   const isBusy = (name: string) => hasRun(name, ({ ended }) => ended === undefined);
   const wasSilent = (name: string) =>
     happenings.some(
-      ({ at, lasts, machine, what }) => what === "its BMC is silent" && machine === name && at * 1000 <= now() && now() < (at + lasts) * 1000 + readMs,
+      ({ at, lasts, machine, what }) =>
+        what === "its BMC is silent" && machine === name && at * 1000 <= now() && now() < (at + lasts) * 1000 + readMs,
     );
   const mayDraw = ({ lastUp, name, power }: FakeMachine) =>
     power() === "on" || isBusy(name) || wasSilent(name) || now() - Math.max(lastUp(), observed.lastFaultAt.get(name) ?? 0) < readMs;
 
   /** The reasons not to wake a sleeper, each with what makes it true. */
   const reasons: readonly (readonly [RegExp, (name: string) => boolean])[] = [
-    [/frozen by/, () => observed.frozen !== undefined || observed.runs.values().some(({ failed }) => failed)],
+    [/frozen by alice/, () => observed.frozen !== undefined],
+    // Lightsout freezes itself after a cut that may have hit another machine. Another invariant judges that.
+    [/frozen by .* reads Off/, () => observed.sent.some(({ verb }) => verb === "force-off")],
     [/STOP file/, () => observed.stopped !== undefined],
     [/held by/, (name) => observed.holds.has(name)],
     [/quarantined/, (name) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok)],
     [/node-retired/, (name) => observed.retired.has(name)],
     [/holds it|wakes for other pods|waits|is at the step/, isBusy],
     [/BMC does not answer/, wasSilent],
-    [/its last wake ended/, (name) => hasRun(name, ({ ended = 0, function: of, ok }) => of === "wake" && !ok && now() - ended < 25 * 60 * minuteMs)],
+    [
+      /its last wake ended/,
+      (name) => hasRun(name, ({ ended = 0, function: of, ok }) => of === "wake" && !ok && now() - ended < 25 * 60 * minuteMs),
+    ],
     [/it is on, but/, (name) => mayDraw(world.machine(name))],
     [/battery|mains/, () => pool.wasOnBattery(readMs)],
     [
       /watts\.limit/,
-      (name) => world.machines().reduce((sum, box) => sum + (box.name === name || mayDraw(box) ? box.host.watts.busy : 0), 0) > limitIn(world),
+      (name) =>
+        world.machines().reduce((sum, box) => sum + (box.name === name || mayDraw(box) ? box.host.watts.busy : 0), 0) > limitIn(world),
     ],
   ];
 
