@@ -10,7 +10,7 @@ import { dropListWrites, unasked, without } from "./sabotage.ts";
 function misled(id: string, change: (ports: Ports) => Partial<Ports>): Sabotage {
   const changed = (spec: FunctionSpec): FunctionSpec => ({
     ...spec,
-    handler: (context) => spec.handler({ ...context, ports: { ...context.ports, ...change(context.ports as unknown as Ports) } }),
+    handler: (context) => spec.handler({ ...context, ports: { ...(context.ports as Ports), ...change(context.ports) } as never }),
   });
   return { functions: (functions) => functions.map((spec) => (spec.id === id ? changed(spec) : spec)) };
 }

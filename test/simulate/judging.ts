@@ -49,6 +49,7 @@ export async function keepJudging({ capacity, clock, happenings, observed, over,
     const now = clock.mono();
     const unattended = !processes.some(({ state }) => state === "up");
     if (unattended) attendedSince = now;
+    const isSeen = world.api.reachable && !unattended;
     const workersBefore = workers;
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
     const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
@@ -94,9 +95,10 @@ export async function keepJudging({ capacity, clock, happenings, observed, over,
       const isListed = askedAbout(machine, shown, one.since) !== undefined;
       down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
     }
+    for (const [name, judge] of Object.entries(capacity?.periodic ?? {})) wrong(name, judge(shown));
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries({ ...periodicInvariants, ...capacity?.periodic }))
+    for (const [name, judge] of Object.entries(periodicInvariants))
       wrong(name, judge(shown, [...down.values()], { world, observed }));
   }
   await unfollow();
