@@ -9,6 +9,7 @@ import { http } from "./schema/http.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
+import { type NightwatchConfig, nightwatch } from "./schema/nightwatch.ts";
 import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
@@ -35,6 +36,7 @@ export const writtenConfig = section({
   site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
   http: http.prefault({}).describe("The API."),
+  nightwatch: nightwatch.optional().describe("Serves the HTTP API of nightwatch, so that its clients change only a URL."),
   cluster: section({
     kubeconfig: path.describe("File with the login to the cluster."),
     context: text("the name of a context").optional().describe("Context of the kubeconfig; default: its current context."),
@@ -67,6 +69,7 @@ export interface Config extends Policies {
   readonly site: string;
   readonly store: StoreConfig;
   readonly http: z.output<typeof http>;
+  readonly nightwatch?: NightwatchConfig | undefined;
   readonly cluster?: { readonly kubeconfig: string; readonly context?: string };
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;
@@ -149,7 +152,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
       );
     }
-    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere, report);
+    if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere || machines.length === 0, report);
     for (const [name, { scale }] of Object.entries(shared)) {
       const problem = scale && scalerProblem(scale, rest.autoscaler);
       if (problem) report(["pools", name, "scale", ...problem.path], problem.message, problem.fix);

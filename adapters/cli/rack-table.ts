@@ -46,7 +46,7 @@ const wideCells = (machine: MachineRow) => [
   readiness(machine),
   machine.bmc,
   machine.power,
-  machine.want,
+  machine.asleep ? "asleep" : machine.want,
   identityText(machine),
   machine.canProveOff ? "✔" : "✘",
   drillText(machine.drill),
@@ -57,7 +57,8 @@ const wideCells = (machine: MachineRow) => [
 ];
 
 const words: Readonly<Record<string, string>> = { true: "Ready", false: "NotReady", unknown: "Unknown", missing: "no status" };
-const readiness = ({ left, ready }: MachineRow): string => {
+const readiness = ({ asleep, left, powerState, ready }: MachineRow): string => {
+  if (asleep && powerState !== "on") return "asleep";
   const word = words[ready] ?? (ready.startsWith("unknown") ? "?" : ready);
   return left.some((mark) => mark.startsWith("cordon")) ? `${word}, cordoned` : word;
 };
@@ -103,12 +104,13 @@ function against(machines: readonly MachineRow[], columns: number): string[] {
   return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
 }
 
-function remarks({ drill, identity, identityDetail, incident, left, objections, run }: MachineRow): string[] {
+function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, run }: MachineRow): string[] {
+  const isAboutSleep = ({ guard, reason }: Objection) => asleep && guard === "ledger" && reason.startsWith("it is asleep");
   const judged = objections.some(({ guard }) => guard === "identity");
   return [
     // For a machine without a BMC, no guard reports this.
     ...(identity === "contradicts" && !judged ? [`it is another machine: ${identityDetail}`] : []),
-    ...objections.filter(({ guard }) => !shownElsewhere.includes(guard)).map(objectionText),
+    ...objections.filter((one) => !shownElsewhere.includes(one.guard) && !isAboutSleep(one)).map(objectionText),
     ...(incident === undefined ? [] : [`it is lost: ${incident}`]),
     ...left.map((mark) => `left on it: ${mark}`),
     ...(run === undefined ? [] : [`run ${run} is working on it`]),
