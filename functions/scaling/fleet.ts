@@ -130,7 +130,8 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;
     const battery = entry.want === "off" ? batteryOf(name) : undefined;
     // With mains, what a battery has switched off comes back by itself.
-    const comesBack = entry.shed && battery === undefined && !hold && !entry.quarantine && !waitsForPerson(run);
+    const isHeldBack = frozen !== undefined || hold !== undefined || (run?.guard !== undefined && run.guard !== "freeze");
+    const comesBack = entry.shed && battery === undefined && !isHeldBack && !entry.quarantine && !waitsForPerson(run);
     members.set(name, {
       ...{ name, machine, scale, learned, drill, bootMs, ...facts },
       state: comesBack ? "returning" : stateOf(facts, returns),

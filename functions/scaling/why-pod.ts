@@ -39,6 +39,8 @@ export function whyPod(pod: PendingPod, fleet: Fleet, load: Load, plan: Plan): W
     const { bootMs, name: machine, planned, run, state } = target;
     const more = { machine, why: planned?.why ?? plan.wakes.find((wake) => wake.machine === machine)?.why, others };
     if (state === "serving") return says("has-room", hasRoom(machine), more);
+    if (target.entry.shed && !run)
+      return says("waking", `It waits for ${machine}, which comes back in its turn after a mains failure`, more);
     if (!isAwake(target) || !run) return says("chosen", `${machine} is chosen for it, and its wake begins next`, more);
     const began = `${humanDuration(Math.max(0, fleet.now - Date.parse(run.startedAt)))} ago`;
     const boot = `A boot takes about ${humanDuration(bootMs)}`;

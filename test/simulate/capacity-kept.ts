@@ -43,4 +43,21 @@ export const mendedInPool: readonly Kept[] = [
     [happening(1000, "a workload comes", "gpu-1", 3000, 7), happening(1800, "presses its button", "gpu-3")],
     { min: 0, node: "keep" },
   ),
+  kept(
+    "a pod waits for a machine that comes back with mains, and is told that a wake begins next",
+    "no pod waits for a sleeper without a true reason",
+    [
+      happening(1000, "wake", "gpu-2"),
+      happening(1200, "mains fails", "gpu-1", 900),
+      happening(1500, "does not boot", "worker-1", 1200),
+      happening(2000, "a workload comes", "gpu-1", 1800),
+    ],
+    { min: 0, ups: true },
+  ),
+  kept(
+    "a machine that a freeze keeps off after a mains failure counts as awake",
+    "a pool under its minimum wakes a machine, or a person is told",
+    [happening(1200, "mains fails", "gpu-1", 300), happening(1600, "freeze", "gpu-1", 3600)],
+    { min: 1, ups: true },
+  ),
 ];

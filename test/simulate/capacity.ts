@@ -35,7 +35,8 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
     const others = otherWakes(sent, cause).filter((one) => {
       const box = world.machine(one.machine);
-      if (neverSchedules && hasServed(one)) return (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
+      // A wake shows nothing about a workload if the pods of another took the machine, or if it failed afterwards.
+      if (neverSchedules && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
     });
     // Several workloads share machines, so each machine is sure to take only one pod.

@@ -98,8 +98,7 @@ export async function keepJudging({ capacity, clock, happenings, observed, over,
     for (const [name, judge] of Object.entries(capacity?.periodic ?? {})) wrong(name, judge(shown));
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries(periodicInvariants))
-      wrong(name, judge(shown, [...down.values()], { world, observed }));
+    for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
   }
   await unfollow();
 }

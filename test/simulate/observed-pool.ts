@@ -11,6 +11,7 @@ export function createObservedPool(observed: () => Pick<Observed, "now" | "wante
   const workloads = new Map<string, FakeWorkload>();
   /** When a sleep shut each machine down, and how often Lightsout had uncordoned it by then. */
   const shutDown = new Map<string, { readonly at: number; readonly uncordons: number }>();
+  const changedAt = new Map<string, number>();
   const shed = new Set<string>();
   let counts: { readonly at: number; readonly name: string; readonly pending: number }[] = [];
   let battery: { readonly from: number; readonly to?: number } | undefined;
@@ -50,8 +51,12 @@ export function createObservedPool(observed: () => Pick<Observed, "now" | "wante
     deploy(name: string, workload: FakeWorkload): void {
       look();
       workloads.set(name, workload);
+      changedAt.set(name, now());
       world().workloads.set(name, workload);
     },
+    /** Whether no other workload has had pods since then. */
+    wasAlone: (name: string, since: number): boolean =>
+      workloads.entries().every(([other, { replicas }]) => other === name || (replicas === 0 && (changedAt.get(other) ?? 0) < since)),
     /** The most pods of each workload that were pending in the last minutes. */
     pendingLately: (): ReadonlyMap<string, number> =>
       new Map(counts.toSorted((a, b) => a.pending - b.pending).map(({ name, pending }) => [name, pending])),
@@ -63,6 +68,8 @@ export function createObservedPool(observed: () => Pick<Observed, "now" | "wante
     /** For how long the site has been on battery; 0 on mains. */
     batteryMs: (): number => (battery && battery.to === undefined ? now() - battery.from : 0),
     wasOnBattery,
+    /** The machines that were shut down for the battery, and not switched on since. */
+    shed: shed as ReadonlySet<string>,
     /** Whether the machine was shut down for the battery, and mains has not been back for long. */
     isShed: (machine: string): boolean => shed.has(machine) && wasOnBattery(15 * 60_000),
   };

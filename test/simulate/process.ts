@@ -14,8 +14,6 @@ import { startWatchers } from "#config/watchers.ts";
 import type { Accepted, EventStore, FunctionSpec, Guard, RuntimeLog, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
-import { planWakes } from "#functions/scaling/up.ts";
-import { whyPod } from "#functions/scaling/why-pod.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
 import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
 
@@ -192,11 +190,7 @@ export async function startProcess(options: {
     return {
       worker,
       submit: (type, data, id) => submit(alice, { type, data, id, source: "people" }),
-      async whyPod(name) {
-        const fleet = await ports.capacity.fleet();
-        const pod = fleet.load?.pending.find((one) => one.name === name);
-        return fleet.load && pod && whyPod(pod, fleet, fleet.load, planWakes(fleet, fleet.load, ports));
-      },
+      whyPod: (pod) => operator.whyPod(pod),
       async close() {
         for (const stop of stops) await stop();
       },

@@ -49,7 +49,8 @@ export async function settle(scene: Scene, story: Story, pass: (ms: number) => P
   if (left.length > 0) return `after half a day of people's best efforts: ${left.join("; ")}`;
   if (!(await pass(2 * hourMs))) return undefined;
   let after = await remainingProblems(scene);
-  // A machine may just be waking or falling asleep.
+  // A machine may just be waking or falling asleep, and its wake may ask about what happened to it earlier.
+  for (const run of await scene.unfinished()) if (run.function === "wake" && run.status === "asking") await answer(scene, run, true);
   if (after.length > 0 && poolIn(world).length > 0 && (await pass(15 * minuteMs))) {
     const still = await remainingProblems(scene);
     after = after.filter((problem) => still.includes(problem));

@@ -20,6 +20,8 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
   let excusedAt = new Map<string, number>();
   const hasRun = (name: string, is: (run: SeenRun) => boolean) => observed.runs.values().some((run) => run.machine === name && is(run));
   const isBusy = (name: string) => hasRun(name, ({ ended }) => ended === undefined);
+  const awaitsItsTurn = (name: string) =>
+    pool.shed.has(name) && pool.batteryMs() === 0 && (observed.frozen ?? observed.stopped) === undefined;
   const wasSilent = (name: string) =>
     happenings.some(
       ({ at, lasts, machine, what }) =>
@@ -57,7 +59,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     const { neverSchedules } = pool.workloads.get(workload) ?? {};
     const unless = (isTrue: boolean | undefined) => (isTrue ? undefined : answer);
     const wakes = [...observed.runs.values()].filter(({ planned }) => planned?.includes(workload));
-    if (reason === "waking") return unless(machine !== undefined && isBusy(machine));
+    if (reason === "waking") return unless(machine !== undefined && (isBusy(machine) || awaitsItsTurn(machine)));
     if (reason === "has-room") return unless(neverSchedules && machine !== undefined && takesPods(world.machine(machine)));
     if (reason === "stopped") return unless(answer.includes("the scheduler") ? neverSchedules : wakes.filter(({ ok }) => !ok).length >= 2);
     for (const { name } of sleepers) {
