@@ -1,7 +1,7 @@
 import { byPlace, type Found, patienceMs } from "#events";
 import type { Ports } from "../define.ts";
 import { whyNot } from "../rules/fit.ts";
-import { type Fleet, isAwake, isSwitchedOn, whyNotWoken } from "./fleet.ts";
+import { type Fleet, isAwake, whyNotWoken } from "./fleet.ts";
 import { isRecent, wornBy } from "./records.ts";
 import { heldCauses, wattsBudgetOf } from "./up.ts";
 
@@ -32,14 +32,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
   });
   const all = [...members.values()];
   const placeOf = (name: string) => members.get(name)?.machine;
-  const on = all.filter(
-    (one) =>
-      one.state === "asleep" &&
-      !one.run &&
-      !one.entry.quarantine &&
-      one.power?.state === "on" &&
-      (isSwitchedOn(one) || !one.learned.sleep?.off),
-  );
+  const on = all.filter((one) => one.state === "asleep" && !one.run && !one.entry.quarantine && one.power?.state === "on");
   const switchedOn = byPlace(
     "sleeper-on",
     "pdu:",

@@ -5,6 +5,7 @@ import {
   endAsleep,
   type LedgerEntry,
   milliseconds,
+  noteSeenOff,
   RefusedError,
   type RuntimeContext,
   replaceDesired,
@@ -113,8 +114,12 @@ export function createCapacity(
         await records.learn(machine, (now) => (now.sleep?.run === sleep.run && !now.sleep.off ? { sleep: undefined } : {}));
       throw ended;
     },
-    noteOff: (machine, log) =>
-      records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep }, keptAwake: undefined } : {})),
+    async noteOff(machine, log) {
+      await noteSeenOff(store, machine, since());
+      await records.learn(machine, ({ sleep }) =>
+        sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep }, keptAwake: undefined } : {},
+      );
+    },
     excuse: (machine, happened) =>
       records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},

@@ -5,7 +5,6 @@ import {
   covers,
   createPause,
   createRuns,
-  createSettings,
   type Drill,
   encodeToken,
   type LedgerEntry,
@@ -15,12 +14,12 @@ import {
   powerKey,
   type RunSummary,
   type RuntimeContext,
+  settingsOf,
   sleepRequested,
   type Watts,
   wakeRequested,
   wattsKey,
 } from "#events";
-import { trustNow } from "../guards/trust.ts";
 import type { Policy, Scale } from "../policy.ts";
 import { leftAlone } from "../restrictions.ts";
 import { annotationText } from "../rules/holds.ts";
@@ -104,7 +103,7 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     createRuns(store).open(),
     onBattery(ports.supplies, store),
   ]);
-  const [now, load, settings] = [clock.now(), ports.scheduling.seen(), createSettings(store)];
+  const [now, load] = [clock.now(), ports.scheduling.seen()];
   const { freeze, holds } = activeSettings(set, now);
   const stop = stopFile();
   const frozen = stop === undefined ? freeze && `frozen by ${freeze.by}: ${freeze.reason}` : `the STOP file ${stop} exists`;
@@ -120,14 +119,13 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
   const members = new Map<string, Member>();
   const pause = createPause();
   for (const machine of inventory.machines()) {
+    if (members.size % 256 === 255) await pause();
     const { name } = machine;
     const scale = policy.scale.get(machine.pool);
     const entry = ledger.get(encodeToken(name))?.value ?? { machine: name };
     const learned = (records.get(learnedKey(name))?.value ?? { machine: name }) as Learned;
-    const [drill, nodeHold, trust] =
-      scale || entry.asleep
-        ? await Promise.all([settings.drill(name), settings.nodeHold(name), trustNow(name, settings, inventory, undefined), pause()])
-        : [];
+    const own = scale || entry.asleep ? settingsOf(machine, set) : undefined;
+    const { drill, nodeHold, trust = machine.trust } = own ?? {};
     const hold = holds.find((one) => covers(one, machine));
     const run = runs.get(name)?.find(isWake) ?? runs.get(name)?.[0];
     const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
@@ -135,7 +133,8 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;
     const battery = entry.want === "off" ? batteryOf(name) : undefined;
     // With mains, what a battery has switched off comes back by itself.
-    const comesBack = entry.shed && battery === undefined && !hold && !entry.quarantine && !waitsForPerson(run);
+    const isHeldBack = frozen !== undefined || hold !== undefined || (run?.guard !== undefined && run.guard !== "freeze");
+    const comesBack = entry.shed && battery === undefined && !isHeldBack && !entry.quarantine && !waitsForPerson(run);
     const power = seen.get(powerKey(name))?.value;
     members.set(name, {
       ...{ name, machine, scale, learned, drill, bootMs, ...facts },
@@ -143,7 +142,7 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
       power,
       watts: records.get(wattsKey(name))?.value as Watts | undefined,
       restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,
-      observed: trust?.set === "observe",
+      observed: own !== undefined && trust === "observe",
     });
   }
   const byPool = Map.groupBy(members.values(), ({ machine }) => machine.pool);

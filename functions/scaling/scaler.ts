@@ -21,9 +21,8 @@ import { planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;
 
-/** The time between two rounds if nothing changes: while machines are wanted, and otherwise. */
+/** The time between two rounds if nothing changes while machines are wanted. */
 const busyMs = 10_000;
-const quietMs = 60_000;
 /** The shortest pause after a round, because many changes come at once. */
 const gatherMs = 100;
 /** The same event is not published again for this long, so that its run has time to begin. */
@@ -36,8 +35,10 @@ const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
  * Watches pods and Nodes, and publishes `scale-up-requested` when machines are needed and `sleep-requested` when one is idle. Every worker
  * watches, because any of them may plan. Only the one whose lease comes first publishes. Nothing is watched unless a pool scales or a
  * machine has not served since it fell asleep.
+ *
+ * @param quietMs the time between two rounds if nothing changes and no machine is wanted
  */
-export async function startScaler(runtime: RuntimeContext, ports: Scaling): Promise<Stop | undefined> {
+export async function startScaler(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Stop | undefined> {
   const { clock, log, picture, store } = runtime;
   const anySleeps = async () =>
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
@@ -56,7 +57,7 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling): Prom
     if (!fleet?.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;
     lastAt = clock.mono();
     if (!fleet?.load) return ports.scheduling.seen()?.pending.length ? busyMs : quietMs;
-    round ??= createRound(runtime, ports);
+    round ??= createRound(runtime, ports, quietMs);
     const nextMs = await round(fleet, fleet.load);
     trouble = undefined;
     return nextMs;
@@ -84,12 +85,14 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling): Prom
 }
 
 /** Returns the work of one round, which returns how soon the next one is due. */
-function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports: Scaling) {
+function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports: Scaling, quietMs: number) {
   const records = createScaleRecords(store);
   const keepDemands = createDemandKeeper(records, clock, ports.scheduling);
   const judgeIdle = createIdleJudge(ports, clock, ports.capacity.needsDrills);
   const templates = createAges<Template | undefined>(clock);
   const remembered = new WeakSet<Template>();
+  /** The sleeps whose labels and taints were given back to a machine that started although it is meant to be off. */
+  const restored = new Set<string>();
   const published = new Map<string, number>();
   const once = async (what: string, publish: (about: { id: string; source: string }) => Promise<unknown>) => {
     for (const [earlier, at] of published) if (clock.mono() - at >= againMs) published.delete(earlier);
@@ -105,6 +108,11 @@ function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports:
       await records.learn(name, ({ sleep }) => (sleep && sleep.run === learned.sleep?.run ? { sleep: { ...sleep, disturbed } } : {}));
     }
     if (learned.sleep && entry.want !== "off" && node?.ready && !run) await ports.capacity.adopt(name);
+    const isStray = entry.want === "off" && !entry.asleep && node?.ready && !run && isSwitchedOn(member);
+    if (isStray && learned.sleep && !restored.has(learned.sleep.run)) {
+      await ports.scheduling.restoreNode(name, learned.sleep.node);
+      restored.add(learned.sleep.run);
+    }
     if (state === "serving" && node && !remembered.has(node.template) && (!learned.template || steadyFor >= steadyMs)) {
       await records.learn(name, (stored) => withTemplate(stored, node.template, now));
       remembered.add(node.template);

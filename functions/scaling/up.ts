@@ -175,13 +175,14 @@ const isKnownOff = (member: Member): boolean =>
   member.state === "asleep" && member.learned.sleep?.off !== undefined && !isSwitchedOn(member);
 
 /** The room that a machine has, or will have when it serves. */
-export function asHost({ learned, name, node, state }: Member): Host[] {
+export function asHost({ entry, learned, name, node, state }: Member): Host[] {
   if (node && (state === "serving" || state === "leaving")) return [{ machine: name, ...node }];
   const template = learned.template ?? node?.template;
-  return template ? [{ machine: name, template, free: node?.pods.length ? node.free : template.room }] : [];
+  // A restored Node offers nothing until its kubelet reports, and a pod that names the Node may be there before that.
+  return template ? [{ machine: name, template, free: node?.pods.length && !entry.asleep ? node.free : template.room }] : [];
 }
 
-/** A machine as the placement compares it; nothing if its template is unknown. */
+/** What a sleeper offers and costs; nothing if it has no template. */
 export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
   template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
 

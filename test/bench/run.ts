@@ -2,6 +2,7 @@ import { fleet, workers } from "./fleet.ts";
 import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
 import { plan } from "./plan.ts";
+import { quietDay } from "./quiet-day.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
 import { sweep } from "./sweep.ts";
@@ -12,6 +13,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   latency,
   netboot,
   plan,
+  "quiet-day": quietDay,
   runs,
   "slow-readers": slowReaders,
   sweep,

@@ -25,7 +25,7 @@ const shownFacts = new Set<Fact["is"]>([
   "judged",
 ]);
 
-const mostRepeats = 3;
+const mostRepeats = 30;
 
 export function createStory(now: () => number): Story {
   const lines: string[] = [];
@@ -46,6 +46,12 @@ export function createStory(now: () => number): Story {
     note: (process, level, message) => tell(process, `(${level}) ${message}`),
     lines: () => lines,
   };
+}
+
+/** Formats a duration for people. */
+export function ago(ms: number): string {
+  if (ms < 2 * 60_000) return `${Math.round(ms / 1000)} s`;
+  return ms < 3 * 3_600_000 ? `${Math.round(ms / 60_000)} minutes` : `${Math.round(ms / 3_600_000)} hours`;
 }
 
 /** Day and time of day. */
