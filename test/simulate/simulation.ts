@@ -1,25 +1,18 @@
 import { rmSync } from "node:fs";
 import { machinesOf } from "#config/machines.ts";
-import {
-  createAttention,
-  createIncidents,
-  createLedger,
-  createMemoryStore,
-  createRuns,
-  createSettings,
-  type EventStore,
-  freezeReleased,
-  type Hold,
-} from "#events";
+import { openSupplies } from "#config/ups.ts";
+import { createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
 import { hardwareOf } from "#functions/drills.ts";
-import { createFakeTime, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
+import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
-import { createVersionJudge, diskInvariants, maintenanceInvariants } from "./agreed.ts";
-import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
+import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
+import { createCapacityJudge } from "./capacity.ts";
 import { type Happening, kindOf } from "./happenings.ts";
-import { type Down, isHandled, periodicInvariants, requestInvariants } from "./invariants.ts";
+import { requestInvariants } from "./invariants.ts";
+import { keepJudging } from "./judging.ts";
 import { prepareMaintenance } from "./maintenance.ts";
 import { createObserved, type Observed } from "./observed.ts";
+import { type Capacity, preparePool } from "./pool.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
@@ -35,6 +28,8 @@ export interface History {
   readonly happenings: readonly Happening[];
   /** The site has replicated storage, second disks and a snapshot, for rebuilds, installs, restores and upgrades. */
   readonly maintenance?: boolean;
+  /** The site also has a pool of GPU machines that scales, and a limit of watts. */
+  readonly capacity?: Capacity;
   /** How often its processes look at the site. Default `quick`. */
   readonly pace?: keyof typeof paces;
 }
@@ -62,10 +57,6 @@ export interface SimulationOptions {
   readonly only?: string;
 }
 
-const judgeMs = 60_000;
-/** Only every fifth check reads the store. That is enough, because the time limits of the invariants are longer. */
-const checksPerStoreRead = 5;
-
 /**
  * Runs the whole program through a history and checks the invariants throughout. Afterwards it repairs all faults and waits until the site
  * has settled. The same history always gives the same result.
@@ -86,7 +77,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
-  const config = configOf(history.machines);
+  const config = configOf(history);
   const over = new AbortController();
   const story = createStory(() => clock.mono());
   const violations: Violation[] = [];
@@ -97,15 +88,17 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     if (only !== undefined) over.abort();
   };
 
+  const ups = history.capacity?.ups ? createFakeUps() : undefined;
   const observed: Observed = createObserved(
     () => clock.mono(),
     () => world,
+    ups,
   );
   const world: FakeWorld = createFakeWorld(clock, {
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
       const sent = observed.reached(request);
-      for (const [name, judge] of Object.entries({ ...requestInvariants, ...maintenanceInvariants }))
+      for (const [name, judge] of Object.entries({ ...requestInvariants, ...maintenanceInvariants, ...capacity?.ofRequests }))
         wrong(name, judge(sent, { world, observed }));
     },
     onWritten(written) {
@@ -113,6 +106,9 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     },
   });
   if (history.maintenance) await prepareMaintenance(world);
+  if (history.capacity) preparePool(world);
+  const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
+  const supplies = ups ? (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })) : [];
   const pace = paces[history.pace ?? "quick"];
   world.api.watchMs = pace.lookMs.nodes;
   await passDrills(world, store, clock, config);
@@ -121,8 +117,8 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   let changes = 0;
   const start = async (name: string) => {
     const process = await startProcess({
-      ...{ name, config: configOf(history.machines, changes), store, time, pace, sabotage },
-      ports: world.ports,
+      ...{ name, config: configOf(history, changes), store, time, pace, sabotage },
+      ports: { ...world.ports, supplies },
       // Each process gets a slightly different wall clock.
       wallOffsetMs: processes.length * 700,
       log: {
@@ -182,7 +178,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     start: () => void start(`lightsout-${++started}`),
     reload(process) {
       changes += 1;
-      void process.reload(configOf(history.machines, changes));
+      void process.reload(configOf(history, changes));
     },
     later: (seconds, work) => void clock.sleep(seconds * 1000, over.signal).then(work, () => undefined),
     send(type, data, { id = `said-${++requests}`, external } = {}) {
@@ -194,7 +190,17 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
-  const judging = keepJudging({ clock, store, world, observed, processes, over: over.signal, wrong });
+  const judging = keepJudging({
+    happenings: history.happenings,
+    capacity,
+    clock,
+    store,
+    world,
+    observed,
+    processes,
+    over: over.signal,
+    wrong,
+  });
   /** Advances the time. Returns false if the history has ended. */
   const pass = (ms: number) =>
     clock.sleep(ms, over.signal).then(
@@ -224,83 +230,7 @@ async function passDrills(world: FakeWorld, store: EventStore, clock: FakeClock,
   for (const { bmc, name, gpus } of inventory.machines()) {
     if (!bmc) continue;
     const hardware = await hardwareOf(name, { inventory, power: world.ports.power });
-    await settings.setDrill(name, { at: new Date(clock.now()).toISOString(), run: "before", offMs: 5000, bootMs: 40_000, gpus, hardware });
+    const bootMs = world.machine(name).host.bootMs + 10_000;
+    await settings.setDrill(name, { at: new Date(clock.now()).toISOString(), run: "before", offMs: 5000, bootMs, gpus, hardware });
   }
-}
-
-interface Judging {
-  readonly clock: FakeClock;
-  readonly store: EventStore;
-  readonly world: FakeWorld;
-  readonly observed: Observed;
-  readonly processes: readonly Process[];
-  readonly over: AbortSignal;
-  readonly wrong: (invariant: string, what: string | undefined) => void;
-}
-
-/** Checks the world every minute, and what Lightsout shows every five minutes. */
-async function keepJudging({ clock, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
-  const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
-  const attention = createAttention(store, clock);
-  const judgeList = createListJudge();
-  const judgeVersions = createVersionJudge();
-  let attendedSince = 0;
-  const down = new Map<string, Down>();
-  const foundOff = new Map<string, number>();
-  const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
-    const { type, subject } = data as { type: string; subject: string };
-    if (type !== "machine-found-off") return;
-    const before = foundOff.get(subject);
-    if (before !== undefined && before > (observed.lastFaultAt.get(subject) ?? 0))
-      wrong("news is told once", `${subject} is told to be off a second time`);
-    foundOff.set(subject, clock.mono());
-  });
-  for (let look = 0; !over.aborted; look += 1) {
-    await clock.sleep(judgeMs, over).catch(() => undefined);
-    const now = clock.mono();
-    const unattended = !processes.some(({ state }) => state === "up");
-    if (unattended) attendedSince = now;
-    const isSeen = world.api.reachable && !unattended;
-    for (const { bmc, facts, lastUp, name, up } of world.machines()) {
-      const known = down.get(name);
-      // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
-      if (known && isSeen && (up() || lastUp() > Math.max(known.since, known.unseenAt))) down.delete(name);
-      if (up()) {
-        if (known && down.has(name)) down.set(name, { ...known, unseenAt: now });
-        continue;
-      }
-      const before = down.get(name) ?? { machine: name, since: now, excusedAt: now, unseenAt: now, listedAt: 0, handledAt: 0 };
-      const forbidden =
-        observed.frozen !== undefined ||
-        observed.stopped !== undefined ||
-        observed.holds.has(name) ||
-        observed.retired.has(name) ||
-        observed.endedBy.has(name) ||
-        observed.wanted.get(name)?.is === "off";
-      down.set(name, {
-        ...before,
-        excusedAt: unattended || forbidden || bmc.silent || !facts.bmc ? now : before.excusedAt,
-        unseenAt: isSeen ? before.unseenAt : now,
-      });
-    }
-    if (look % checksPerStoreRead !== 0) continue;
-    const shown: Shown = {
-      runs: await allRuns(),
-      ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
-      incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
-      holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),
-      freeze: await settings.freeze(),
-      attention: await attention.all(),
-      begunAt: clock.now() - now,
-      attendedSince,
-    };
-    for (const [machine, one] of down) {
-      const isListed = askedAbout(machine, shown, one.since) !== undefined;
-      down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
-    }
-    wrong("no version goes backwards", judgeVersions({ world, observed }));
-    wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
-    for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
-  }
-  await unfollow();
 }

@@ -188,3 +188,12 @@ test("a long sleeper is aired for an hour, but not in quiet hours", async () => 
   await site.clock.sleep(20 * minutes);
   expect([site.on(), site.wakes()]).toEqual([[], 1]);
 });
+
+test("a person's wake does not wait for the turns of planned ones", async () => {
+  const site = await startAsleep({ machines: alike(6) });
+  site.world.workloads.set("train", { replicas: 5, gpus: 1 });
+  await site.until("the first is on", () => site.wakes() === 1);
+  await site.say("wake-requested", { machine: "gpu-6" });
+  await site.clock.sleep(15_000);
+  expect(site.on()).toContain("gpu-6");
+});
