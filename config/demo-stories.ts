@@ -3,8 +3,8 @@ import { type Entry, type RunSummary, readJournal } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
 import type { Lab } from "./lab.ts";
 
-/** A story that `lightsout demo` can run by name. Without a name, the demo recovers a machine that hangs. */
-export type Story = NonNullable<DemoAsked["story"]>;
+/** A story of `lightsout demo` that is one run, which a person requests. */
+export type Story = Exclude<DemoAsked["story"], "scale" | undefined>;
 
 /** The result of a story. Milliseconds are in the lab's time. */
 export interface StoryResult {

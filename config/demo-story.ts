@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
+import { playScale, type ScaleResult, scalingRack } from "./demo-scale.ts";
 import { blank, followed, playStory, type StoryResult } from "./demo-stories.ts";
 import { type Lab, startLab } from "./lab.ts";
 import { printAddress, stopSignal } from "./serve.ts";
@@ -63,7 +64,7 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
  * stopped, and commands reach it as they reach a Lightsout that serves. Returns the exit code.
  */
 export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: string) => void; listen?: string | undefined }) {
-  const { json, listen = "127.0.0.1:7480", log, once, out, rollback = false, store, story } = options;
+  const { fault, json, listen = "127.0.0.1:7480", log, once, out, store, story } = options;
   const say = (line: string) => {
     if (!json) out(line);
   };
@@ -71,14 +72,19 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   const lab = await startLab({
     log,
     ...(story === "bootstrap" && { machines: blank }),
+...(story === "scale" && scalingRack),
     ...(store !== undefined && { store }),
     ...(stopping && { listen, stopFile: resolve("STOP") }),
   });
-  const play = async (): Promise<number> => {
-    if (story !== "bootstrap") await healthy(lab);
-    const result = story ? await playStory(story, lab, { say, rollback }) : await recoverOne(lab, say);
-    out(json ? JSON.stringify(result) : "story" in result ? storyLine(result) : recoveryLine(result));
+  const end = <Result extends { readonly ok: boolean }>(result: Result, line: (result: Result) => string) => {
+    out(json ? JSON.stringify(result) : line(result));
     return result.ok ? 0 : 1;
+  };
+  const play = async (): Promise<number> => {
+    if (story === "scale") return end(await playScale(lab, { say, bootFails: fault === "boot" }), scaleLine);
+    if (story !== "bootstrap") await healthy(lab);
+    if (story) return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
+    return end(await recoverOne(lab, say), recoveryLine);
   };
   try {
     say("A rack of simulated machines runs; BMCs, Talos, kubelets and the Kubernetes API speak their real protocols on loopback");
@@ -86,7 +92,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     if (existsSync("lightsout.yaml")) say("The lightsout.yaml here is not used. To serve it: lightsout serve");
     printAddress(lab.lightsout, out);
     const played = play().then(() => {
-      for (const line of next()) out(line);
+      for (const line of next(story)) out(line);
     });
     await Promise.race([played.then(() => stopping), stopping]);
     out("stopping");
@@ -97,16 +103,12 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
 }
 
 /** What to type next. After a start with npm there may be no `lightsout` on the path, but npx finds it in the same folder. */
-function next(): string[] {
+function next(story: DemoAsked["story"]): string[] {
   const [where, command] = process.env.npm_command
     ? ["another terminal in this folder", "npx lightsout"]
     : ["another terminal", "lightsout"];
-  return [
-    `It keeps running until you press Ctrl+C. In ${where}, try:`,
-    `  ${command} machines`,
-    `  ${command} why ${machine}`,
-    `  ${command} power cycle worker-01 --plan`,
-  ];
+  const tries = story === "scale" ? ["capacity", "scale pool gpu +1", `why ${machine}`] : ["machines", `why ${machine}`, "power cycle worker-01 --plan"];
+  return [`It keeps running until you press Ctrl+C. In ${where}, try:`, ...tries.map((one) => `  ${command} ${one}`)];
 }
 
 const took = ({ hardwareMs, wasteMs }: Pick<DemoResult, "hardwareMs" | "wasteMs">) =>
@@ -115,6 +117,13 @@ const took = ({ hardwareMs, wasteMs }: Pick<DemoResult, "hardwareMs" | "wasteMs"
 function recoveryLine(result: DemoResult): string {
   if (!result.ok) return `${machine} is not back: ${JSON.stringify(result)}`;
   return `${machine} is back: off once, on once, new boot id, Ready, ${result.proof.gpus.length} GPUs. ${took(result)}`;
+}
+
+function scaleLine(result: ScaleResult): string {
+  if (!result.ok) return `scale: not as expected: ${JSON.stringify(result)}`;
+  const failed = result.proof.quarantined.map((name) => `${name} did not boot, and is left on in quarantine. `).join("");
+  const { after, idle } = result.watts;
+  return `scale: done. ${failed}${result.machine} woke, ran the pod and sleeps again: ${after} W instead of ${idle} W. ${took(result)}`;
 }
 
 function storyLine(result: StoryResult): string {

@@ -2,13 +2,19 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nvidiaModules } from "#adapters/machineconfig/mod.ts";
-import type { RuntimeLog } from "#events";
+import type { Clock, RuntimeLog } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
+import { type AdjustableClock, adjustableClock } from "#test/lab/adjustable-clock.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
 import { compose, type Lightsout } from "./compose.ts";
 import { parseConfig } from "./load.ts";
 
+/** How much faster than real time the lab runs by default. */
+export const labSpeed = 20;
+
 /** Lightsout with a simulated rack of its own. */
 export interface Lab {
+  readonly clock: AdjustableClock;
   readonly rack: Rack;
   readonly lightsout: Lightsout;
   close(): Promise<void>;
@@ -48,6 +54,9 @@ function declared(rack: Rack, folder: string) {
  * @param scale how much faster than real time the machines and the runtime run; default 20
  * @param stopFile default: a file in the lab's temporary folder
  * @param machines default: the seven machines, all installed
+ * @param more further keys of `lightsout.yaml`
+ * @param cluster starts another cluster for the rack, and returns its kubeconfig
+ * @param time what `scale` multiplies; default: real time without the stalls of this process
  */
 export async function startLab(options: {
   log: RuntimeLog;
@@ -56,22 +65,26 @@ export async function startLab(options: {
   scale?: number;
   stopFile?: string;
   machines?: readonly RackMachine[];
+  more?: Readonly<Record<string, unknown>>;
+  cluster?: (rack: Rack) => Promise<string>;
+  time?: Clock;
 }): Promise<Lab> {
-  const { log, store = "embedded", listen = "127.0.0.1:0", scale = 20, stopFile = "./STOP" } = options;
+  const { log, store = "embedded", listen = "127.0.0.1:0", scale = labSpeed, stopFile = "./STOP" } = options;
   const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
-  const rack = await createRack({ scale, ...(options.machines && { machines: options.machines }) });
+  const clock = adjustableClock(options.time ?? steadyClock(1), scale);
+  const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
   const written = store === "embedded" ? `{ embedded: { path: ${join(folder, "lab.db")} } }` : store;
   try {
     const moreOf = ({ gpus = 0, name }: RackMachine) => ({
       talos: { ...rack.declared(name), ...(gpus > 0 && { modules: nvidiaModules }) },
     });
-    const yaml = rack.yaml({ store: written, listen, more: { ...declared(rack, folder), stopFile }, moreOf });
+    const yaml = rack.yaml({ store: written, listen, more: { ...declared(rack, folder), stopFile, ...options.more }, moreOf });
     const config = parseConfig(yaml, { file: "the lab's configuration", folder, env: rack.env });
     const lightsout = await compose(config, {
       log,
-      clock: rack.clock,
+      clock,
       osAddress: rack.osAddress,
-      kubeconfigText: rack.kubeconfig,
+      kubeconfigText: (await options.cluster?.(rack)) ?? rack.kubeconfig,
     });
     rack.bootFrom(lightsout.bootUrl);
     const close = async () => {
@@ -79,7 +92,7 @@ export async function startLab(options: {
       await rack.close();
       rmSync(folder, { recursive: true, force: true });
     };
-    return { rack, lightsout, close };
+    return { clock, rack, lightsout, close };
   } catch (error) {
     await rack.close();
     rmSync(folder, { recursive: true, force: true });

@@ -5,6 +5,7 @@ import { plan } from "./plan.ts";
 import { runs } from "./runs.ts";
 import { slowReaders } from "./slow-readers.ts";
 import { sweep } from "./sweep.ts";
+import { wake } from "./wake.ts";
 
 /** `npm run bench -- <name>`: figures side by side in one run, ending with one JSON line whose `ratios` hold them. */
 const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, number>>>>> = {
@@ -15,6 +16,7 @@ const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, num
   runs,
   "slow-readers": slowReaders,
   sweep,
+  wake,
   workers,
 };
 

@@ -118,6 +118,9 @@ export async function startKubernetes(machines: readonly StandIn[]): Promise<Kub
     start(join(programs, "kube-scheduler"), common);
     start(join(programs, "kube-controller-manager"), {
       ...common,
+      // A Node without a status turns Unknown after a second instead of a minute.
+      "node-startup-grace-period": "1s",
+      "node-monitor-period": "1s",
       "allocate-node-cidrs": true,
       "cluster-cidr": "10.244.0.0/16",
       "flex-volume-plugin-dir": join(folder, "plugins"),

@@ -216,17 +216,19 @@ describe("hooks", () => {
     await run("demo");
     await run("demo", "--once");
     await run("demo", "upgrade", "--fault", "rollback");
+await run("demo", "scale", "--fault", "boot");
     expect(given).toEqual([
       { json: true, once: true, store: "nats://x" },
       { json: false, once: false },
       { json: false, once: true },
-      { json: false, once: true, story: "upgrade", rollback: true },
+      { json: false, once: true, story: "upgrade", fault: "rollback" },
+{ json: false, once: false, story: "scale", fault: "boot" },
     ]);
   });
 
   it("a fault for the upgrade is refused for other stories", async () => {
     const { run } = await createRig({ hooks: { demo: async () => 0 } });
-    for (const story of [[], ["rebuild"]]) {
+    for (const story of [[], ["rebuild"], ["scale"]]) {
       const { exit, err } = await run("demo", ...story, "--fault", "rollback");
       expect([exit, err]).toEqual([2, expect.stringContaining("lightsout demo upgrade --fault rollback")]);
     }
