@@ -24,7 +24,7 @@ export const clusterless: Cluster = {
   report: async () => undefined,
   settle: noCluster,
   writersOf: async () => [],
-  spareCapacity: async () => ({ fits: false, why: "no cluster is configured" }),
+  load: () => noCluster("cluster"),
   servingRequests: async () => [],
   approveServing: ({ name }) => noCluster(name),
   apply: () => noCluster("cluster"),

@@ -72,7 +72,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   const lab = await startLab({
     log,
     ...(story === "bootstrap" && { machines: blank }),
-...(story === "scale" && scalingRack),
+    ...(story === "scale" && scalingRack),
     ...(store !== undefined && { store }),
     ...(stopping && { listen, stopFile: resolve("STOP") }),
   });
@@ -107,7 +107,10 @@ function next(story: DemoAsked["story"]): string[] {
   const [where, command] = process.env.npm_command
     ? ["another terminal in this folder", "npx lightsout"]
     : ["another terminal", "lightsout"];
-  const tries = story === "scale" ? ["capacity", "scale pool gpu +1", `why ${machine}`] : ["machines", `why ${machine}`, "power cycle worker-01 --plan"];
+  const tries =
+    story === "scale"
+      ? ["capacity", "scale pool gpu +1", `why ${machine}`]
+      : ["machines", `why ${machine}`, "power cycle worker-01 --plan"];
   return [`It keeps running until you press Ctrl+C. In ${where}, try:`, ...tries.map((one) => `  ${command} ${one}`)];
 }
 

@@ -1,4 +1,5 @@
 import type { Claim, LedgerEntry, Permit } from "#events";
+import type { Load } from "../scheduling/port.ts";
 
 /**
  * The cluster that the machines belong to. Machines are named as in the inventory; the adapter maps them to Node names. Failures are
@@ -47,8 +48,8 @@ export interface Cluster {
   settle(machine: string, settings: NodeSettings, signal?: AbortSignal): Promise<readonly string[]>;
   /** Who else writes the labels or the taints of the machine's Node, by the names of the field managers. */
   writersOf(machine: string, what: "labels" | "taints", signal?: AbortSignal): Promise<readonly string[]>;
-  /** Whether the machine's pods would fit on the other schedulable Nodes, by their requests, selectors and taints. */
-  spareCapacity(machine: string, signal?: AbortSignal): Promise<{ readonly fits: boolean; readonly why: string }>;
+  /** Reads once what each Node offers and runs, with all its taints. Without volumes and DRA devices. */
+  load(signal?: AbortSignal): Promise<Load>;
   /** Undecided requests for kubelet serving certificates, from any requester. */
   servingRequests(signal?: AbortSignal): Promise<readonly ServingRequest[]>;
   /** Approves exactly this request (with unchanged uid and content); `gone` when it was decided or replaced in the meantime. */

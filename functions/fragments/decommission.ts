@@ -1,6 +1,7 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import { type Act, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { spareCapacity } from "../rules/spare-capacity.ts";
 import { onlyIf } from "./agreed.ts";
 import { disarmEarlier } from "./arm.ts";
 import { demandAgreed } from "./disks.ts";
@@ -27,7 +28,9 @@ export async function demandSpare(machine: string, { serves, answers }: Found, s
   // If the machine is already away, storage loses nothing more.
   if (serves || answers) await step.read("storage can do without it", (signal) => healthyStorage(machine, ports, signal));
   if (!serves) return;
-  const room = await step.read("find room for its pods", async (signal) => ({ ...(await ports.cluster.spareCapacity(machine, signal)) }));
+  const room = await step.read("find room for its pods", async (signal) =>
+    spareCapacity(await ports.cluster.load(signal), ports.inventory.machine(machine).node),
+  );
   if (room.fits) return;
   const ask = `The pods of ${machine} do not fit on other Nodes: ${room.why}. Stop them and continue?`;
   await step.approve("go on without room", { ask, plan: { machine, room }, within: "24h" });

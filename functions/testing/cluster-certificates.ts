@@ -13,7 +13,7 @@ export function createFakeCertificates(options: {
   machines: readonly FakeMachine[];
   of: (name: string, operation: string) => FakeMachine;
   clock: Clock;
-}): Pick<Cluster, "settle" | "writersOf" | "spareCapacity" | "servingRequests" | "approveServing" | "apply" | "version" | "components"> {
+}): Pick<Cluster, "settle" | "writersOf" | "load" | "servingRequests" | "approveServing" | "apply" | "version" | "components"> {
   const { api, machines, of, clock } = options;
   const anywhere = (operation: string) => of(machines[0]?.name ?? "", operation);
 
@@ -32,9 +32,9 @@ export function createFakeCertificates(options: {
       Object.assign(node.taints, taints);
       return changed;
     },
-    async spareCapacity(name) {
-      of(name, "read room");
-      return api.spareCapacity(name);
+    async load() {
+      anywhere("read room");
+      return api.load;
     },
     async servingRequests() {
       anywhere("read requests");

@@ -257,7 +257,7 @@ function createApi(able: () => boolean): FakeApi {
     needsCni: false,
     hasCni: false,
     applied: [],
-    spareCapacity: () => ({ fits: true, why: "the other machines have room" }),
+    load: { pending: [], nodes: new Map() },
     requests: [],
     approved: [],
   };

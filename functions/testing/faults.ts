@@ -1,5 +1,6 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Activity, BmcIdentity, LogEntry, PowerStatus } from "#adapters/power/port.ts";
+import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
 
 /** The API of the fake cluster. Everything may be changed at any time. */
@@ -17,8 +18,8 @@ export interface FakeApi {
   hasCni: boolean;
   /** The manifests that were applied. */
   readonly applied: string[];
-  /** Whether a machine's pods fit on the other machines. Default: they do. */
-  spareCapacity: (machine: string) => { readonly fits: boolean; readonly why: string };
+  /** What `cluster.load` returns. Default: nothing, so the pods of every machine fit elsewhere. */
+  load: Load;
   /** Pending requests for kubelet serving certificates. `approved` holds the names of the approved ones. */
   requests: ServingRequest[];
   readonly approved: string[];

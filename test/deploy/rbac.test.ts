@@ -100,7 +100,7 @@ test("the account has exactly the permissions that Lightsout uses in a cluster",
   await cluster.untaintOutOfService("w1");
   await cluster.uncordon("w1", by);
   await cluster.settle("w1", { labels: { pool: "gpu" }, taints: {} });
-  await cluster.spareCapacity("w1");
+  await cluster.load();
   await cluster.components("w1");
   expect(await approve()).toBe("approved");
   expect(await createStorage({ readObjects: cluster.readObjects, kind: "auto", clock: systemClock }).health()).toMatchObject({

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { cluster, endOf, rebuilt, wasUntouched } from "./clusters.ts";
 import { type Rig, shows } from "./rig.ts";
+import { gpu, podsOf, shapeOf, sleeperOf } from "./shapes.ts";
 
 /** Asks for it; returns how it ended without anybody having been asked. */
 async function refusal(rig: Rig): Promise<string> {
@@ -131,12 +132,14 @@ test("with trust observe everything is decided and nothing is done", async () =>
 
 test("pods that do not fit on other Nodes are shown to a person, even if the machine is disposable", async () => {
   const rig = await cluster({ worker: { disposable: true } });
-  rig.world.api.spareCapacity = () => ({ fits: false, why: "train-0 wants 8 GPUs, nobody has them" });
+  const { template } = sleeperOf("gpu-02", { [gpu]: 8 });
+  const node = { template, free: template.room, pods: podsOf("train", 1, shapeOf({ [gpu]: 8 })), ready: true, cordoned: false };
+  rig.world.api.load = { pending: [], nodes: new Map([["gpu-02", node]]) };
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   await rig.answer(run, false);
   expect(await endOf(rig, run)).toMatchObject({ status: "denied" });
   expect((await rig.journal(run)).find((entry) => entry.is === "asked")).toMatchObject({
-    ask: "The pods of gpu-02 do not fit on other Nodes: train-0 wants 8 GPUs, nobody has them. Stop them and continue?",
+    ask: "The pods of gpu-02 do not fit on other Nodes: no other node has room for train-0. Stop them and continue?",
   });
   wasUntouched(rig.box);
 });

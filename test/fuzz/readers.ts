@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { readCsr } from "#adapters/cluster/kubernetes/csr.ts";
 import { podRead } from "#adapters/cluster/kubernetes/pods.ts";
-import { capacityElsewhere } from "#adapters/cluster/kubernetes/spare-capacity.ts";
+import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-load.ts";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
 import { readLines } from "#adapters/cluster/kubernetes/watch.ts";
 import { importNightwatch } from "#adapters/inventory/mod.ts";
@@ -24,6 +24,7 @@ import { dell } from "#adapters/power/redfish/vendors.ts";
 import { cephHealth, longhornHealth } from "#adapters/storage/storage.ts";
 import { readMachinesCsv } from "#config/schema/machines-csv.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, systemClock } from "#events";
+import { spareCapacity } from "#functions/rules/spare-capacity.ts";
 import { createRecipe, growth, type Read } from "./growth.ts";
 import type { Dice } from "./mutate.ts";
 import { bodies, readBody } from "./redfish.ts";
@@ -112,6 +113,7 @@ const pod = {
 /** This pod fits on no node, so every node is tried. */
 const stranger = { ...pod, spec: { ...pod.spec, nodeSelector: { pool: "other" } } };
 const nodes = Array.from({ length: 50 }, (_, index) => ({ ...node, metadata: { ...node.metadata, name: `w${index}` } }));
+const roomFor = (pods: readonly unknown[]) => spareCapacity(loadOf([...nodes, { metadata: { name: "own" } }], pods), "own");
 const readObjects = (one: Json) => async () => (Array.isArray(one.items) ? one.items : [one]);
 const volume = {
   metadata: { name: "v" },
@@ -144,8 +146,10 @@ export const readers: readonly Reader[] = [
   }),
   json("a Node", [node], (value) => nodeView(value, value, () => undefined)),
   json("a Pod", [pod], (value) => podRead(value, new Set(["n/c"]))),
-  json("room for a Pod", [pod], (value) => capacityElsewhere(nodes, [value], "own")),
-  text("room for many Pods", (hostile) => capacityElsewhere(nodes, Array(hostile.length).fill(stranger), "own")),
+  json("room for a Pod", [pod], (value) => roomFor([value])),
+  text("room for many Pods", (hostile) =>
+    roomFor(Array.from({ length: hostile.length / 16 }, (_, at) => ({ ...stranger, metadata: { ...pod.metadata, name: `p${at}` } }))),
+  ),
   text("a certificate request", (hostile) => {
     readCsr(hostile);
     readCsr(Buffer.from(hostile).toString("base64"));

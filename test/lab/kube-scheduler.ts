@@ -1,6 +1,8 @@
-import { admits } from "#adapters/cluster/kubernetes/admits.ts";
-import { amounts, minus, requestsOf, within } from "#adapters/cluster/kubernetes/requests.ts";
+import { amounts, requestsOf } from "#adapters/cluster/kubernetes/requests.ts";
+import { nodeFacts, taintsOf } from "#adapters/cluster/kubernetes/scheduling/node.ts";
+import { shapeOf } from "#adapters/cluster/kubernetes/scheduling/shape.ts";
 import type { Clock } from "#events";
+import { whyNot } from "#functions/rules/fit.ts";
 import { kubeTime, readyOf } from "./kube-node.ts";
 import type { SimNode, SimPod } from "./kube-objects.ts";
 import type { KubeStore } from "./kube-store.ts";
@@ -12,12 +14,19 @@ export function schedulePods(store: KubeStore, clock: Clock): void {
   if (waiting.length === 0) return;
   const nodes = (store.list("nodes") as SimNode[]).filter((node) => readyOf(node) === "True" && !node.spec.unschedulable);
   const free = new Map(nodes.map(({ metadata, status }) => [metadata.name, amounts(status.allocatable, 0)]));
-  const take = (node: string, pod: SimPod) => free.set(node, minus(free.get(node) ?? {}, requestsOf(pod)));
+  const take = (node: string, pod: SimPod) => {
+    const taken = requestsOf(pod);
+    free.set(node, Object.fromEntries(Object.entries(free.get(node) ?? {}).map(([key, amount]) => [key, amount - (taken[key] ?? 0)])));
+  };
   for (const pod of pods) if (pod.spec.nodeName) take(pod.spec.nodeName, pod);
   for (const pod of waiting) {
     const gated = (pod.spec.schedulingGates ?? []).length > 0;
-    const requests = requestsOf(pod);
-    const target = gated ? undefined : nodes.find((node) => within(requests, free.get(node.metadata.name) ?? {}) && admits(node, pod));
+    const shape = shapeOf(pod);
+    const fits = (node: SimNode) => {
+      const room = { amounts: free.get(node.metadata.name) ?? {}, devices: [] };
+      return whyNot(shape, { ...nodeFacts(node, taintsOf).offer, room }, room, () => false) === undefined;
+    };
+    const target = gated ? undefined : nodes.find(fits);
     const reason = gated ? "SchedulingGated" : "Unschedulable";
     if (target) {
       take(target.metadata.name, pod);

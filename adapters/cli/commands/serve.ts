@@ -29,14 +29,22 @@ export function demoCommand(program: Command, shell: Shell): void {
   program
     .command("demo")
     .description("start the lab: simulated machines, one of which is lost and recovered; it keeps running so that you can look around")
-    .addArgument(new Argument("[story]", "show this instead, then exit; scale keeps running").choices(["upgrade", "rebuild", "bootstrap", "scale"]))
+    .addArgument(
+      new Argument("[story]", "show this instead, then exit; scale keeps running").choices(["upgrade", "rebuild", "bootstrap", "scale"]),
+    )
     .option("--once", "exit when the story has ended; --json does the same")
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
-    .addOption(new Option("--fault <fault>", "rollback: the upgrade does not start; boot: the first machine to wake does not").choices(Object.keys(storyOf)))
+    .addOption(
+      new Option("--fault <fault>", "rollback: the upgrade does not start; boot: the first machine to wake does not").choices(
+        Object.keys(storyOf),
+      ),
+    )
     .action(
       shell.action((story: DemoAsked["story"], { fault, once, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
-          throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, { hint: `lightsout demo ${storyOf[fault]} --fault ${fault}` });
+          throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
+            hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
+          });
         return shell.hooks.demo({
           json: shell.json,
           once: once === true || shell.json || (story !== undefined && story !== "scale"),

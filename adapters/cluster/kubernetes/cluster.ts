@@ -18,7 +18,6 @@ import { countReplicas, podView, readPods } from "./pods.ts";
 import { reportEvent } from "./report.ts";
 import { createScheduling } from "./scheduling/mod.ts";
 import { settleNode } from "./settle.ts";
-import { readSpareCapacity } from "./spare-capacity.ts";
 import { taintOutOfService, untaintOutOfService } from "./taint.ts";
 import { nodeView, writersOf } from "./view.ts";
 
@@ -109,7 +108,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),
-    spareCapacity: (machine, signal) => readSpareCapacity(access, machine, signal),
+    load: async (signal) => (await import("./scheduling/read-load.ts")).readLoad(client, signal),
     servingRequests: (signal) => readServingRequests(client, signal),
     // The request names a Node. The permit names the machine for which the request was checked.
     approveServing: (request, permit) => approveServing(client, permit.machine, request, permit),

@@ -1,7 +1,5 @@
+import type { Amounts } from "../../scheduling/port.ts";
 import { field, items } from "./json.ts";
-
-/** Amounts by resource: cores, bytes, devices, pods. */
-export type Amounts = Readonly<Record<string, number>>;
 
 /** Reads the amounts in an object. An amount that cannot be read becomes `unreadable`. */
 export function amounts(value: unknown, unreadable: number): Amounts {
@@ -32,14 +30,6 @@ const both = (a: Amounts, b: Amounts, how: (a: number, b: number) => number): Am
   Object.fromEntries([...new Set([...Object.keys(a), ...Object.keys(b)])].map((key) => [key, how(a[key] ?? 0, b[key] ?? 0)]));
 const plus = (a: Amounts, b: Amounts) => both(a, b, (one, other) => one + other);
 const most = (a: Amounts, b: Amounts) => both(a, b, Math.max);
-
-/** Subtracts `taken` from `left`. A resource that is missing in `left` stays missing. */
-export const minus = (left: Amounts, taken: Amounts): Amounts =>
-  Object.fromEntries(Object.entries(left).map(([key, amount]) => [key, amount - (taken[key] ?? 0)]));
-
-/** Whether `wants` fits into `free`. Allows for a millionth of rounding error. */
-export const within = (wants: Amounts, free: Amounts): boolean =>
-  Object.entries(wants).every(([key, want]) => want === 0 || (free[key] ?? 0) - want > -1e-6);
 
 const units: Readonly<Record<string, number>> = {
   ...{ "": 1, m: 1e-3, k: 1e3, M: 1e6, G: 1e9, T: 1e12, P: 1e15, E: 1e18 },

@@ -2,7 +2,7 @@ import { isSameJson } from "#events";
 import type { BoundPod, Load, NodeLoad, PendingPod } from "../../../scheduling/port.ts";
 import { refusal } from "../failures.ts";
 import { claimFacts, classFacts, devicesOf, newest, sliceFacts } from "./devices.ts";
-import { nodeFacts, nodeLoad } from "./node.ts";
+import { lastingTaints, nodeFacts, nodeLoad } from "./node.ts";
 import { completePod, type PodFacts, podFacts, type Related, volumeFacts } from "./pod.ts";
 import { createTable, type Table } from "./table.ts";
 
@@ -19,12 +19,16 @@ export interface LoadIndex {
   load(): Load;
 }
 
-/** Creates an index with empty tables. */
-export function createLoadIndex(): LoadIndex {
+/** Creates an index with empty tables. @param taints returns the taints of a Node that count */
+export function createLoadIndex(taints = lastingTaints): LoadIndex {
   const stale = { nodes: new Set<string>(), pending: new Set<string>(), classes: false };
   const touchPod = ({ node, pod }: PodFacts) => (node ? stale.nodes.add(node) : stale.pending.add(pod.name));
 
-  const nodes = createTable({ path: "/api/v1/nodes", keep: nodeFacts, touched: (_, name) => stale.nodes.add(name) });
+  const nodes = createTable({
+    path: "/api/v1/nodes",
+    keep: (node) => nodeFacts(node, taints),
+    touched: (_, name) => stale.nodes.add(name),
+  });
   const pods = createTable<PodFacts>({
     path: "/api/v1/pods?fieldSelector=status.phase!=Succeeded,status.phase!=Failed",
     keep(object) {

@@ -18,18 +18,24 @@ export const isAutoscalerTaint = (key: string): boolean =>
 const ofState =
   /^(node\.(cloudprovider\.)?kubernetes\.io|node\.cilium\.io|(startup|status|ignore)-taint\.cluster-autoscaler\.kubernetes\.io)\//;
 
+/** All taints of a Node. */
+export const taintsOf = (node: unknown): Taint[] =>
+  items(field(node, "spec", "taints")).map((one) => ({
+    key: textAt(one, "key"),
+    value: textAt(one, "value"),
+    effect: textAt(one, "effect"),
+  }));
+
 /** The taints of a Node, without those that come and go with its state. */
 export const lastingTaints = (node: unknown): Taint[] =>
-  items(field(node, "spec", "taints"))
-    .map((one) => ({ key: textAt(one, "key"), value: textAt(one, "value"), effect: textAt(one, "effect") }))
-    .filter(({ key }) => key !== "" && !ofState.test(key) && !isAutoscalerTaint(key));
+  taintsOf(node).filter(({ key }) => key !== "" && !ofState.test(key) && !isAutoscalerTaint(key));
 
 /** Converts a Node from the API. */
-export const nodeFacts = (node: unknown): NodeFacts => ({
+export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => ({
   offer: {
     node: textAt(node, "metadata", "name"),
     labels: strings(field(node, "metadata", "labels")),
-    taints: lastingTaints(node),
+    taints: taints(node),
     allocatable: Object.fromEntries(
       Object.entries(amounts(field(node, "status", "allocatable"), 0)).filter(([, amount]) => Number.isFinite(amount)),
     ),

@@ -1,6 +1,5 @@
 import { canonical, stableId } from "#events";
 import type { Shape, Term } from "../../../scheduling/port.ts";
-import { matches } from "../admits.ts";
 import { field, items, strings, textAt, texts } from "../json.ts";
 import { requestsOf } from "../requests.ts";
 
@@ -74,6 +73,9 @@ function avoidsItself(pod: unknown): boolean {
     if (!selector || (namespaces.length > 0 && !namespaces.includes(textAt(pod, "metadata", "namespace")))) return false;
     const labels = strings(field(pod, "metadata", "labels"));
     const [expressions = []] = termsOf({ nodeSelectorTerms: [selector] }).flat();
-    return [...termOf(field(selector, "matchLabels")), ...expressions].every((one) => matches(labels, one));
+    return [...termOf(field(selector, "matchLabels")), ...expressions].every(({ key, operator, values }) => {
+      const has = Object.hasOwn(labels, key) && (!operator.endsWith("In") || values.includes(labels[key] ?? ""));
+      return has === (operator === "In" || operator === "Exists");
+    });
   });
 }

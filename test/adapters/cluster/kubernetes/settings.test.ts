@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { quantity } from "#adapters/cluster/kubernetes/requests.ts";
+import { spareCapacity } from "#functions/rules/spare-capacity.ts";
 import type { KubeObject } from "#test/lab/kube-objects.ts";
 import { createRack } from "./rack.ts";
 
@@ -71,24 +72,25 @@ const pod = (name: string, node: string | undefined, requests: object, spec: obj
 
 test("checks room on other nodes by requests, selectors and taints", async () => {
   const { api, cluster } = await createRack();
+  const room = async () => spareCapacity(await cluster.load(), "w1");
   api.put("pods", pod("small", "w1", { cpu: "500m", memory: "1Gi" }));
-  expect(await cluster.spareCapacity("m1")).toEqual({ fits: true, why: "1 pods fit on 1 other nodes" });
+  expect(await room()).toEqual({ fits: true, why: "1 pods fit on 1 other nodes" });
   api.put("pods", pod("large", "w1", { cpu: "40" }));
-  expect(await cluster.spareCapacity("m1")).toEqual({ fits: false, why: "no other node has room for default/large" });
+  expect(await room()).toEqual({ fits: false, why: "no other node has room for default/large" });
   api.remove("pods", "large", "default");
   api.put("pods", pod("picky", "w1", {}, { nodeSelector: { zone: "b" } }));
-  expect((await cluster.spareCapacity("m1")).why).toContain("default/picky");
+  expect((await room()).why).toContain("default/picky");
   api.remove("pods", "picky", "default");
   api.put("pods", pod("filler", "w2", { cpu: "31800m" }));
-  expect((await cluster.spareCapacity("m1")).why).toContain("default/small");
+  expect((await room()).why).toContain("default/small");
   api.remove("pods", "filler", "default");
   const other = api.node("w2");
   api.put("nodes", { ...other, spec: { ...other.spec, taints: [{ key: "dedicated", value: "gpu", effect: "NoSchedule" }] } } as never);
-  expect((await cluster.spareCapacity("m1")).fits).toBe(false);
+  expect((await room()).fits).toBe(false);
   api.put("pods", pod("small", "w1", { cpu: "500m" }, { tolerations: [{ key: "dedicated", operator: "Exists" }] }));
-  expect((await cluster.spareCapacity("m1")).fits).toBe(true);
+  expect((await room()).fits).toBe(true);
   api.personCordons("w2");
-  expect((await cluster.spareCapacity("m1")).fits).toBe(false);
+  expect((await room()).fits).toBe(false);
 });
 
 test("finds the Kubernetes components of a machine by their images and the kubelet's version", async () => {

@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { requestsOf } from "#adapters/cluster/kubernetes/requests.ts";
-import { capacityElsewhere } from "#adapters/cluster/kubernetes/spare-capacity.ts";
+import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-load.ts";
+import { spareCapacity } from "#functions/rules/spare-capacity.ts";
 
 interface Shape {
   readonly allocatable?: object;
@@ -21,7 +22,7 @@ const pod = (name: string, on: string, requests: object, spec: object = {}, phas
   spec: { nodeName: on, containers: [{ resources: { requests } }], ...spec },
   status: { phase },
 });
-const fits = (nodes: readonly unknown[], ...pods: readonly unknown[]) => capacityElsewhere([node("own"), ...nodes], pods, "own").fits;
+const fits = (nodes: readonly unknown[], ...pods: readonly unknown[]) => spareCapacity(loadOf([node("own"), ...nodes], pods), "own").fits;
 const affinity = (...nodeSelectorTerms: readonly object[]) => ({
   affinity: { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } },
 });
@@ -83,6 +84,12 @@ test.each([
   expect(fits([tainted], pod("a", "own", {}, { tolerations: [toleration] }))).toBe(expected);
 });
 
+test("finds no room on a node under disk pressure", () => {
+  expect(fits([node("w2", { taints: [{ key: "node.kubernetes.io/disk-pressure", effect: "NoSchedule" }] })], pod("a", "own", {}))).toBe(
+    false,
+  );
+});
+
 test("ignores PreferNoSchedule taints", () => {
   expect(fits([node("w2", { taints: [{ key: "old", effect: "PreferNoSchedule" }] })], pod("a", "own", {}))).toBe(true);
 });
@@ -124,7 +131,7 @@ test("never places more on the nodes than they can hold", () => {
 test("never throws, whatever the API sends", () => {
   fc.assert(
     fc.property(fc.array(fc.anything()), fc.array(fc.anything()), (nodes, pods) => {
-      expect(typeof capacityElsewhere(nodes, pods, "own").fits).toBe("boolean");
+      expect(typeof spareCapacity(loadOf(nodes, pods), "own").fits).toBe("boolean");
     }),
   );
 });
