@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nvidiaModules } from "#adapters/machineconfig/mod.ts";
-import type { Clock, RuntimeLog } from "#events";
+import type { RuntimeLog } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { type AdjustableClock, adjustableClock } from "#test/lab/adjustable-clock.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
@@ -56,7 +56,6 @@ function declared(rack: Rack, folder: string) {
  * @param machines default: the seven machines, all installed
  * @param more further keys of `lightsout.yaml`
  * @param cluster starts another cluster for the rack, and returns its kubeconfig
- * @param time what `scale` multiplies; default: real time without the stalls of this process
  */
 export async function startLab(options: {
   log: RuntimeLog;
@@ -67,11 +66,10 @@ export async function startLab(options: {
   machines?: readonly RackMachine[];
   more?: Readonly<Record<string, unknown>>;
   cluster?: (rack: Rack) => Promise<string>;
-  time?: Clock;
 }): Promise<Lab> {
   const { log, store = "embedded", listen = "127.0.0.1:0", scale = labSpeed, stopFile = "./STOP" } = options;
   const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
-  const clock = adjustableClock(options.time ?? steadyClock(1), scale);
+  const clock = adjustableClock(steadyClock(1), scale);
   const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
   const written = store === "embedded" ? `{ embedded: { path: ${join(folder, "lab.db")} } }` : store;
   try {

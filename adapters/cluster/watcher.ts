@@ -244,9 +244,10 @@ export function watchCluster(options: {
 
   /** The incident of a machine that is gone; `undefined` if the machine is not lost, or not yet. */
   const lossOf = async (machine: string, one: Watched): Promise<Incident | undefined> => {
-    const { before: underWay, by = "somebody", want, why = "no reason given" } = await runtime.ledger.of(machine);
+    const { asleep, before: underWay, by = "somebody", want, why = "no reason given" } = await runtime.ledger.of(machine);
     if (want === "off") {
-      if (one.lookAt === 0) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
+      // A machine that wakes counts as asleep until it serves, and nobody wants it off.
+      if (one.lookAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
       one.lookAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
       if (!underWay && healthyIn.has(machine)) await note(machine, offOnRequest);

@@ -30,7 +30,7 @@ export async function wake(): Promise<Record<string, number>> {
   const polled = await measure("polls every 10 s", rack, (name) => wakeByPolls(rack, name)).finally(rack.close);
 
   const more = { pools: { gpu: { scale: { min: 0 } } }, coldStart: { stagger: "1ms" } };
-  const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, machines, more, time: systemClock });
+  const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, machines, more });
   const rest = async () => {
     await untilAsleep(lab, names);
     await lab.clock.sleep(60_000);
@@ -59,13 +59,14 @@ async function wakeByPolls(rack: Rack, name: string): Promise<void> {
   rack.kube.personUncordons(name);
 }
 
-const when = (rack: Rack, what: string, holds: () => unknown) => until(rack, what, holds, 5).then(rack.clock.mono);
+/** The real time at which something holds. The lab's clock would leave out the stalls of this process. */
+const when = (rack: Rack, what: string, holds: () => unknown) => until(rack, what, holds, 5).then(systemClock.mono);
 
 /** Wakes every machine, and returns the mean of the time that was added. */
 async function measure(who: string, rack: Rack, order: (name: string) => Promise<unknown>): Promise<number> {
   const one = async (name: string, at: number) => {
     await rack.clock.sleep(at * apartMs);
-    const ordered = rack.clock.mono();
+    const ordered = systemClock.mono();
     const done = order(name);
     const on = await when(rack, `${name} is on`, () => rack.host(name).power() === "on");
     const offers = await when(rack, `${name} offers its GPU`, () => offersGpus(rack, name));

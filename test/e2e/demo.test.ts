@@ -67,6 +67,25 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
     await context.expect(fetch(`${url}/healthz`)).rejects.toThrow();
   });
 
+  test("a pod wakes the machine that fits, which sleeps again; the lab keeps running", async (context) => {
+    const { said, hears } = start(context, "main.ts", ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
+    const [, url] = await hears(/serves at (http:\S+)[\s\S]*lightsout capacity/);
+    context.expect(said.out).toContain("gpu-02 wakes: the pods use 2 of its 2 devices");
+    context.expect(said.out).toContain("scale: done. gpu-02 woke, ran the pod and sleeps again: 24 W instead of 1380 W");
+    context.expect(await (await fetch(`${url}/healthz`)).json()).toMatchObject({ ok: true });
+  });
+
+  test("if the first choice never boots, the second runs the pod", async (context) => {
+    const { said, ended } = start(context, "main.ts", ["demo", "scale", "--fault", "boot", "--json"]);
+    context.expect([await ended, said.err]).toEqual([[0, null], ""]);
+    context.expect(JSON.parse(said.out)).toMatchObject({
+      ok: true,
+      machine: "gpu-01",
+      proof: { switchedOn: ["gpu-01", "gpu-02"], quarantined: ["gpu-02"], bootIdChanged: true, asleep: ["gpu-01", "gpu-03"] },
+      watts: { idle: 1380, asleep: 24, working: 1848, after: 136 },
+    });
+  });
+
   test("SIGTERM also ends the lab cleanly before the recovery is complete", async (context) => {
     const { child, said, ended, hears } = start(context, "main.ts", ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     await hears(/gpu-02 hangs now/);

@@ -207,6 +207,15 @@ test("a machine that the ledger wants off is not lost", async () => {
   expect(notes.filter((note) => note.includes("wants it off"))).toEqual(["gpu-02 is down, but not lost: alice wants it off (maintenance)"]);
 });
 
+test("a machine that sleeps or wakes is not lost, and the log does not say that somebody wants it off", async () => {
+  const { clock, world, lost, runtime, notes } = await watching();
+  await clock.sleep(60_000);
+  await runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", asleep: true }));
+  world.machine("gpu-02").press("off");
+  await clock.sleep(600_000);
+  expect([await lost(), notes.filter((note) => note.includes("wants it off"))]).toEqual([[], []]);
+});
+
 test("a loss that the store did not accept is published again, and logged once", async () => {
   const time = createFakeTime();
   const clock = time.clock();
