@@ -20,9 +20,9 @@ export interface ScaleResult {
   };
   /** What the three BMCs report together. */
   readonly watts: Readonly<Record<"idle" | "asleep" | "working" | "after", number>>;
-  /** From the first power on until a Node was Ready with its GPUs. */
+  /** From the first power on until a machine had booted and offered its GPUs. */
   readonly hardwareMs: number;
-  /** The rest of the time from the new pod until that Node was uncordoned. */
+  /** The rest of the time from the new pod until its Node was uncordoned. */
   readonly wasteMs: number;
 }
 
@@ -39,6 +39,8 @@ export const scalingRack = { machines: [controlPlane, ...sleepers], more: { pool
 
 /** The speed of the lab's clock while everybody only waits. */
 const waitingSpeed = 100;
+/** Its speed while Lightsout decides. A fast clock would multiply the time that Lightsout takes. */
+const decidingSpeed = 2;
 const patienceMs = 30 * 60_000;
 
 /** Waits until `find` returns something. Throws after half an hour of the lab's time. */
@@ -50,9 +52,11 @@ export async function until<Found>({ clock }: Pick<Rack, "clock">, what: string,
   throw new Error(`the lab has waited ${humanDuration(patienceMs)} for this in vain: ${what}`);
 }
 
-/** Whether the machine's Node is Ready with all GPUs. */
-export const offersGpus = ({ host, kube }: Rack, name: string): boolean =>
-  kube.ready(name) && Number(kube.node(name).status.allocatable["nvidia.com/gpu"] ?? 0) === host(name).gpus;
+/** Whether the machine's Talos runs, and its Node is Ready with all GPUs. */
+export const hasBooted = ({ host, kube, talos }: Rack, name: string): boolean =>
+  talos(name).os.stage() === "running" &&
+  kube.ready(name) &&
+  Number(kube.node(name).status.allocatable["nvidia.com/gpu"] ?? 0) === host(name).gpus;
 
 const sleeps = ({ host, kube }: Rack, name: string) => host(name).power() === "off" && !kube.object("nodes", name);
 
@@ -92,6 +96,7 @@ export async function playScale(lab: Lab, { say, bootFails }: { say(line: string
 
   if (bootFails) rack.host("gpu-02").loader = async () => false;
   say(`The pod default/train needs 2 GPUs, and is pending${bootFails ? ". gpu-02 will find no disk to boot from" : ""}`);
+  clock.speed(decidingSpeed);
   const began = clock.mono();
   rack.kube.addPod({ name: "train", owner: "Job", requests: { cpu: "16", memory: "64Gi", "nvidia.com/gpu": "2" } });
   const switchedOn = () => names.flatMap((name) => Array<string>(rack.host(name).count.on).fill(name));
@@ -102,16 +107,19 @@ export async function playScale(lab: Lab, { say, bootFails }: { say(line: string
     return { machine, why, at: clock.mono() };
   };
   const first = await nextWake();
+  clock.speed(labSpeed);
   if (bootFails) {
     clock.speed(waitingSpeed);
     await clock.sleep(280_000);
     clock.speed(labSpeed);
   }
   const { machine, why } = bootFails ? await nextWake(first.machine) : first;
-  await until(lab, `${machine} offers its GPUs`, () => offersGpus(rack, machine));
+  await until(lab, `${machine} has booted`, () => hasBooted(rack, machine));
+  clock.speed(decidingSpeed);
   const hardwareMs = Math.round(clock.mono() - first.at);
   await until(lab, `${machine} is uncordoned`, () => !rack.kube.node(machine).spec.unschedulable);
   const wasteMs = Math.round(clock.mono() - began - hardwareMs);
+  clock.speed(labSpeed);
   await until(lab, `the pod runs on ${machine}`, () => rack.host(machine).draw.isBusy());
   const bootIdChanged = !bootIds.includes(rack.kube.node(machine).status.nodeInfo.bootID ?? "");
   const working = await sayWatts(`The pod runs on ${machine}`);

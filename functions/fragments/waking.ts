@@ -96,6 +96,8 @@ export async function isStillWanted(machine: string, run: string, ports: Waking)
 export async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
   const { node: name, gpus } = ports.inventory.machine(machine);
   const look = { every: "2s", within: bootPatience(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
+  // For the last seconds of a boot, whose end no event reports.
+  const often = { every: "250ms", within: look.within } as const;
   const failed = (what: string, hint = "Look at its console") =>
     new TerminalError(`${machine} is on, but ${what}`, {
       hint: `${hint}. Then: lightsout release ${machine}, and lightsout power on ${machine}`,
@@ -104,12 +106,16 @@ export async function proveAwake(machine: string, sleep: Sleep, booted: boolean,
     failed(`runs ${now} instead of ${before}`, "Check who upgraded it, or why Talos rolled back");
   const { system } = sleep;
   if (system) {
+    const stage = async (signal: AbortSignal) => (await ports.talos.of(machine).status(signal)).stage;
+    const answers = async (signal: AbortSignal) => ["booting", "running"].includes(await stage(signal));
+    if (!(await step.until("Talos answers", answers, { ...look, planned: true }))) throw failed("its Talos has not started in time");
     const isUp = async (signal: AbortSignal) => {
-      const { schematic, stage, version } = await runningNow(machine, ports, signal);
-      return stage === "running" && { version, schematic };
+      if ((await stage(signal)) !== "running") return false;
+      const { schematic, version } = await runningNow(machine, ports, signal);
+      return { version, schematic };
     };
-    const now = await step.until("Talos answers", isUp, { ...look, planned: system });
-    if (!now) throw failed("its Talos has not started in time");
+    const now = await step.until("its services run", isUp, { ...often, planned: system });
+    if (!now) throw failed("its Talos has not started all services in time", "See which one waits: talosctl services");
     if (now.version !== system.version) throw unproven(now.version, system.version);
     if (now.schematic !== system.schematic) throw unproven(`the schematic ${now.schematic}`, `${system.schematic}`);
   }
@@ -130,7 +136,7 @@ export async function proveAwake(machine: string, sleep: Sleep, booted: boolean,
     const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
     return isServing(machine, node, ports) && offered >= devices && { gpus: node?.gpus.allocatable ?? 0, devices: offered };
   };
-  if (await step.until("GPUs allocatable", isWhole, { every: "500ms", within: look.within, planned: { gpus, devices } })) return;
+  if (await step.until("GPUs allocatable", isWhole, { ...often, planned: { gpus, devices } })) return;
   throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
 }
 

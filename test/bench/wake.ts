@@ -1,11 +1,11 @@
-import { offersGpus, until, untilAsleep } from "#config/demo-scale.ts";
-import { startLab } from "#config/lab.ts";
+import { hasBooted, until, untilAsleep } from "#config/demo-scale.ts";
+import { labSpeed, startLab } from "#config/lab.ts";
 import { systemClock } from "#events";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
 
 const pollMs = 10_000;
 const count = 10;
-/** Their boot times are spread evenly over one interval of the polls. */
+/** Their boot times are spread evenly over one interval of the polls. On half of them Talos is the last to be ready, on the others the GPU. */
 const machines = Array.from(
   { length: count },
   (_, at): RackMachine => ({
@@ -14,6 +14,8 @@ const machines = Array.from(
     model: "Box",
     gpus: 1,
     bootMs: 5000 + (at * pollMs) / count,
+    // The GPU comes 5 to 6 s after Talos answers, so one more interval keeps the phase.
+    readyMs: at % 4 < 2 ? 1000 : pollMs + 5000 + 110 * at,
   }),
 );
 const names = machines.map(({ name }) => name);
@@ -45,6 +47,9 @@ export async function wake(): Promise<Record<string, number>> {
     const decided = [];
     for (const name of names.slice(0, 5)) decided.push(await podToPower(lab.rack, name));
     print("lightsout, unschedulable pod → power on, with 2 s of settling", decided);
+    // A machine that still boots would keep the process alive.
+    lab.clock.speed(labSpeed);
+    await lab.clock.sleep(60_000);
     return { added: Number((ours / polled).toFixed(3)) };
   } finally {
     await lab.close();
@@ -55,7 +60,7 @@ async function wakeByPolls(rack: Rack, name: string): Promise<void> {
   rack.host(name).press("on", "bench");
   await until(rack, "Talos answers", rack.host(name).osUp, pollMs);
   await until(rack, "Node Ready", () => rack.kube.ready(name), pollMs);
-  await until(rack, "GPUs allocatable", () => offersGpus(rack, name), pollMs);
+  await until(rack, "GPUs allocatable", () => hasBooted(rack, name), pollMs);
   rack.kube.personUncordons(name);
 }
 
@@ -69,14 +74,14 @@ async function measure(who: string, rack: Rack, order: (name: string) => Promise
     const ordered = systemClock.mono();
     const done = order(name);
     const on = await when(rack, `${name} is on`, () => rack.host(name).power() === "on");
-    const offers = await when(rack, `${name} offers its GPU`, () => offersGpus(rack, name));
+    const booted = await when(rack, `${name} has booted`, () => hasBooted(rack, name));
     const serves = await when(rack, `${name} is uncordoned`, () => !rack.kube.node(name).spec.unschedulable);
     await done;
-    return { before: on - ordered, after: serves - offers };
+    return { before: on - ordered, after: serves - booted };
   };
   const times = await Promise.all(names.map(one));
   const of = (part: "before" | "after") => times.map((time) => time[part]);
-  return print(`${who}, order → power on`, of("before")) + print(`${who}, Ready with GPUs → uncordoned`, of("after"));
+  return print(`${who}, order → power on`, of("before")) + print(`${who}, booted → uncordoned`, of("after"));
 }
 
 async function podToPower(rack: Rack, name: string): Promise<number> {

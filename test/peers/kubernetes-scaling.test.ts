@@ -87,7 +87,7 @@ test.skipIf(!hasKubernetes)("a Deployment on a real control plane wakes a machin
   await soon(() => running("train")).toEqual([]);
   await untilAsleep(["gpu-01"]);
   expect(sleepers.map((name) => lab.rack.host(name).count.on)).toEqual([1, 0, 0]);
-  expect(new Set((await worker.runs.since(0)).map((run) => run.function))).toEqual(new Set(["sleep", "scale-up", "wake"]));
+  expect((await worker.runs.since(0, "gpu-01")).filter((run) => run.function !== "sleep")).toMatchObject([{ function: "wake" }]);
   expect(await worker.runtime.incidents.all()).toEqual([]);
   expect(await worker.runtime.attention.all()).toEqual([]);
   expect(warnings.filter((text) => /forbidden/i.test(text))).toEqual([]);

@@ -26,6 +26,21 @@ test("a pending pod wakes the machine that fits best, whose Node comes back as i
   expect(await site.ports.capacity.fleet()).toMatchObject({ demands: new Map(), wakes: {} });
 });
 
+test("a Node that is Ready stays cordoned while its Talos starts services, and is uncordoned as soon as they run", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  const machine = site.world.machine("gpu-1");
+  await site.say("wake-requested", { machine: "gpu-1" });
+  await site.until("it is on", () => site.wakes() === 1);
+  let stage = "booting";
+  Object.defineProperty(machine.system, "stage", { get: () => stage, set: () => undefined });
+  await site.until("it is Ready", machine.isReady);
+  await site.clock.sleep(20_100);
+  expect(machine.node.unschedulable).toBe(true);
+  stage = "running";
+  await site.clock.sleep(300);
+  expect(machine.node.unschedulable).toBe(false);
+});
+
 test("many wakes are staggered, are no storm, and are as many as the pods need, however many planners run", async () => {
   const site = await startAsleep({ machines: alike(8) });
   site.world.workloads.set("train", { replicas: 5, gpus: 1 });
