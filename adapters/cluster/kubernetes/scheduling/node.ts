@@ -34,6 +34,7 @@ export const lastingTaints = (node: unknown): Taint[] =>
 export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => ({
   offer: {
     node: textAt(node, "metadata", "name"),
+    ...(textAt(node, "spec", "providerID") && { providerId: textAt(node, "spec", "providerID") }),
     labels: strings(field(node, "metadata", "labels")),
     taints: taints(node),
     allocatable: Object.fromEntries(
