@@ -153,6 +153,8 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
   const { node: name, gpus: declared } = ports.inventory.machine(machine);
   const gpus = declared || sleep.gpus;
   const look = { every: "2s", within: bootPatience(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
+  // For the last seconds of a boot, whose end no event reports.
+  const often = { every: "250ms", within: look.within } as const;
   const failed = (what: string, hint = "Look at its console") =>
     new TerminalError(`${machine} is on, but ${what}`, {
       hint: `${hint}. Then: lightsout release ${machine}, and lightsout power on ${machine}`,
@@ -161,12 +163,16 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     failed(`runs ${now} instead of ${before}`, "Check who upgraded it, or why Talos rolled back");
   const { system } = sleep;
   if (system) {
+    const stage = async (signal: AbortSignal) => (await ports.talos.of(machine).status(signal)).stage;
+    const answers = async (signal: AbortSignal) => ["booting", "running"].includes(await stage(signal));
+    if (!(await step.until("Talos answers", answers, { ...look, planned: true }))) throw failed("its Talos has not started in time");
     const isUp = async (signal: AbortSignal) => {
-      const { schematic, stage, version } = await runningNow(machine, ports, signal);
-      return stage === "running" && { version, schematic };
+      if ((await stage(signal)) !== "running") return false;
+      const { schematic, version } = await runningNow(machine, ports, signal);
+      return { version, schematic };
     };
-    const now = await step.until("Talos answers", isUp, { ...look, planned: system });
-    if (!now) throw failed("its Talos has not started in time");
+    const now = await step.until("its services run", isUp, { ...often, planned: system });
+    if (!now) throw failed("its Talos has not started all services in time", "See which one waits: talosctl services");
     const { capacity, configs } = ports;
     const isProven = async () => configs.has(machine) && capacity.isProven({ ...now, profile: configs.declared(machine).profile });
     if (!isSameJson(now, system) && !(await step.read("see whether an upgrade has proven that system", isProven))) {
@@ -202,7 +208,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
       node?.ready === "true" && node.gpus.allocatable >= gpus && offered >= devices && { gpus: node.gpus.allocatable, devices: offered }
     );
   };
-  if (await step.until("GPUs allocatable", isWhole, { every: "500ms", within: look.within, planned: { gpus, devices } })) return;
+  if (await step.until("GPUs allocatable", isWhole, { ...often, planned: { gpus, devices } })) return;
   throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);
 }
 
