@@ -41,6 +41,9 @@ export async function demandMaySleep(
   if (node.unschedulable && !marks.includes("cordon")) {
     throw staysAwake(machine, "somebody has cordoned it, so it could take no pods after a wake", `kubectl uncordon ${facts.node}`);
   }
+  // A sleeper that started while the API was away has a new Node. Saving that one would lose the labels and taints of the old one.
+  if ((await ports.capacity.of(machine)).learned.sleep)
+    throw staysAwake(machine, "its Node may still lack the labels and taints from before its last sleep", "Try again in a minute");
   if (planned) {
     // The event may have waited while the machine slept and woke again.
     const { bootMs = 0, lately } = (await ports.capacity.of(machine)).learned;

@@ -128,7 +128,7 @@ export const wattsBudgetOf = (members: readonly Member[], policy: Planning["poli
     members.map((member) => ({
       ...member.machine,
       most: mostOf(member.machine.watts, member.watts?.most),
-      isOn: isAwake(member) || (member.power?.state !== "off" && !isKnownOff(member)),
+      isOn: isAwake(member) || keepsItsWatts(member) || (member.power?.state !== "off" && !isKnownOff(member)),
     })),
   );
 
@@ -157,6 +157,9 @@ function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, sca
     node?.ready && power?.state === "on" && (sleep?.disturbed !== undefined || now - (sleep?.off?.at ?? sleep?.at ?? 0) > staysReadyMs);
   return isUp ? "it is on, and its Node is Ready" : neverSleeps(machine, scale);
 }
+
+/** A control plane that is down must be able to come on again: without the cluster, no machine falls asleep to make room. */
+const keepsItsWatts = ({ entry, machine }: Member): boolean => machine.role === "control-plane" && entry.want !== "off";
 
 /** Power is read once a minute, but a sleep has seen its machine go off. */
 const isKnownOff = (member: Member): boolean =>

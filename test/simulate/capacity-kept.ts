@@ -60,4 +60,23 @@ export const mendedInPool: readonly Kept[] = [
     [happening(1200, "mains fails", "gpu-1", 300), happening(1600, "freeze", "gpu-1", 3600)],
     { min: 1, ups: true },
   ),
+  kept(
+    "a machine that was switched on while the API was away sleeps again without its labels, and never gets them back",
+    "no pod waits for a sleeper without a true reason",
+    [
+      happening(1000, "the API is away", "gpu-1", 300),
+      happening(1010, "on", "gpu-4"),
+      happening(1100, "sleep", "gpu-4"),
+      happening(2400, "a workload comes", "gpu-1", 900, 9),
+    ],
+  ),
+  kept(
+    "sleepers take the watts of a control plane that is down, so it cannot come on again",
+    "no machine is switched on beyond the limit of watts",
+    [
+      happening(600, "presses its button", "cp-1"),
+      happening(1200, "a workload comes", "gpu-1", 1800, 9),
+      happening(1800, "a workload comes", "gpu-1", 900, 4),
+    ],
+  ),
 ];

@@ -76,7 +76,15 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       // What Lightsout has cut for a restart always comes on again.
       const cut = observed.sent.findLast(({ machine, verb }) => machine === sent.machine && takesAway.has(verb));
       if (cut && cut.offs + 1 >= sent.offs && !["sleep", "power-off", "battery-off"].includes(cut.function)) return undefined;
-      const on = world.machines().filter((box) => box.name === sent.machine || isKnownOn(box));
+      // A wake that Lightsout has planned leaves room for control planes that are meant to be on.
+      const isOwed = ({ facts, name }: FakeMachine) =>
+        runs.get(sent.run)?.planned !== undefined &&
+        facts.role === "control-plane" &&
+        !observed.ordered.has(name) &&
+        !observed.retired.has(name) &&
+        !observed.attested.has(name) &&
+        !world.etcd.replaced.has(name);
+      const on = world.machines().filter((box) => box.name === sent.machine || isKnownOn(box) || isOwed(box));
       const [watts, limit] = [on.reduce((sum, { host }) => sum + host.watts.busy, 0), limitIn(world)];
       return watts > limit ? `${sent.function} switches ${sent.machine} on, so the machines may draw ${watts} of ${limit} W` : undefined;
     },

@@ -81,6 +81,10 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     const [, other] = /Switch it off: lightsout power off (\S+)/.exec(run.reason ?? "") ?? [];
     if (other && tenMinutes % 6 === 5) send(powerOffRequested.type, { machine: other, hard: true, confirm: other });
   }
+  // Without the cluster no machine falls asleep, so a person has to make room.
+  const spare = poolIn(world).findLast(({ power }) => power() === "on");
+  if (spare && tenMinutes % 6 === 2 && !world.api.reachable && runs.some(({ guard }) => guard === "watts"))
+    send(powerOffRequested.type, { machine: spare.name, hard: true, confirm: spare.name });
   if (await createSettings(store).freeze()) send(freezeReleased.type, {});
   for (const { machine, quarantine } of await createLedger(store).all()) {
     if (quarantine) send(holdReleased.type, { scope: "machine", name: machine });

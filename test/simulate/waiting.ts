@@ -27,8 +27,13 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
       ({ at, lasts, machine, what }) =>
         what === "its BMC is silent" && machine === name && at * 1000 <= now() && now() < (at + lasts) * 1000 + readMs,
     );
-  const mayDraw = ({ lastUp, name, power }: FakeMachine) =>
-    power() === "on" || isBusy(name) || wasSilent(name) || now() - Math.max(lastUp(), observed.lastFaultAt.get(name) ?? 0) < readMs;
+  const mayDraw = ({ facts, lastUp, name, power }: FakeMachine) =>
+    power() === "on" ||
+    facts.role === "control-plane" ||
+    pool.shed.has(name) ||
+    isBusy(name) ||
+    wasSilent(name) ||
+    now() - Math.max(lastUp(), observed.lastFaultAt.get(name) ?? 0) < readMs;
 
   /** The reasons not to wake a sleeper, each with what makes it true. */
   const reasons: readonly (readonly [RegExp, (name: string) => boolean])[] = [
