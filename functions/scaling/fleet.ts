@@ -2,11 +2,13 @@ import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Load, NodeLoad, Scheduling } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
+  batteryBackRequested,
   covers,
   createPause,
   createRuns,
   type Drill,
   encodeToken,
+  isAsleep,
   type LedgerEntry,
   milliseconds,
   type PowerSeen,
@@ -110,6 +112,12 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     open.filter((run) => aims.get(run.function) !== undefined),
     ({ key }) => key,
   );
+  const backRuns = new Map(open.filter(({ event }) => event.type === batteryBackRequested.type).map((run) => [run.key, run]));
+  const isReturnOnTime = (machine: string, bootMs: number) => {
+    const run = backRuns.get(machine);
+    if (!run) return ports.supplies.some(({ feeds }) => feeds.has(machine));
+    return !waitsForPerson(run) && now - Date.parse(run.startedAt) < bootMs + returnMs;
+  };
   const demands = new Map<string, Demand>();
   for (const { key, value } of records.values()) if (isDemandKey(key)) demands.set((value as Demand).cause, value as Demand);
 
@@ -124,17 +132,18 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     const own = scale || entry.asleep ? settingsOf(machine, set) : undefined;
     const { drill, nodeHold, trust = machine.trust } = own ?? {};
     const hold = holds.find((one) => covers(one, machine));
-    const run = runs.get(name)?.find(isWake) ?? runs.get(name)?.[0];
+    // A wake takes a sleeper from a run that waits for the end of quiet hours.
+    const sleepsOn = isAsleep(entry) && runs.get(name)?.every(({ guard }) => guard === "quiet") === true;
+    const run = sleepsOn ? undefined : (runs.get(name)?.find(isWake) ?? runs.get(name)?.[0]);
     const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
     const bootMs = learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime);
     const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;
     const battery = entry.want === "off" ? batteryOf(name) : undefined;
     // With mains, what a battery has switched off comes back by itself.
-    const isHeldBack = frozen !== undefined || hold !== undefined || (run?.guard !== undefined && run.guard !== "freeze");
-    const comesBack = entry.shed && battery === undefined && !isHeldBack && !entry.quarantine && !waitsForPerson(run);
+    const comesBack = entry.shed && (battery ?? frozen) === undefined && !hold && !entry.quarantine && isReturnOnTime(name, bootMs);
     members.set(name, {
       ...{ name, machine, scale, learned, drill, bootMs, ...facts },
-      state: comesBack ? "returning" : stateOf(facts, returns),
+      state: comesBack ? "returning" : stateOf(facts, returns, sleepsOn),
       power: seen.get(powerKey(name))?.value,
       watts: records.get(wattsKey(name))?.value as Watts | undefined,
       restricted: frozen ?? leftAlone({ hold, annotated: annotationText(nodeHold, now), entry }, "may be woken") ?? battery,
@@ -162,15 +171,19 @@ export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?
 /** Whether the machine counts for its pool's minimum: it serves, or will soon. */
 export const isAwake = ({ state }: Member): boolean => state === "serving" || state === "waking" || state === "returning";
 
-function stateOf({ entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">, returns: boolean): MachineState {
+function stateOf(
+  { entry, node, planned, run }: Pick<Member, "entry" | "node" | "planned" | "run">,
+  returns: boolean,
+  sleepsOn: boolean,
+): MachineState {
   if (entry.want === "off" && !entry.asleep) return "away";
   const works = !waitsForPerson(run);
   const serves = !entry.asleep && takesPods(node);
   if (works && isSleep(run) && !entry.asleep && !planned) return "leaving";
   if (serves) return "serving";
-  if (works && (planned || (run && isWake(run)))) return "waking";
+  if (works && (planned || (run && isWake(run) && run.guard !== "watts"))) return "waking";
   if (works && returns && run?.guard === undefined) return "returning";
-  return entry.asleep ? "asleep" : "away";
+  return entry.asleep || sleepsOn ? "asleep" : "away";
 }
 
 /** Whether a sleeper was seen to go on after it had been seen off. */
