@@ -35,7 +35,7 @@ export default defineFunction(
     }
     const isCold = !planned && (await step.read("see whether an agreed cold start asks for it", () => isColdStart(machine, event, ports)));
     const untouched = await askIfDisturbed(machine, step, ports, isCold);
-    await untilItsTurn(step, ports);
+    await untilItsTurn(step, ports, planned);
     const restore = async (signal: AbortSignal) => {
       if (planned && !(await isStillWanted(machine, run, ports))) return false;
       await ports.scheduling.restoreNode(machine, sleep.node, signal);
