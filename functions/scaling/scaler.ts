@@ -15,7 +15,7 @@ import {
 import type { Ports } from "../define.ts";
 import { createAges, createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft, type Verdict } from "./down.ts";
-import { type Fleet, isSleepUnfinished, isSwitchedOn, type Member } from "./fleet.ts";
+import { type Fleet, isSleepUnfinished, isSwitchedOn, type Member, waitsForPerson } from "./fleet.ts";
 import { createScaleRecords, dayMs, type Learned, withTemplate } from "./records.ts";
 import { planWakes } from "./up.ts";
 
@@ -146,7 +146,9 @@ function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports:
     }
     const steadyFor = templates(members.map(({ node }) => node?.template));
     await forEachConcurrently(members, 16, (one) => learn(one, verdicts.get(one.name), steadyFor(one.node?.template), fleet.now));
-    const isBusy = plan.wakes.length > 0 || plan.onServing.size > 0 || Object.keys(fleet.wakes).length > 0;
+    // A question may be open for a day, and its answer starts a round.
+    const isWaking = Object.keys(fleet.wakes).some((machine) => !waitsForPerson(fleet.members.get(machine)?.run));
+    const isBusy = plan.wakes.length > 0 || plan.onServing.size > 0 || isWaking;
     return idle.reduce((soonest, { inMs }) => Math.min(soonest, inMs || quietMs), Math.min(isBusy ? busyMs : quietMs, settlesInMs));
   };
 }

@@ -29,6 +29,7 @@ export async function onBattery(
   supplies: readonly Supply[],
   store: Pick<EventStore, "kv">,
 ): Promise<(machine: string) => string | undefined> {
+  if (supplies.length === 0) return () => undefined;
   const seen = await upsSeen(supplies, store);
   return (machine) => batteryReason(feedsOf(machine, supplies, seen));
 }

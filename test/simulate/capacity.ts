@@ -2,7 +2,7 @@ import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clockErrorMs, type Shown } from "./attention.ts";
 import { type Site, switches, takesAway } from "./invariants.ts";
 import type { Sent } from "./observed.ts";
-import { type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
+import { airingDays, type Capacity, limitIn, minimumAt, poolIn, takesPods } from "./pool.ts";
 import { ago } from "./story.ts";
 
 const minuteMs = 60_000;
@@ -57,7 +57,13 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       if (!isWake(sent) || causesOf(sent).length === 0) return undefined;
       // A wake goes on if something else has come to need its machine.
       const isRequested = [...runs.values()].some(({ requestsUntil }) => requestsUntil + clockErrorMs > now());
-      if (isRequested || poolIn(world).filter(takesPods).length < minimumAt(capacity, now())) return undefined;
+      const sleptMs = now() - (observed.sent.findLast((one) => one.machine === sent.machine && isSleep(one))?.at ?? now());
+      if (
+        isRequested ||
+        sleptMs + clockErrorMs > airingDays * 86_400_000 ||
+        poolIn(world).filter(takesPods).length < minimumAt(capacity, now())
+      )
+        return undefined;
       const reasons = [...pool.pendingLately()].map(([cause, pending]) => whyUnneeded(sent, cause, pending));
       if (reasons.includes(undefined)) return undefined;
       return `${sent.machine} is woken for ${causesOf(sent).join(", ")}, but ${reasons.join(", and ") || "no pod is pending"}`;

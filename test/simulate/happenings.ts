@@ -54,10 +54,9 @@ const sizeOf = (seed: number): number => {
 export const besidePool = 6;
 
 /** Generates the site and the happenings of a seed. One seed in four has maintenance, and another a pool that scales. One in 32 has both. */
-export function historyOf(seed: number, days: number): History {
+export function historyOf(seed: number, days: number, scales = seed % 4 === 3): History {
   const dice = createDice(seed);
   const processes = 1 + dice(3);
-  const scales = seed % 4 === 3;
   const site = { seed, days, processes, machines: scales ? besidePool : sizeOf(seed), maintenance: seed % 4 === 0 || seed % 32 === 31 };
   const from = { ...everyDay, ...(site.maintenance && inMaintenance), ...(scales && onDemand) };
   if (!scales) return { ...site, happenings: draw(dice, days, machineNames(site.machines), from) };

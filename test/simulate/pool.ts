@@ -35,6 +35,9 @@ export function minimumAt({ min }: Capacity, ms: number): number {
   return hour >= 8 && hour < 12 ? 2 : min;
 }
 
+/** A machine that has slept this long is woken. */
+export const airingDays = 2;
+
 const ups = "ups: { main: { server: 10.0.10.250, off: [{ pools: [gpu], after: 2m }, { pools: [general], after: 10m }] } }";
 
 /** What the pool adds to lightsout.yaml, apart from its machines. */
@@ -47,7 +50,7 @@ pools:
   control: {}
   general: {}
   gpu:
-    scale: { min: ${min}, drain: ${drain}, node: ${node ?? "delete"}, airing: 2d, schedule: [{ at: "0 8 * * *", for: 4h, min: 2 }] }
+    scale: { min: ${min}, drain: ${drain}, node: ${node ?? "delete"}, airing: ${airingDays}d, schedule: [{ at: "0 8 * * *", for: 4h, min: 2 }] }
 `;
 
 /** Gives the machines of the pool their boot times, their draw and their label. */

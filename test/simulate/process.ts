@@ -113,7 +113,7 @@ export interface Pace {
 export const paces = {
   /** For random histories, where speed matters most. */
   quick: {
-    lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 180_000, ups: 50_000 },
+    lookMs: { nodes: 25_000, serving: 60_000, power: 300_000, talos: 900_000, scaler: 300_000, ups: 50_000 },
     leases: { heartbeatMs: 20_000, ttlMs: 65_000 },
   },
   /** For defects that depend on exact timing. */

@@ -81,12 +81,15 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     const [, other] = /Switch it off: lightsout power off (\S+)/.exec(run.reason ?? "") ?? [];
     if (other && tenMinutes % 6 === 5) send(powerOffRequested.type, { machine: other, hard: true, confirm: other });
   }
+  const lacksWatts = runs.some(({ guard }) => guard === "watts");
   // Without the cluster no machine falls asleep, so a person has to make room.
   const spare = poolIn(world).findLast(({ power }) => power() === "on");
-  if (spare && tenMinutes % 6 === 2 && !world.api.reachable && runs.some(({ guard }) => guard === "watts"))
+  if (spare && tenMinutes % 6 === 2 && !world.api.reachable && lacksWatts)
     send(powerOffRequested.type, { machine: spare.name, hard: true, confirm: spare.name });
   if (await createSettings(store).freeze()) send(freezeReleased.type, {});
-  for (const { machine, quarantine } of await createLedger(store).all()) {
+  for (const { asleep, machine, quarantine, want } of await createLedger(store).all()) {
+    // A machine that runs although it is meant to be off never falls asleep, and keeps its watts.
+    if (lacksWatts && want === "off" && !asleep && world.machine(machine).up()) send(powerOnRequested.type, { machine });
     if (quarantine) send(holdReleased.type, { scope: "machine", name: machine });
   }
   const listed = await createAttention(store, clock).all();

@@ -46,7 +46,7 @@ describe("the judge finds a program that", () => {
   test.each(sabotages)("$does, within three seeds", { timeout }, async ({ first, invariant, sabotage }) => {
     const found = async () => {
       for (let seed = first; seed < first + 3; seed += 1) {
-        const history = historyOf(seed, 1);
+        const history = historyOf(seed, 1, false);
         if ((await simulate(history, { only: invariant, sabotage })).violations.length > 0) return history;
       }
       throw new Error(`nothing was found wrong: ${invariant}`);
