@@ -95,7 +95,9 @@ export function createCapacity(
     lacksDrill: async (machine) => (needsDrills ? drillLapsed(machine, sourcesOf().runtime.settings, sourcesOf().ports) : undefined),
     async fallAsleep(machine, sleep, { by, idleWatts, why }) {
       const { inventory, scheduling } = sourcesOf().ports;
-      const template = scheduling.seen()?.nodes.get(inventory.machine(machine).node)?.template;
+      const node = scheduling.seen()?.nodes.get(inventory.machine(machine).node);
+      // Right after a wake, the watch may still show a Node that offers nothing.
+      const template = node?.ready ? node.template : undefined;
       const at = clock.now();
       // A worker that was suspended may get here after the run has ended. So each write depends on the run still having its turn.
       const earlier = (await records.learned(machine)).sleep?.run;

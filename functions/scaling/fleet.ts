@@ -49,7 +49,7 @@ export interface Member {
   readonly drill: Drill | undefined;
   /** As last measured by a wake or a drill, else as configured. */
   readonly bootMs: number;
-  /** The open run that switches it; a wake, if there are several. */
+  /** The open run that switches it. Of several, the one that waits for a person, or else a wake. */
   readonly run: RunSummary | undefined;
   readonly planned: PlannedWake | undefined;
   /** Why it must be left as it is: a freeze, a hold, a quarantine, a person's *off*, or a battery. */
@@ -137,7 +137,7 @@ export async function readFleet({ runtime, ports, stopFile }: FleetSources, plan
     const hold = holds.find((one) => covers(one, machine));
     // A wake takes a sleeper from a run that waits for the end of quiet hours.
     const sleepsOn = isAsleep(entry) && runs.get(name)?.every(({ guard }) => guard === "quiet") === true;
-    const run = sleepsOn ? undefined : (runs.get(name)?.find(isWake) ?? runs.get(name)?.[0]);
+    const run = sleepsOn ? undefined : (runs.get(name)?.find(waitsForPerson) ?? runs.get(name)?.find(isWake) ?? runs.get(name)?.[0]);
     const facts = { entry, run, node: load?.nodes.get(machine.node), planned: Object.hasOwn(wakes, name) ? wakes[name] : undefined };
     const bootMs = learned.bootMs ?? drill?.bootMs ?? milliseconds(machine.bootTime);
     const returns = run !== undefined && aims.get(run.function) === "on" && now - Date.parse(run.startedAt) < bootMs + returnMs;

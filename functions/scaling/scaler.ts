@@ -148,8 +148,10 @@ function createRound({ bus, clock, site, store, worker }: RuntimeContext, ports:
     await forEachConcurrently(members, 16, (one) => learn(one, verdicts.get(one.name), steadyFor(one.node?.template), fleet.now));
     // A question may be open for a day, and its answer starts a round.
     const isWaking = Object.keys(fleet.wakes).some((machine) => !waitsForPerson(fleet.members.get(machine)?.run));
+    // Nothing announces that the STOP file is gone, or that a hold has expired.
+    const calmMs = load.pending.length > 0 ? 4 * busyMs : quietMs;
     const isBusy = plan.wakes.length > 0 || plan.onServing.size > 0 || isWaking;
-    return idle.reduce((soonest, { inMs }) => Math.min(soonest, inMs || quietMs), Math.min(isBusy ? busyMs : quietMs, settlesInMs));
+    return idle.reduce((soonest, { inMs }) => Math.min(soonest, inMs || quietMs), Math.min(isBusy ? busyMs : calmMs, settlesInMs));
   };
 }
 

@@ -79,4 +79,20 @@ export const mendedInPool: readonly Kept[] = [
       happening(1800, "a workload comes", "gpu-1", 900, 4),
     ],
   ),
+  kept(
+    "a wake that waits behind a question counts as awake for a day",
+    "a pool under its minimum wakes a machine, or a person is told",
+    [
+      happening(1200, "rebuild", "gpu-3"),
+      happening(1300, "wake", "gpu-3"),
+      happening(1400, "off", "gpu-5"),
+      happening(1400, "off", "gpu-1"),
+    ],
+    { min: 1 },
+  ),
+  kept(
+    "a sleep right after a wake remembers the Node as it was before its kubelet reported",
+    "no pod waits for a sleeper without a true reason",
+    [happening(1217, "wake", "gpu-5"), happening(1300, "sleep", "gpu-5"), happening(1800, "a workload comes", "gpu-1", 900, 9)],
+  ),
 ];

@@ -25,7 +25,7 @@ const shownFacts = new Set<Fact["is"]>([
   "judged",
 ]);
 
-const mostRepeats = 30;
+const mostRepeats = 3;
 
 export function createStory(now: () => number): Story {
   const lines: string[] = [];
