@@ -84,11 +84,11 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
       if (pod === undefined || sleepers.length === 0) continue;
       const said = await ask(pod);
       const wrong = said && untrue(workload, sleepers, said);
-      const since = wrong === undefined ? now() : (before.get(pod) ?? now());
+      // The wait may have begun right after the last check, so it counts from there.
+      const since = wrong === undefined ? now() : (before.get(pod) ?? now() - minuteMs);
       excusedAt.set(pod, since);
-      // The second minute is the time between two checks.
-      if (now() - since > Math.min(...sleepers.map(({ host }) => host.bootMs)) + 2 * minuteMs)
-        return `${pod} fits ${sleepers.map(({ name }) => name).join(", ")} and has waited for ${ago(now() - since)}. Lightsout says: ${wrong}`;
+      if (now() - since >= Math.min(...sleepers.map(({ host }) => host.bootMs)) + minuteMs)
+        return `${pod} fits ${sleepers.map(({ name }) => name).join(", ")} and has waited up to ${ago(now() - since)}. Lightsout says: ${wrong}`;
     }
     return undefined;
   };
