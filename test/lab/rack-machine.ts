@@ -135,6 +135,8 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
     address,
     async close() {
       await Promise.all([bmc?.close(), kubelet.close(), talos.close()]);
+      // A Talos that boots would wait for its Node for ever, and keep the process alive.
+      host.mains(false);
     },
   };
 }
