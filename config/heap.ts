@@ -1,8 +1,8 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
-/** The young generation may double while it is smaller than this, so it reaches 16 MiB. V8's own limit is up to 128 MiB. */
-const growsBelow = 12 * 2 ** 20;
+/** The young generation may double while it is smaller than this, so it reaches 32 MiB. V8's own limit is up to 128 MiB. */
+const growsBelow = 24 * 2 ** 20;
 
 /** Keeps the heap of this process small. Without this, V8 keeps several times as much memory as is in use. */
 export function limitHeap(): void {

@@ -37,7 +37,7 @@ export async function startWatchers(
     watchesCluster: boolean;
     watchesTalos: boolean;
     /** Intervals that override the defaults. */
-    lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos", number>>;
+    lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
     /** Why a newer configuration is not in use. */
     refused: () => RefusedConfig | undefined;
     started: (stop: Stop) => void;
@@ -51,6 +51,8 @@ export async function startWatchers(
   const sources: Record<string, Source> = {
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
+    // Ends the entries of scaling when no pool scales any more.
+    capacity: async () => [],
     // Ends the entries of a UPS that was removed from the configuration.
     ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
@@ -65,10 +67,10 @@ export async function startWatchers(
     const graceMs = milliseconds(config.grace);
     started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
     started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
-    const stopScaler = await startScaler(runtime, ports);
+    const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);
     if (stopScaler) {
       started(stopScaler);
-      sources.capacity = async () => findInCapacity(await ports.capacity.fleet());
+      sources.capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
     }
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
@@ -85,7 +87,7 @@ export async function startWatchers(
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
   stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
-  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports));
+  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));

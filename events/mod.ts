@@ -58,8 +58,19 @@ export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
-export { type BmcIdentity, isPowerKey, noteRound, offSince, type PowerSeen, powerKey, readSince, readsOff } from "./power-seen.ts";
+export {
+  type BmcIdentity,
+  isPowerKey,
+  noteRound,
+  noteSeenOff,
+  offSince,
+  type PowerSeen,
+  powerKey,
+  readSince,
+  readsOff,
+} from "./power-seen.ts";
 export { createRecords } from "./records.ts";
+export { remembered } from "./remembered.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";
@@ -93,7 +104,7 @@ export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker } from "./runtime/worker/worker.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, covers, createSettings } from "./settings.ts";
+export { activeSettings, covers, createSettings, settingsOf } from "./settings.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { checkName, decodeToken, encodeToken, matches, type Signer } from "./store.ts";
@@ -101,4 +112,4 @@ export { createStorms, type Storm, type Storms } from "./storms.ts";
 export { readAll, TooLongError, upTo } from "./up-to.ts";
 export type { SeenHealthy, Watch } from "./watch.ts";
 export { createSeenHealthy } from "./watch.ts";
-export { type Watts, wattsKey } from "./watts.ts";
+export { isPossibleDraw, type Watts, wattsKey } from "./watts.ts";

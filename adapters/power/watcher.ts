@@ -88,6 +88,8 @@ export function watchPower(options: {
     signal: AbortSignal,
   ) => {
     if (silent.delete(machine)) log.note("info", `the BMC of ${machine} answers again`);
+    // Almost every reading shows what is already stored.
+    if (before?.state === state && !before.silent && !before.untold && (!identifies || isKnown(before))) return;
     const { silent: silence, ...known } = before ?? { machine };
     const changed = state !== "unknown" && state !== known.state;
     // Nobody knows when the power changed while the BMC did not answer. A run may have cut it just before.
@@ -190,13 +192,11 @@ export function watchPower(options: {
       const asked = look(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(trouble);
       asking.set(
         machine,
-        asked.finally(() => asking.delete(machine)),
+        asked.then(() => void asking.delete(machine)),
       );
     }
     rounds += 1;
-    const late = new AbortController();
-    await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, AbortSignal.any([signal, late.signal])).catch(() => undefined)]);
-    late.abort();
+    await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
     if (known && !signal.aborted) await noteRound(store, runtime.worker(), began, workers).catch(trouble);
     storeUnreachable = failed;
   };

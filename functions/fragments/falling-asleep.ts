@@ -1,5 +1,5 @@
 import type { SavedNode } from "#adapters/scheduling/port.ts";
-import { explain, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
+import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { whyNot } from "../rules/fit.ts";
 import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
@@ -128,6 +128,14 @@ export async function orStayAwake<Result>(machine: string, step: Step, ports: Sl
   }
 }
 
+/** A Node stays Ready for a while after its machine hangs, and *asleep* would hide that loss. A silent BMC would keep it cordoned. */
+async function demandAnswers(machine: string, { power, talos }: Sleeping, signal: AbortSignal): Promise<void> {
+  const presence = async () => (await talos.of(machine).presence(signal)).is;
+  // It throws if Talos is not configured, or the machine's address is not known.
+  const [is] = await Promise.all([presence().catch(() => undefined), power.of(machine).state(signal)]);
+  if (is === "silent") throw staysAwake(machine, "its Talos does not answer", "lightsout doctor");
+}
+
 /** Saves what a wake needs, and writes *asleep*. Returns the saved Node. */
 export async function save(
   machine: string,
@@ -135,7 +143,7 @@ export async function save(
   ports: Sleeping,
   signal: AbortSignal,
 ): Promise<SavedNode> {
-  const [{ bootID, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
+  const [{ bootID, gpus, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
     servingNode(machine, ports, signal),
     ports.scheduling.saveNode(machine, signal),
     channelOf(machine, ports, signal),
@@ -143,6 +151,7 @@ export async function save(
       .of(machine)
       .powerReading(signal)
       .catch(() => undefined),
+    demandAnswers(machine, ports, signal),
   ]);
   if (!node) throw staysAwake(machine, "somebody has deleted its Node");
   const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
@@ -150,8 +159,8 @@ export async function save(
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(
     machine,
-    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, system },
-    { ...about, idleWatts: watts || undefined },
+    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, gpus: gpus.allocatable, system },
+    { ...about, idleWatts: isPossibleDraw(watts) ? watts : undefined },
   );
   return node;
 }
@@ -172,4 +181,13 @@ export async function finishSleep(machine: string, ports: Sleeping, signal: Abor
 export async function noteOff(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
   const log = await disturbancesOf(machine, ports, signal).catch(() => undefined);
   await ports.capacity.noteOff(machine, log?.map(lineOf) ?? null);
+}
+
+/** After a shutdown in the middle of a wake, notes that the start was Lightsout's own. The next wake still asks about mains and the case. */
+export async function noteWakeUndone(machine: string, ports: Pick<Sleeping, "capacity" | "power">, signal: AbortSignal): Promise<void> {
+  const { anew, asleep, cut } = (await ports.capacity.of(machine)).entry;
+  if (!asleep || !anew || !cut || anew.position < cut.position) return;
+  await ports.capacity.noteOffAgain(machine);
+  const log = await disturbancesOf(machine, ports, signal).catch(() => []);
+  await ports.capacity.excuse(machine, log.filter(({ power }) => power === "turned-on" || power === "button").map(lineOf));
 }

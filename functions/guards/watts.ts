@@ -39,7 +39,7 @@ const answer = (veto: string | undefined): Answer =>
  * limit. Otherwise the run waits. A machine that is power-cycled or recovered keeps its share, and always comes on again.
  */
 export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"], ports: Pick<Ports, "inventory" | "power">): Guard {
-  const { claims, clock, picture } = runtime;
+  const { claims, clock, ledger, picture } = runtime;
   const { inventory, power } = ports;
   const records = () => createRecords<readonly Share[]>(runtime.store.kv, "capacity");
   const stored = async () => (await records().get(key))?.value ?? [];
@@ -74,7 +74,8 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
 
   const isNeedless = async (share: Share, seen: PowerSeen | undefined): Promise<boolean> => {
     if (!inventory.has(share.machine)) return true;
-    if (share.returns || seen?.state === undefined || seen.silent) return false;
+    if (seen?.state === undefined || seen.silent) return false;
+    if (share.returns && (await ledger.of(share.machine)).want !== "off") return false;
     if (seen.state === "on") return clock.now() - Date.parse(seen.since ?? "") > knownMs && !(await isInUse(share));
     // The picture may be older than the act. So the BMC is asked, after the run has ended.
     return !(await isInUse(share)) && (await power.of(share.machine).state(AbortSignal.timeout(askMs))).state === "off";
@@ -91,6 +92,16 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
     },
     askMs,
   );
+
+  /** The steps before an act are judged without a reading, and somebody may have switched the machine on. */
+  const isOn = async (machine: string): Promise<boolean> => {
+    if ((await picture.records<PowerSeen>("seen")).get(powerKey(machine))?.value.state !== "on") return false;
+    const status = await power
+      .of(machine)
+      .state(AbortSignal.timeout(askMs))
+      .catch(() => undefined);
+    return status?.state === "on";
+  };
 
   const reserve = async ({ machine, observed, run }: ActIntent): Promise<string | undefined> => {
     const judge = await judgeOf(machine);
@@ -115,7 +126,8 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
       const { function: spec, machine, observed, run, verb } = intent;
       if (verb === "power-on") {
         await dropNeedless();
-        return answer(await reserve(intent));
+        const veto = await reserve(intent);
+        return veto !== undefined && (await isOn(machine)) ? allow("it is on already") : answer(veto);
       }
       if (spec.aim === "off") await endReturn((share) => share.machine === machine);
       else if (cuts(verb) && observed.is !== "done") await change((shares) => including(shares, { machine, run, returns: true }));

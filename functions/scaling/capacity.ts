@@ -5,6 +5,7 @@ import {
   endAsleep,
   type LedgerEntry,
   milliseconds,
+  noteSeenOff,
   RefusedError,
   type RuntimeContext,
   replaceDesired,
@@ -41,10 +42,12 @@ export interface Capacity extends Planner {
   fallAsleep(machine: string, sleep: Omit<Sleep, "at">, about: { why: string; by: string; idleWatts: number | undefined }): Promise<void>;
   /** Notes that the machine is off now. */
   noteOff(machine: string, log: readonly string[] | null): Promise<void>;
-  /** Notes that a person lets the machine wake although this has happened to it. */
+  /** Notes that a sleeper is off again after a wake that did not finish. */
+  noteOffAgain(machine: string): Promise<void>;
+  /** Notes that the machine may wake although this has happened to it. */
   excuse(machine: string, happened: readonly string[]): Promise<void>;
-  /** Takes the next turn to be switched on, and returns how many milliseconds away it is. */
-  takeTurn(): Promise<number>;
+  /** Takes the next turn to be switched on, and returns how many milliseconds away it is. Orders do not wait behind planned wakes. */
+  takeTurn(queue: "planned" | "ordered"): Promise<number>;
   keepAwake(machine: string, forMs: number, why: string): Promise<void>;
   /** Ends the machine's sleep, because it is proven to serve. */
   wakeUp(machine: string, about: { run: string; why: string; by: string; bootMs: number | undefined }): Promise<void>;
@@ -113,18 +116,25 @@ export function createCapacity(
         await records.learn(machine, (now) => (now.sleep?.run === sleep.run && !now.sleep.off ? { sleep: undefined } : {}));
       throw ended;
     },
-    noteOff: (machine, log) => records.learn(machine, ({ sleep }) => (sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep } } : {})),
+    async noteOff(machine, log) {
+      await noteSeenOff(store, machine, since());
+      await records.learn(machine, ({ sleep }) =>
+        sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep }, keptAwake: undefined } : {},
+      );
+    },
+    noteOffAgain: (machine) =>
+      records.learn(machine, ({ sleep }) => (sleep?.off ? { sleep: { ...sleep, off: { ...sleep.off, at: clock.now() } } } : {})),
     excuse: (machine, happened) =>
       records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},
       ),
-    async takeTurn() {
+    async takeTurn(queue) {
       const { inventory, policy } = sourcesOf().ports;
       const [now, staggerMs] = [clock.now(), milliseconds(policy.coldStart.stagger)];
       // A turn that is further away than all machines together was taken by a worker with a wrong clock.
       const latest = now + staggerMs * inventory.machines().length;
       const next = ({ at } = { at: 0 }) => ({ at: at > latest ? now + staggerMs : Math.max(now, at + staggerMs) });
-      return ((await createRecords<{ at: number }>(store.kv, "capacity").change("turn", next))?.at ?? now) - now;
+      return ((await createRecords<{ at: number }>(store.kv, "capacity").change(`turn.${queue}`, next))?.at ?? now) - now;
     },
     keepAwake: (machine, forMs, why) => records.learn(machine, (now) => withKeptAwake(now, { until: clock.now() + forMs, why })),
     async wakeUp(machine, { bootMs, by, run, why }) {

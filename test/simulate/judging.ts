@@ -1,0 +1,104 @@
+import { createAttention, createIncidents, createLedger, createSettings, type EventStore } from "#events";
+import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
+import { createVersionJudge } from "./agreed.ts";
+import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
+import type { CapacityJudge } from "./capacity.ts";
+import type { Happening } from "./happenings.ts";
+import { isHandled, periodicInvariants } from "./invariants.ts";
+import type { Down, Observed } from "./observed.ts";
+import type { Process } from "./process.ts";
+import { createWaitJudge } from "./waiting.ts";
+
+const judgeMs = 60_000;
+/** Only every fifth check reads the store. That is enough, because the time limits of the invariants are longer. */
+const checksPerStoreRead = 5;
+
+interface Judging {
+  readonly happenings: readonly Happening[];
+  readonly capacity: CapacityJudge | undefined;
+  readonly clock: FakeClock;
+  readonly store: EventStore;
+  readonly world: FakeWorld;
+  readonly observed: Observed;
+  readonly processes: readonly Process[];
+  readonly over: AbortSignal;
+  readonly wrong: (invariant: string, what: string | undefined) => void;
+}
+
+/** Checks the world every minute, and what Lightsout shows every five minutes. */
+export async function keepJudging({ capacity, clock, happenings, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
+  const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
+  const attention = createAttention(store, clock);
+  const judgeList = createListJudge();
+  const judgeVersions = createVersionJudge();
+  let attendedSince = 0;
+  const judgeWaits = createWaitJudge(happenings, { world, observed });
+  let workers = "";
+  const down = new Map<string, Down>();
+  const foundOff = new Map<string, number>();
+  const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
+    const { type, subject } = data as { type: string; subject: string };
+    if (type !== "machine-found-off") return;
+    const before = foundOff.get(subject);
+    if (before !== undefined && before > (observed.lastFaultAt.get(subject) ?? 0))
+      wrong("news is told once", `${subject} is told to be off a second time`);
+    foundOff.set(subject, clock.mono());
+  });
+  for (let look = 0; !over.aborted; look += 1) {
+    await clock.sleep(judgeMs, over).catch(() => undefined);
+    const now = clock.mono();
+    const unattended = !processes.some(({ state }) => state === "up");
+    if (unattended) attendedSince = now;
+    const isSeen = world.api.reachable && !unattended;
+    const workersBefore = workers;
+    workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
+    const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
+    capacity?.look(isCalm);
+    const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
+    if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
+    for (const { bmc, facts, lastUp, name, up } of world.machines()) {
+      const known = down.get(name);
+      // The machine may have been up briefly since the last check. That counts only if Lightsout could see it.
+      if (known && isSeen && (up() || lastUp() > Math.max(known.since, known.unseenAt))) down.delete(name);
+      if (up()) {
+        if (known && down.has(name)) down.set(name, { ...known, unseenAt: now });
+        continue;
+      }
+      const before = down.get(name) ?? { machine: name, since: now, excusedAt: now, unseenAt: now, listedAt: 0, handledAt: 0 };
+      const forbidden =
+        observed.frozen !== undefined ||
+        observed.stopped !== undefined ||
+        observed.holds.has(name) ||
+        observed.pool.sleeps(name) ||
+        observed.pool.isShed(name) ||
+        observed.retired.has(name) ||
+        observed.endedBy.has(name) ||
+        observed.wanted.get(name)?.is === "off";
+      down.set(name, {
+        ...before,
+        excusedAt: unattended || forbidden || bmc.silent || !facts.bmc ? now : before.excusedAt,
+        unseenAt: isSeen ? before.unseenAt : now,
+      });
+    }
+    if (look % checksPerStoreRead !== 0) continue;
+    const shown: Shown = {
+      runs: await allRuns(),
+      ledger: new Map((await ledger.all()).map((entry) => [entry.machine, entry])),
+      incidents: new Map((await incidents.all()).map((incident) => [incident.machine, incident])),
+      holds: new Set((await settings.holds(clock.now())).map(({ name }) => name)),
+      freeze: await settings.freeze(),
+      attention: await attention.all(),
+      begunAt: clock.now() - now,
+      attendedSince,
+    };
+    for (const [machine, one] of down) {
+      const isListed = askedAbout(machine, shown, one.since) !== undefined;
+      down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
+    }
+    for (const [name, judge] of Object.entries(capacity?.periodic ?? {})) wrong(name, judge(shown));
+    wrong("no version goes backwards", judgeVersions({ world, observed }));
+    wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
+    for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));
+  }
+  await unfollow();
+}
