@@ -85,6 +85,9 @@ export function createLeaseWatch(store: EventStore, clock: Clock, times: LeaseTi
 /** The live workers, and those that died a moment ago. */
 export const workersOf = async ({ kv }: Pick<EventStore, "kv">): Promise<string[]> => (await kv.list("leases")).map(({ key }) => key);
 
+/** Which of the workers does the work that needs only one: the one whose lease comes first by name. */
+export const leaderOf = (workers: readonly string[]): string | undefined => workers.toSorted()[0];
+
 /**
  * Which of the workers watches a machine: the one with the highest hash of both names. So the workers share the machines evenly without
  * talking to each other, and when one of them comes or goes, only its own machines move.

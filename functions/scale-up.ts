@@ -2,6 +2,14 @@ import { listed, milliseconds, RefusedError, scaleUpRequested, wakeRequested } f
 import { defineFunction } from "./define.ts";
 import { wakeStep } from "./scaling/planner.ts";
 import { airingCause, requestCause } from "./scaling/records.ts";
+import type { Wake } from "./scaling/up.ts";
+
+const orderFor = ({ causes, machine, why }: Wake) => ({
+  machine,
+  reason: causes.length === 0 ? why : `for ${listed(causes)}: ${why}`,
+  planned: true as const,
+  ...(causes.includes(airingCause) && { for: "1h" as const }),
+});
 
 /** Choose the sleeping machines that pending pods, minimums or a request need, and start a wake for each. It holds no machine. */
 export default defineFunction(
@@ -19,15 +27,7 @@ export default defineFunction(
     if (cause && event.lsactor !== undefined) await step.run("a person asks, so try again", () => capacity.retry(cause));
 
     const wakes = await step.run("choose machines", () => capacity.reserve(run, cause), { attempts: 6, planned: preview?.wakes ?? [] });
-    for (const { causes, machine, why } of wakes) {
-      const reason = causes.length === 0 ? why : `for ${listed(causes)}: ${why}`;
-      await step.emit(wakeStep(machine), wakeRequested, {
-        machine,
-        reason,
-        planned: true,
-        ...(causes.includes(airingCause) && { for: "1h" }),
-      });
-    }
+    for (const wake of wakes) await step.emit(wakeStep(wake.machine), wakeRequested, orderFor(wake));
     if (!requested) return wakes.length === 0 ? "no machine needs to wake" : `wakes ${listed(wakes.map(({ machine }) => machine))}`;
 
     const planned = { isMet: preview?.lacks === undefined, text: preview?.lacks ?? "planned" };

@@ -1,9 +1,8 @@
-import { RefusedError, sleepRequested } from "#events";
+import { sleepRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { untilItAnswers } from "./fragments/arm.ts";
 import { untilDetached } from "./fragments/detached.ts";
 import {
-  demandDetached,
   demandMaySleep,
   demandUnneeded,
   evict,
@@ -11,10 +10,10 @@ import {
   noteOff,
   orStayAwake,
   save,
+  shutDown,
   staysAwake,
 } from "./fragments/falling-asleep.ts";
 import { cordon } from "./fragments/service.ts";
-import { shutDownIf } from "./fragments/switch-off.ts";
 
 /**
  * Put a machine to sleep that nobody needs: cordon it, wait until its storage is detached, shut it down, and delete its Node. A pod or a
@@ -47,12 +46,7 @@ export default defineFunction(
       if (attached !== undefined) throw staysAwake(machine, attached);
       const about = { run: step.self.run, why, by: event.lsactor ?? "Lightsout" };
       const node = await step.run("write asleep", (signal) => save(machine, about, ports, signal), { guarded: true });
-      const { result } = await shutDownIf(machine, step, ports, async (signal) => {
-        // A gate may take seconds to answer, so the pods are read last.
-        await demandDetached(machine, ports, signal);
-        await unneeded(signal);
-      });
-      if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
+      await shutDown(machine, unneeded, step, ports);
       return node;
     });
 

@@ -1,10 +1,17 @@
-import { milliseconds, RefusedError, wakeRequested } from "#events";
+import { milliseconds, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { isColdStart } from "./fragments/blackout.ts";
 import { uncordon } from "./fragments/service.ts";
-import { askIfDisturbed, certifyKubelet, isStillWanted, sleepOf, startSleeper, untilItsTurn, untilPodsArrive } from "./fragments/waking.ts";
-
-const unneeded = "it is no longer needed, and sleeps on";
+import {
+  askIfDisturbed,
+  certifyKubelet,
+  restoreIfWanted,
+  sleepOf,
+  startIfWanted,
+  unneeded,
+  untilItsTurn,
+  untilPodsArrive,
+} from "./fragments/waking.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, switch it on, check that it is what it was before, and let pods in. A machine that fails is
@@ -21,11 +28,9 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine, planned, for: lasts, reason: why = "on request" } = event.data;
-    const { capacity } = ports;
-    const { run } = step.self;
     const by = event.lsactor ?? "Lightsout";
     const keepAwake = async () =>
-      lasts && step.run("keep it awake", () => capacity.keepAwake(machine, milliseconds(lasts), `${by} woke it (${why})`));
+      lasts && step.run("keep it awake", () => ports.capacity.keepAwake(machine, milliseconds(lasts), `${by} woke it (${why})`));
 
     const sleep = await step.read("see that it sleeps", (signal) => sleepOf(machine, ports, signal));
     if (!sleep) {
@@ -36,24 +41,9 @@ export default defineFunction(
     const isCold = !planned && (await step.read("see whether an agreed cold start asks for it", () => isColdStart(machine, event, ports)));
     const untouched = await askIfDisturbed(machine, step, ports, isCold);
     await untilItsTurn(step, ports, planned);
-    const restore = async (signal: AbortSignal) => {
-      if (planned && !(await isStillWanted(machine, run, ports))) return false;
-      await ports.scheduling.restoreNode(machine, sleep.node, signal);
-      return true;
-    };
-    if (!(await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true }))) return unneeded;
+    if (!(await restoreIfWanted(event.data, sleep, step, ports))) return unneeded;
+    if (!(await startIfWanted(event.data, { sleep, untouched, why, by }, step, ports))) return unneeded;
 
-    // A guard may hold the power back for hours.
-    const mayStart = async (signal: AbortSignal) => {
-      if (planned && !(await isStillWanted(machine, run, ports))) throw new RefusedError(unneeded);
-      await untouched(signal);
-    };
-    try {
-      await startSleeper(machine, { sleep, untouched: mayStart, why, by }, step, ports);
-    } catch (error) {
-      if (error instanceof RefusedError && error.message.includes(unneeded)) return unneeded;
-      throw error;
-    }
     await keepAwake();
     await uncordon(machine, step, ports);
     if (sleep.system) await certifyKubelet(machine, step, ports);

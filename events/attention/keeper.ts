@@ -1,7 +1,7 @@
 import type { Clock } from "../clock.ts";
 import { explain } from "../errors.ts";
 import type { Incident } from "../incidents.ts";
-import { workersOf } from "../leases.ts";
+import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { Mirrored } from "../mirror.ts";
 import { isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
@@ -75,8 +75,8 @@ export function keepAttention(options: {
     hasOwnEntries = current.length > 0;
   };
   const settleAll = async () => {
-    const workers = (await workersOf(store)).toSorted();
-    if (workers[0] !== runtime.worker()) return;
+    const workers = await workersOf(store);
+    if (leaderOf(workers) !== runtime.worker()) return;
     const entries = await listed();
     const ids = new Set(entries.map(({ id }) => id));
     const listedSources = new Set(entries.flatMap(({ source }) => source ?? []));

@@ -27,14 +27,14 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
   const control = createControl(clock);
   const names = [...ports.policy.scale].flatMap(([name, { by }]) => (by === "autoscaler" ? name : []));
 
-  const readFleet = async () => {
+  const fleetWithLoad = async () => {
     for (const end = clock.mono() + listMs; !ports.scheduling.seen() && clock.mono() < end; ) await clock.sleep(100);
     const fleet = await ports.capacity.fleet();
     if (!fleet.load) throw unseen();
     return fleet;
   };
   const readPool = async (name: string) => {
-    const fleet = await readFleet();
+    const fleet = await fleetWithLoad();
     const pool = poolsOf(fleet).find((one) => one.name === name);
     if (!pool) throw new RefusedError(`cluster-autoscaler scales no pool ${JSON.stringify(name)}`);
     return { fleet, pool };
@@ -42,7 +42,7 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
   const readView = async (): Promise<GroupsView> => {
     // Orders first: one that ends meanwhile has its result in the fleet.
     const orders = new Map(await Promise.all(names.map(async (name) => [name, await stored.of(name)] as const)));
-    const fleet = await readFleet();
+    const fleet = await fleetWithLoad();
     const groups = poolsOf(fleet).map((pool) => groupOf({ fleet, pool, orders: orders.get(pool.name) ?? new Map() }, ports));
     const byInstance = new Map(groups.flatMap((group) => group.instances.map(({ id }) => [id, group])));
     return { groups: new Map(groups.map((group) => [group.id, group])), groupOf: ({ providerId }) => byInstance.get(providerId) };

@@ -3,10 +3,12 @@ import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, Refus
 import type { Ports } from "../define.ts";
 import { whyNot } from "../rules/fit.ts";
 import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
+import { openRequests } from "../scaling/records.ts";
 import { placeOnServing } from "../scaling/up.ts";
+import type { Condition } from "./agreed.ts";
 import { stillAttached } from "./detached.ts";
 import { isServing, uncordon } from "./service.ts";
-import { channelOf } from "./switch-off.ts";
+import { channelOf, shutDownIf } from "./switch-off.ts";
 import { runningNow } from "./talos.ts";
 import { disturbancesOf, lineOf } from "./waking.ts";
 
@@ -81,7 +83,7 @@ export async function demandUnneeded({ machine, planned }: Order, began: Began, 
   const never = neverSleeps(ports.inventory.machine(machine), members.get(machine)?.scale);
   if (never !== undefined) throw staysAwake(machine, never);
   if (wake && wake.servesSince === undefined) throw staysAwake(machine, `${listed(wake.causes)} needs it`);
-  const request = demands.values().find(({ request }) => request?.machine === machine && request.until > now);
+  const request = openRequests(demands, now).find((one) => one.machine === machine);
   if (request) throw staysAwake(machine, `${request.cause} needs it`);
   if (!planned) return;
   if (learned.keptAwake && learned.keptAwake.until > now) throw staysAwake(machine, learned.keptAwake.why);
@@ -93,9 +95,15 @@ export async function demandUnneeded({ machine, planned }: Order, began: Began, 
   if (pod) throw staysAwake(machine, `${pod.name} is pending, and fits on it`);
 }
 
-export async function demandDetached(machine: string, ports: Sleeping, signal: AbortSignal): Promise<void> {
-  const attached = await stillAttached(machine, ports, signal);
-  if (attached !== undefined) throw staysAwake(machine, attached);
+/** Shuts the machine down if, at that moment, its storage is detached and it is still `unneeded`. Refuses otherwise. */
+export async function shutDown(machine: string, unneeded: Condition, step: Step, ports: Sleeping): Promise<void> {
+  const { result } = await shutDownIf(machine, step, ports, async (signal) => {
+    // A gate may take seconds to answer, so the pods are read last.
+    const attached = await stillAttached(machine, ports, signal);
+    if (attached !== undefined) throw staysAwake(machine, attached);
+    await unneeded(signal);
+  });
+  if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
 }
 
 /** Evicts the machine's pods. Nobody is asked about a pod that stays: the machine stays awake instead. */

@@ -105,19 +105,47 @@ export async function untilItsTurn(step: Step, { capacity }: Pick<Ports, "capaci
   if (inMs > 0) await step.sleep(turnStep, `${Math.ceil(inMs)}ms`);
 }
 
-/** Whether the planner would still choose to wake a machine, after this wake has waited for its turn, a guard or a person. */
-export async function isStillWanted(machine: string, run: string, ports: Waking): Promise<boolean> {
-  const { planned } = await ports.capacity.of(machine);
-  return planned?.run === run && (await ports.capacity.isNeeded(machine, planned));
+/** `planned`: the planner has asked for it, not a person. */
+type Order = { readonly machine: string; readonly planned?: true | undefined };
+type Start = { readonly sleep: Sleep; readonly untouched: Condition; readonly why: string; readonly by: string };
+
+/** The result of a planned wake whose cause has gone. */
+export const unneeded = "it is no longer needed, and sleeps on";
+
+/** Whether the wake is still wanted after it has waited for its turn, a guard or a person. A person's order always is. */
+async function isStillWanted({ machine, planned }: Order, step: Step, { capacity }: Waking): Promise<boolean> {
+  if (!planned) return true;
+  const wake = (await capacity.of(machine)).planned;
+  return wake?.run === step.self.run && (await capacity.isNeeded(machine, wake));
+}
+
+/** Restores a sleeper's Node. Returns false instead if the wake is no longer wanted. */
+export async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Waking): Promise<boolean> {
+  const restore = async (signal: AbortSignal) => {
+    if (!(await isStillWanted(order, step, ports))) return false;
+    await ports.scheduling.restoreNode(order.machine, sleep.node, signal);
+    return true;
+  };
+  return await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true });
+}
+
+/** Starts a sleeper. Returns false instead if the wake is no longer wanted: a guard may hold the power back for hours. */
+export async function startIfWanted(order: Order, start: Start, step: Step, ports: Waking): Promise<boolean> {
+  const mayStart = async (signal: AbortSignal) => {
+    if (!(await isStillWanted(order, step, ports))) throw new RefusedError(unneeded);
+    await start.untouched(signal);
+  };
+  try {
+    await startSleeper(order.machine, { ...start, untouched: mayStart }, step, ports);
+    return true;
+  } catch (error) {
+    if (error instanceof RefusedError && error.message.includes(unneeded)) return false;
+    throw error;
+  }
 }
 
 /** Switches a sleeper on whose Node is restored, checks it, and ends its sleep. It stays cordoned. */
-export async function startSleeper(
-  machine: string,
-  { by, sleep, untouched, why }: { readonly sleep: Sleep; readonly untouched: Condition; readonly why: string; readonly by: string },
-  step: Step,
-  ports: Waking,
-): Promise<void> {
+export async function startSleeper(machine: string, { by, sleep, untouched, why }: Start, step: Step, ports: Waking): Promise<void> {
   const { capacity, history } = ports;
   const { run } = step.self;
   await clearNextStart(machine, step, ports);

@@ -13,8 +13,9 @@ import {
   wattsKey,
 } from "#events";
 import { drillLapsed } from "../guards/drill.ts";
-import { type Fleet, readFleet } from "./fleet.ts";
+import type { Fleet } from "./fleet.ts";
 import { createPlanner, type Planner, type PlannerSources } from "./planner.ts";
+import { readFleet } from "./read-fleet.ts";
 import {
   createScaleRecords,
   dayMs,

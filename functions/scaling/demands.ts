@@ -1,6 +1,7 @@
 import type { Load, PendingPod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
 import { type Clock, forEachConcurrently, isSameJson } from "#events";
 import { whyNot } from "../rules/fit.ts";
+import { type Ages, createAges } from "./ages.ts";
 import { type Fleet, isAwake, type Member, takesPods } from "./fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "./records.ts";
 import { airingAt, type Plan } from "./up.ts";
@@ -14,58 +15,16 @@ const orphanMs = 120_000;
 /** A cause that has failed is remembered this long, also while it has no pods: a CronJob comes again. */
 const rememberedMs = 30 * dayMs;
 
-/**
- * Returns a function that says for how long each key has been given to it without a break. It counts on this process's monotonic clock, so
- * it counts only what this process has seen.
- */
-export function createAges<Key>(clock: Clock): (keys: Iterable<Key>) => (key: Key) => number {
-  let since = new Map<Key, number>();
-  return (keys) => {
-    const now = clock.mono();
-    since = new Map(Array.from(keys, (key) => [key, since.get(key) ?? now]));
-    return (key) => now - (since.get(key) ?? now);
-  };
-}
-
 /** Returns a function that keeps one record for each cause. That function returns in how many milliseconds the next cause has settled. */
 export function createDemandKeeper(records: ScaleRecords, clock: Clock, { selects }: Pick<Scheduling, "selects">) {
-  const [waiting, unused, planned] = [createAges<string>(clock), createAges<string>(clock), createAges<string>(clock)];
-
-  /** Ends the planned wakes that are over, and stops the causes that they did not help. */
-  const judgeWakes = async ({ members, now, open, wakes }: Fleet, pending: ReadonlyMap<string, readonly PendingPod[]>) => {
-    const over = Object.entries(wakes).filter(
-      ([, wake]) => wake.servesSince !== undefined || !(open.has(wake.run) || open.has(wake.planner)),
-    );
-    const age = planned(over.map(([, { run }]) => run));
-    for (const [machine, { causes, run, servesSince }] of over) {
-      if (age(run) < (servesSince === undefined ? orphanMs : schedulerMs)) continue;
-      for (const cause of servesSince === undefined ? [] : causes) {
-        const pods = pending.get(cause) ?? [];
-        const why = whyUnhelped(cause, pods, members.get(machine), selects);
-        if (why === undefined) continue;
-        const shapes = [...new Set(pods.map(({ shape }) => shape.id))];
-        await records.changeDemand(cause, (demand) => demand && { ...demand, stopped: { at: now, why, shapes, machine } });
-      }
-      await records.changeWake(machine, run, () => undefined);
-    }
-  };
+  const waiting = createAges<string>(clock);
+  const unused = createAges<string>(clock);
+  const judgeWakes = createWakeJudge(records, clock, selects);
 
   return async (fleet: Fleet, load: Load, { onServing }: Plan): Promise<number> => {
-    const { demands, members, now, pools } = fleet;
+    const { demands, now } = fleet;
     const pending = Map.groupBy(load.pending, ({ workload }) => workload);
-    const short = [...pools.values()].filter(
-      ({ members, scale }) => scale.by === "lightsout" && members.filter(isAwake).length < scale.minAt(now),
-    );
-    const others = [
-      ...short.map(({ name }) => minimumCause(name)),
-      ...(members.values().some((one) => airingAt(one) <= now) ? [airingCause] : []),
-    ];
-    const causes = [...load.pending, ...others.map((cause) => ({ name: cause, workload: cause, delayMs: 0 }))];
-    const age = waiting(causes.map(({ name }) => name));
-    const settlesIn = new Map<string, number>();
-    for (const { delayMs = 0, name, workload } of causes) {
-      settlesIn.set(workload, Math.min(Math.max(settleMs, delayMs) - age(name), settlesIn.get(workload) ?? Number.POSITIVE_INFINITY));
-    }
+    const settlesIn = settlingTimes(fleet, load, waiting);
     // While the number of its pending pods changes, the scheduler is still working on a workload.
     const unmoved = (cause: string) => `${cause} ${pending.get(cause)?.length}`;
     const unusedFor = unused([...pending].flatMap(([cause, pods]) => (pods.some(({ name }) => onServing.has(name)) ? unmoved(cause) : [])));
@@ -88,6 +47,46 @@ export function createDemandKeeper(records: ScaleRecords, clock: Clock, { select
     );
     await judgeWakes(fleet, pending);
     return settlesIn.values().reduce((soonest, ms) => (ms > 0 ? Math.min(soonest, ms) : soonest), Number.POSITIVE_INFINITY);
+  };
+}
+
+/** Every present cause, and in how many milliseconds it has lasted long enough to wake a machine. */
+function settlingTimes({ members, now, pools }: Fleet, load: Load, waiting: Ages<string>): ReadonlyMap<string, number> {
+  const short = [...pools.values()].filter(
+    ({ members, scale }) => scale.by === "lightsout" && members.filter(isAwake).length < scale.minAt(now),
+  );
+  const others = [
+    ...short.map(({ name }) => minimumCause(name)),
+    ...(members.values().some((one) => airingAt(one) <= now) ? [airingCause] : []),
+  ];
+  const causes = [...load.pending, ...others.map((cause) => ({ name: cause, workload: cause, delayMs: 0 }))];
+  const age = waiting(causes.map(({ name }) => name));
+  const settlesIn = new Map<string, number>();
+  for (const { delayMs = 0, name, workload } of causes) {
+    settlesIn.set(workload, Math.min(Math.max(settleMs, delayMs) - age(name), settlesIn.get(workload) ?? Number.POSITIVE_INFINITY));
+  }
+  return settlesIn;
+}
+
+/** Returns a function that ends the planned wakes that are over, and stops the causes that they did not help. */
+function createWakeJudge(records: ScaleRecords, clock: Clock, selects: Selects) {
+  const ages = createAges<string>(clock);
+  return async ({ members, now, open, wakes }: Fleet, pending: ReadonlyMap<string, readonly PendingPod[]>) => {
+    const over = Object.entries(wakes).filter(
+      ([, wake]) => wake.servesSince !== undefined || !(open.has(wake.run) || open.has(wake.planner)),
+    );
+    const age = ages(over.map(([, { run }]) => run));
+    for (const [machine, { causes, run, servesSince }] of over) {
+      if (age(run) < (servesSince === undefined ? orphanMs : schedulerMs)) continue;
+      for (const cause of servesSince === undefined ? [] : causes) {
+        const pods = pending.get(cause) ?? [];
+        const why = whyUnhelped(cause, pods, members.get(machine), selects);
+        if (why === undefined) continue;
+        const shapes = [...new Set(pods.map(({ shape }) => shape.id))];
+        await records.changeDemand(cause, (demand) => demand && { ...demand, stopped: { at: now, why, shapes, machine } });
+      }
+      await records.changeWake(machine, run, () => undefined);
+    }
   };
 }
 

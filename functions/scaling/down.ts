@@ -1,11 +1,11 @@
-import type { Load } from "#adapters/scheduling/port.ts";
+import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
 import { type Clock, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { cached } from "../guards/cached.ts";
 import { whyLapsed } from "../guards/drill.ts";
-import { createAges } from "./demands.ts";
-import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, waitsForPerson } from "./fleet.ts";
-import { wornBy } from "./records.ts";
+import { createAges } from "./ages.ts";
+import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "./fleet.ts";
+import { backoffOf, openRequests, wornBy } from "./records.ts";
 import { cheapestFirst, placeOnServing } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */
@@ -33,92 +33,115 @@ export const sleepsLeft = ({ members }: Fleet): number =>
  */
 export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, clock: Clock, drills: boolean) {
   const unneeded = createAges<string>(clock);
-  // A slow answer must not delay the scaler, which also wakes machines. So each round uses the last answer.
-  let storage: ReadonlyMap<string, string> | string = new Map();
-  const readStorage = cached(
-    clock,
-    async () => {
-      storage = await ports.storage.nodes().catch((error: unknown) => `it is unknown whether it is a storage node: ${explain(error)}`);
-    },
-    5 * 60_000,
-  );
+  const readStorage = createStorageReader(ports, clock);
   let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
 
-  const whyItStays = (member: Member, now: number): string | undefined => {
-    const { drill, learned, machine, node, observed, power, run, scale } = member;
-    const until = [learned.keptAwake, learned.backoff?.of === "sleep" ? learned.backoff : undefined].find((one) => one && one.until > now);
-    const reasons = [
-      neverSleeps(machine, scale),
-      typeof storage === "string" ? storage : storage.get(machine.node),
-      // With trust observe no drill can be run, and people want to see what sleep would save before they give more.
-      drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
-      scale?.by === "autoscaler" && "cluster-autoscaler decides when it sleeps",
-      member.restricted,
-      scale?.by === "orders" && otherScaler(scale),
-      node?.staysAwake && "its Node is annotated scale-down-disabled",
-      run && `${run.function} (run ${run.run}) works on it`,
-      power?.silent && "its BMC does not answer, so nothing could wake it",
-      wornBy(learned, now),
-      until && `${until.why}, until ${new Date(until.until).toISOString()}`,
-    ];
-    return reasons.find((reason) => typeof reason === "string");
-  };
-
-  /** The machines whose pods all have room on machines that stay awake. Earlier choices come first, so that their time keeps counting. */
-  const chooseDrainable = (free: readonly Member[], { members }: Fleet, load: Load): Set<string> => {
-    const podsOf = ({ node }: Member) => node?.pods ?? [];
-    const going = [...free.filter((one) => podsOf(one).length === 0), ...members.values().filter(({ state }) => state === "leaving")];
-    const rank = (member: Member) => (drainable.names.has(member.name) ? 0 : podsOf(member).length);
-    const candidates = free
-      .filter((one) => one.scale?.drain && !one.observed && podsOf(one).length > 0 && podsOf(one).every(({ unmovable }) => !unmovable))
-      .toSorted((a, b) => rank(a) - rank(b) || b.name.localeCompare(a.name));
-    const names = new Set<string>();
-    for (const member of candidates.slice(0, 5 * mostAtOnce)) {
-      const pods = [...going, member].flatMap(podsOf);
-      const except = new Set([...going, member].map(({ machine }) => machine.node));
-      if (placeOnServing(pods, load, except, ports.scheduling.selects).size < pods.length) continue;
-      going.push(member);
-      if (names.add(member.name).size === mostAtOnce) break;
-    }
-    return names;
-  };
-
   return (fleet: Fleet, load: Load): ReadonlyMap<string, Verdict> => {
-    void readStorage();
+    const storage = readStorage();
     const verdicts = new Map<string, Verdict>();
     const serving = [...fleet.members.values()].filter(({ scale, state }) => scale && state === "serving");
-    const requested = new Map<string, string>();
-    for (const { cause, request } of fleet.demands.values()) {
-      if (request?.machine && request.until > fleet.now)
-        requested.set(request.machine, `${cause} needs it, until ${new Date(request.until).toISOString()}`);
-    }
+    const requested = requestedByName(fleet);
     for (const member of serving) {
-      const stays = whyItStays(member, fleet.now) ?? requested.get(member.name);
+      const stays = whyItStays(member, fleet.now, storage, drills) ?? requested.get(member.name);
       if (stays !== undefined) verdicts.set(member.name, { stays });
     }
     const free = serving.filter(({ name }) => !verdicts.has(name));
-    if (clock.mono() - drainable.at >= chooseEveryMs) drainable = { at: clock.mono(), names: chooseDrainable(free, fleet, load) };
-    const isEmpty = ({ node }: Member) => node?.pods.length === 0;
+    if (clock.mono() - drainable.at >= chooseEveryMs)
+      drainable = { at: clock.mono(), names: chooseDrainable(free, fleet, load, drainable.names, ports.scheduling) };
     const isUnneeded = (member: Member) => isEmpty(member) || drainable.names.has(member.name);
     const age = unneeded(serving.filter(isUnneeded).map(({ name }) => name));
     const inMs = (member: Member) => Math.max(0, idleMs(member) - age(member.name));
     for (const { name } of free.filter((member) => !isUnneeded(member))) verdicts.set(name, { stays: "it runs pods" });
 
-    for (const { members, minimum, name } of fleet.pools.values()) {
-      const awake = members.filter(({ state }) => state === "serving");
-      // Machines that only would sleep come last, so that they keep no other one awake.
-      const idle = cheapestFirst(awake.filter((member) => !verdicts.has(member.name)))
-        .toReversed()
-        .toSorted((a, b) => Number(a.observed) - Number(b.observed) || Number(isEmpty(b)) - Number(isEmpty(a)) || inMs(a) - inMs(b));
-      for (const [index, member] of idle.entries()) {
-        const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(idleMs(member))}`;
-        const isSpare = index < awake.length - minimum;
-        verdicts.set(
-          member.name,
-          isSpare ? { inMs: inMs(member), why, drain: !isEmpty(member) } : { stays: `pool ${name} keeps ${minimum} awake` },
-        );
-      }
+    for (const pool of fleet.pools.values()) {
+      const idle = pool.members.filter(({ name, state }) => state === "serving" && !verdicts.has(name));
+      for (const [name, verdict] of keepMinimum(pool, idle, inMs)) verdicts.set(name, verdict);
     }
     return verdicts;
   };
+}
+
+const isEmpty = ({ node }: Member) => node?.pods.length === 0;
+
+/** Why each storage node stays awake, or one reason for all Nodes while that is unknown. */
+type StorageNodes = ReadonlyMap<string, string> | string;
+
+/** Returns a function that gives the last answer at once. A slow answer must not delay the scaler, which also wakes machines. */
+function createStorageReader({ storage }: Pick<Ports, "storage">, clock: Clock): () => StorageNodes {
+  let last: StorageNodes = new Map();
+  const read = async () => {
+    last = await storage.nodes().catch((error: unknown) => `it is unknown whether it is a storage node: ${explain(error)}`);
+  };
+  const refresh = cached(clock, read, 5 * 60_000);
+  return () => {
+    void refresh();
+    return last;
+  };
+}
+
+function requestedByName({ demands, now }: Fleet): ReadonlyMap<string, string> {
+  const reasons = new Map<string, string>();
+  for (const { cause, machine, until } of openRequests(demands, now)) {
+    if (machine) reasons.set(machine, `${cause} needs it, until ${new Date(until).toISOString()}`);
+  }
+  return reasons;
+}
+
+function whyItStays(member: Member, now: number, storage: StorageNodes, drills: boolean): string | undefined {
+  const { drill, learned, machine, node, observed, power, run, scale } = member;
+  const until = [learned.keptAwake, backoffOf(learned, "sleep", now)].find((one) => one && one.until > now);
+  const reasons = [
+    neverSleeps(machine, scale),
+    typeof storage === "string" ? storage : storage.get(machine.node),
+    // With trust observe no drill can be run, and people want to see what sleep would save before they give more.
+    drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
+    scale?.by === "autoscaler" && "cluster-autoscaler decides when it sleeps",
+    member.restricted,
+    scale?.by === "orders" && otherScaler(scale),
+    node?.staysAwake && "its Node is annotated scale-down-disabled",
+    run && `${run.function} (run ${run.run}) works on it`,
+    power?.silent && "its BMC does not answer, so nothing could wake it",
+    wornBy(learned, now),
+    until && `${until.why}, until ${new Date(until.until).toISOString()}`,
+  ];
+  return reasons.find((reason) => typeof reason === "string");
+}
+
+/** The machines whose pods all have room on machines that stay awake. Earlier choices come first, so that their time keeps counting. */
+function chooseDrainable(
+  free: readonly Member[],
+  { members }: Fleet,
+  load: Load,
+  earlier: ReadonlySet<string>,
+  { selects }: Scheduling,
+): Set<string> {
+  const podsOf = ({ node }: Member) => node?.pods ?? [];
+  const going = [...free.filter((one) => podsOf(one).length === 0), ...members.values().filter(({ state }) => state === "leaving")];
+  const rank = (member: Member) => (earlier.has(member.name) ? 0 : podsOf(member).length);
+  const candidates = free
+    .filter((one) => one.scale?.drain && !one.observed && podsOf(one).length > 0 && podsOf(one).every(({ unmovable }) => !unmovable))
+    .toSorted((a, b) => rank(a) - rank(b) || b.name.localeCompare(a.name));
+  const names = new Set<string>();
+  for (const member of candidates.slice(0, 5 * mostAtOnce)) {
+    const pods = [...going, member].flatMap(podsOf);
+    const except = new Set([...going, member].map(({ machine }) => machine.node));
+    if (placeOnServing(pods, load, except, selects).size < pods.length) continue;
+    going.push(member);
+    if (names.add(member.name).size === mostAtOnce) break;
+  }
+  return names;
+}
+
+/** Lets as many of a pool's idle machines sleep as its minimum allows. */
+function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], inMs: (member: Member) => number): [string, Verdict][] {
+  const spare = members.filter(({ state }) => state === "serving").length - minimum;
+  // Observed machines do not really sleep. They come last, so that they keep no other one awake.
+  const inOrder = cheapestFirst(idle)
+    .toReversed()
+    .toSorted((a, b) => Number(a.observed) - Number(b.observed) || Number(isEmpty(b)) - Number(isEmpty(a)) || inMs(a) - inMs(b));
+  return inOrder.map((member, index) => {
+    if (index >= spare) return [member.name, { stays: `pool ${name} keeps ${minimum} awake` }];
+    const why = `${isEmpty(member) ? "it was empty" : "other machines had room for its pods"} for ${humanDuration(idleMs(member))}`;
+    return [member.name, { inMs: inMs(member), why, drain: !isEmpty(member) }];
+  });
 }

@@ -1,7 +1,8 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { type EventDefinition, isSameJson, LightsoutError, listed, RefusedError, type RuntimeContext, wakeRequested } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
-import { type Fleet, type FleetSources, isAwake, type Member, readFleet, whyNotWoken } from "./fleet.ts";
+import { type Fleet, isAwake, type Member, whyNotWoken } from "./fleet.ts";
+import { readFleet, type ScalingSources } from "./read-fleet.ts";
 import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "./records.ts";
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
@@ -21,16 +22,18 @@ export interface Planner {
   /** Whether a planned wake that has not switched its machine yet is still needed. */
   isNeeded(machine: string, wake: PlannedWake): Promise<boolean>;
   /** What has become of a request. `undefined` while machines are waking for it. */
-  outcomeOf(cause: string): Promise<{ readonly isMet: boolean; readonly text: string } | undefined>;
+  outcomeOf(cause: string): Promise<Outcome | undefined>;
 }
+
+type Outcome = { readonly isMet: boolean; readonly text: string };
 
 type Request = { readonly forMs: number } & Partial<
   Record<"machine" | "pool", string | undefined> & Record<"add" | "to", number | undefined>
 >;
 
-export interface PlannerSources extends FleetSources {
+export interface PlannerSources extends ScalingSources {
   readonly runtime: RuntimeContext;
-  readonly ports: FleetSources["ports"] & { readonly childRuns: ChildRuns; readonly cluster: Cluster };
+  readonly ports: ScalingSources["ports"] & { readonly childRuns: ChildRuns; readonly cluster: Cluster };
 }
 
 /** The name of the step that starts a machine's wake. The id of that run follows from it. */
@@ -132,41 +135,37 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
       const member = fleet.members.get(machine);
       if (!fleet.load || !member) return true;
       if (causes.includes(airingCause)) return ports.policy.quietUntil(fleet.now) === undefined;
-      // Plans as if this wake did not exist, and its machine were the only sleeper. Pods do not wait for the later turn of an equal machine.
-      const own = member.learned.template;
-      const comesLater = ({ learned: { template }, planned, run }: Member) =>
-        run?.step === turnStep &&
-        Date.parse(run.nextWake ?? "") > fleet.now &&
-        isSameJson(planned?.causes, causes) &&
-        own &&
-        template &&
-        isSameSize(own, template);
-      const members = new Map([...fleet.members].filter(([, one]) => one.state !== "asleep" && !comesLater(one)));
-      members.set(machine, { ...member, state: "asleep", run: undefined, planned: undefined });
-      const pools = new Map(
-        [...fleet.pools].map(([name, pool]) => [name, { ...pool, members: pool.members.flatMap((one) => members.get(one.name) ?? []) }]),
-      );
-      return planWakes({ ...fleet, members, pools, wakes: {} }, fleet.load, ports).wakes.some((wake) => wake.machine === machine);
+      return planWakes(withOnlySleeper(fleet, member, causes), fleet.load, ports).wakes.some((wake) => wake.machine === machine);
     },
 
     async outcomeOf(cause) {
       const fleet = await readFleet(sourcesOf(), (await records.wakes()).value);
       const { request } = (await records.demand(cause)) ?? {};
       if (!request) return { isMet: true, text: "the request has ended" };
-      if (!fleet.load || !fleet.demands.has(cause)) return undefined;
-      const { awake = 1, until } = request;
-      const members = membersFor(request, fleet);
-      const serving = members.filter(({ state }) => state === "serving").map(({ name }) => name);
-      if (awake === 0) return { isMet: true, text: `${cause} keeps no machine awake any more` };
-      if (serving.length >= awake)
-        return { isMet: true, text: `awake: ${listed(serving)}. The request lasts until ${new Date(until).toISOString()}` };
-      const { vetoed, wakes } = planWakes(fleet, fleet.load, sourcesOf().ports, cause);
-      if (wakes.length > 0 || members.filter(isAwake).length > serving.length) return undefined;
-      const others = members.filter(({ state }) => state !== "serving");
-      const why = heldCauses(fleet).get(cause) ?? whyNotAwake(others, vetoed, fleet);
-      return { isMet: false, text: `only ${serving.length} of ${awake} are awake: ${why}` };
+      return outcomeIn(fleet, cause, request, sourcesOf().ports);
     },
   };
+}
+
+/**
+ * The fleet as if the member's wake were not planned, and it were the only sleeper. Equal machines whose turn comes later are left out, so
+ * that pods do not wait for them.
+ */
+function withOnlySleeper(fleet: Fleet, member: Member, causes: readonly string[]): Fleet {
+  const own = member.learned.template;
+  const comesLater = ({ learned: { template }, planned, run }: Member) =>
+    run?.step === turnStep &&
+    Date.parse(run.nextWake ?? "") > fleet.now &&
+    isSameJson(planned?.causes, causes) &&
+    own &&
+    template &&
+    isSameSize(own, template);
+  const members = new Map([...fleet.members].filter(([, one]) => one.state !== "asleep" && !comesLater(one)));
+  members.set(member.name, { ...member, state: "asleep", run: undefined, planned: undefined });
+  const pools = new Map(
+    [...fleet.pools].map(([name, pool]) => [name, { ...pool, members: pool.members.flatMap((one) => members.get(one.name) ?? []) }]),
+  );
+  return { ...fleet, members, pools, wakes: {} };
 }
 
 type Recorded = NonNullable<Demand["request"]>;
@@ -190,6 +189,22 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
   const before = earlier?.before ?? pool.members.filter(isAwake).length;
   const awake = Math.min(pool.members.length, to ?? before + add);
   return { run, until, ...(machine === undefined ? { pool: name, awake, ...(to === undefined && { before }) } : { machine }) };
+}
+
+function outcomeIn(fleet: Fleet, cause: string, request: Recorded, ports: ScalingSources["ports"]): Outcome | undefined {
+  if (!fleet.load || !fleet.demands.has(cause)) return undefined;
+  const { awake = 1, until } = request;
+  const members = membersFor(request, fleet);
+  const serving = members.filter(({ state }) => state === "serving").map(({ name }) => name);
+  if (awake === 0) return { isMet: true, text: `${cause} keeps no machine awake any more` };
+  if (serving.length >= awake)
+    return { isMet: true, text: `awake: ${listed(serving)}. The request lasts until ${new Date(until).toISOString()}` };
+  if (members.filter(isAwake).length > serving.length) return undefined;
+  const { vetoed, wakes } = planWakes(fleet, fleet.load, ports, cause);
+  if (wakes.length > 0) return undefined;
+  const others = members.filter(({ state }) => state !== "serving");
+  const why = heldCauses(fleet).get(cause) ?? whyNotAwake(others, vetoed, fleet);
+  return { isMet: false, text: `only ${serving.length} of ${awake} are awake: ${why}` };
 }
 
 const membersFor = ({ machine, pool }: Recorded, { members }: Fleet) =>

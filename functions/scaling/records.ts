@@ -39,6 +39,10 @@ export type Backoff = Until & { readonly of: "wake" | "sleep"; readonly run?: st
 /** Whether a backoff lasts, or the attempt after it may still be under way. */
 export const isRecent = ({ until }: Backoff, now: number): boolean => now < until + 3_600_000;
 
+/** The backoff that holds the next wake, or the next sleep, back now. */
+export const backoffOf = ({ backoff }: Learned, of: Backoff["of"], now: number): Backoff | undefined =>
+  backoff?.of === of && backoff.until > now ? backoff : undefined;
+
 export type Sleep = {
   readonly run: string;
   readonly at: number;
@@ -90,6 +94,10 @@ export type Demand = {
     | { readonly at: number; readonly why: string; readonly shapes?: readonly string[]; readonly machine?: string }
     | undefined;
 };
+
+/** The requests that have not expired, each with its cause. */
+export const openRequests = (demands: ReadonlyMap<string, Demand>, now: number) =>
+  [...demands.values()].flatMap(({ cause, request }) => (request && request.until > now ? { cause, ...request } : []));
 
 /** A wake that a planner has reserved. It is kept until the scheduler has had time to use the machine. */
 export type PlannedWake = {

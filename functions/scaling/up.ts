@@ -2,18 +2,9 @@ import type { Load, Pod } from "#adapters/scheduling/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
 import { createWattsBudget, mostOf } from "../rules/watts.ts";
-import {
-  type Fleet,
-  type FleetSources,
-  isAwake,
-  isSwitchedOn,
-  type Member,
-  neverSleeps,
-  takesPods,
-  waitsForPerson,
-  whyNotWoken,
-} from "./fleet.ts";
-import { airingCause, isAlike, minimumCause } from "./records.ts";
+import { type Fleet, isAwake, isSwitchedOn, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "./fleet.ts";
+import type { ScalingSources } from "./read-fleet.ts";
+import { airingCause, isAlike, minimumCause, openRequests } from "./records.ts";
 
 export type Wake = { readonly machine: string; readonly causes: readonly string[]; readonly why: string };
 
@@ -29,7 +20,7 @@ export interface Plan {
   readonly vetoed: ReadonlyMap<string, string>;
 }
 
-type Planning = Pick<FleetSources["ports"], "policy" | "scheduling">;
+type Planning = Pick<ScalingSources["ports"], "policy" | "scheduling">;
 
 /** After a blackout every sleeper has lost mains. A cause asks about a few of them, not about all. */
 const mostQuestions = 3;
@@ -55,6 +46,19 @@ export function heldCauses({ demands, members }: Fleet): ReadonlyMap<string, str
  * @param only plans for this cause alone
  */
 export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Planning, only?: string): Plan {
+  const choice = createChoice(fleet, policy, only);
+  chooseRequested(choice, fleet);
+  if (only === undefined) chooseUnableToSleep(choice, fleet);
+  const placed = chooseForPods(choice, fleet, load, scheduling.selects);
+  chooseForPools(choice, fleet);
+  chooseForAiring(choice, fleet, policy);
+  return { wakes: withinOneRecord([...choice.chosen.values()], fleet), ...placed, vetoed: choice.vetoed };
+}
+
+type Choice = ReturnType<typeof createChoice>;
+
+/** The machines that a plan has chosen so far. `wake` adds one if it is free and within the limits of watts, and says whether it did. */
+function createChoice(fleet: Fleet, policy: Planning["policy"], only: string | undefined) {
   const { demands, now } = fleet;
   const members = [...fleet.members.values()];
   const held = heldCauses(fleet);
@@ -74,18 +78,23 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
     chosen.set(member.name, { machine: member.name, causes, why });
     return true;
   };
+  const requests = openRequests(demands, now).filter(({ cause }) => counts(cause));
+  return { members, requests, chosen, vetoed, counts, isFree, admit, wake };
+}
 
-  const requests = [...demands.values()].flatMap(({ cause, request }) =>
-    request && request.until > now && counts(cause) ? { cause, ...request } : [],
-  );
-  for (const { cause, machine } of requests)
-    if (machine !== undefined) wake(fleet.members.get(machine), [cause], "it is requested by name");
-  for (const member of only === undefined ? members : []) {
+function chooseRequested({ requests, wake }: Choice, { members }: Fleet): void {
+  for (const { cause, machine } of requests) if (machine !== undefined) wake(members.get(machine), [cause], "it is requested by name");
+}
+
+function chooseUnableToSleep({ members, wake }: Choice, { now }: Fleet): void {
+  for (const member of members) {
     const why = whyItCannotSleepOn(member, now);
     if (why !== undefined) wake(member, [], why);
   }
+}
 
-  const { selects } = scheduling;
+/** Places pending pods on machines that serve, then on those that are coming, then on sleepers. */
+function chooseForPods({ admit, chosen, counts, isFree, members, wake }: Choice, fleet: Fleet, load: Load, selects: Placing["selects"]) {
   const pods = load.pending.filter(({ workload }) => counts(workload));
   const isOurs = (member: Member) => member.scale?.by === "lightsout" && isFree(member);
   const isComing = (member: Member) =>
@@ -95,7 +104,7 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
   const coming = members.filter(isComing).flatMap((member) => asPromised(member) ?? asHost(member));
   const onServing = new Map(placeOnServing(pods, load, new Set(coming.map(({ template }) => template.node)), selects));
   // If the scheduler does not use that room for a workload, a sleeper is tried for one of its pods.
-  const refused = pods.filter(({ workload }) => demands.get(workload)?.refused);
+  const refused = pods.filter(({ workload }) => fleet.demands.get(workload)?.refused);
   for (const same of Map.groupBy(refused, ({ shape, workload }) => `${workload} ${shape.id}`).values()) {
     if (same[0] && same.every(({ name }) => onServing.has(name))) onServing.delete(same[0].name);
   }
@@ -106,23 +115,27 @@ export function planWakes(fleet: Fleet, load: Load, { policy, scheduling }: Plan
   for (const [machine = "", placed] of Map.groupBy(placing.pods, ({ name }) => placement.on.get(name))) {
     wake(fleet.members.get(machine), [...new Set(placed.map(({ workload }) => workload))], "it has not fallen asleep yet");
   }
+  return { onServing, placing, placement };
+}
 
-  for (const { members: all, name, scale } of fleet.pools.values()) {
+function chooseForPools({ chosen, counts, isFree, requests, wake }: Choice, { now, pools }: Fleet): void {
+  for (const { members, name, scale } of pools.values()) {
     const minimum = { cause: minimumCause(name), pool: name, awake: scale.minAt(now) };
     for (const { awake = 0, cause } of [minimum, ...requests].filter((one) => one.pool === name && counts(one.cause))) {
-      let lacking = awake - all.filter((member) => isAwake(member) || chosen.has(member.name)).length;
-      for (const member of lacking > 0 ? cheapestFirst(all.filter(isFree)) : []) {
+      let lacking = awake - members.filter((member) => isAwake(member) || chosen.has(member.name)).length;
+      for (const member of lacking > 0 ? cheapestFirst(members.filter(isFree)) : []) {
         if (lacking > 0 && wake(member, [cause], `pool ${name} needs ${awake} awake, and it costs least`)) lacking -= 1;
       }
     }
   }
+}
 
-  // One at a time: nobody waits for it.
-  if (counts(airingCause) && policy.quietUntil(now) === undefined && !members.some(({ state }) => state === "waking")) {
-    const slept = ({ learned }: Member) => humanDuration(now - (learned.sleep?.at ?? now));
-    members.some((member) => airingAt(member) <= now && wake(member, [airingCause], `it has slept for ${slept(member)}`));
+/** Chooses one machine at a time, because nobody waits for it. */
+function chooseForAiring({ counts, members, wake }: Choice, { now }: Fleet, policy: Planning["policy"]): void {
+  if (!counts(airingCause) || policy.quietUntil(now) !== undefined || members.some(({ state }) => state === "waking")) return;
+  for (const member of members.filter((one) => airingAt(one) <= now)) {
+    if (wake(member, [airingCause], `it has slept for ${humanDuration(now - (member.learned.sleep?.at ?? now))}`)) return;
   }
-  return { wakes: withinOneRecord([...chosen.values()], fleet), onServing, placing, placement, vetoed };
 }
 
 function withinOneRecord(chosen: readonly Wake[], { wakes }: Fleet): Wake[] {

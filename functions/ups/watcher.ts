@@ -3,6 +3,7 @@ import {
   explain,
   isSameJson,
   type LedgerEntry,
+  leaderOf,
   type NewEntry,
   type RuntimeContext,
   type Stop,
@@ -32,12 +33,12 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
   const { inventory, supplies } = ports;
   const readers = supplies.map((supply) => createReader(supply, runtime));
   const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
-  const isOurTurn = async () => (await workersOf(store)).toSorted()[0] === runtime.worker();
+  const leads = async () => leaderOf(await workersOf(store)) === runtime.worker();
   let told: readonly NewEntry[] | undefined;
   let trouble: string | undefined;
 
   const look = async (signal: AbortSignal) => {
-    if (!(await isOurTurn())) {
+    if (!(await leads())) {
       told = undefined;
       return;
     }

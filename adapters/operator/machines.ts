@@ -1,0 +1,155 @@
+import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
+import type { RefusedBoot } from "./netboot.ts";
+
+export interface InventoryEntry {
+  readonly name: string;
+  readonly pool: string;
+  readonly rack?: string;
+}
+
+/** Which machines to list. */
+export interface MachineFilter {
+  readonly names?: readonly string[] | undefined;
+  readonly pool?: string | undefined;
+  readonly rack?: string | undefined;
+  /** Asks the BMCs now, instead of showing what they last answered. */
+  readonly live?: boolean | undefined;
+  /** The maximum number of machines to list, starting after the machine `after`. */
+  readonly limit?: number | undefined;
+  readonly after?: string | undefined;
+}
+
+export interface MachineList {
+  readonly machines: readonly MachineRow[];
+  /** Whether there are others after these. */
+  readonly more: boolean;
+  /** When this was read, by the server's clock; ISO 8601. */
+  readonly now: string;
+  /** All BMCs were asked since then, ISO 8601. Absent if not all have been asked yet. */
+  readonly readAt?: string;
+}
+
+export interface MachineRow extends Trusted {
+  readonly name: string;
+  readonly role: string;
+  readonly pool: string;
+  readonly rack?: string;
+  readonly node: string;
+  /** The Node's Ready condition as last seen; `unknown` while the API cannot be read. */
+  readonly ready: string;
+  readonly bmc: string;
+  readonly powerState: "on" | "off" | "unknown";
+  /** The power state as the BMC last reported it, or why it is not known. */
+  readonly power: string;
+  /** Whether BMC, Node and inventory agree on which machine this is. */
+  readonly identity: "agrees" | "contradicts" | "cannot-tell";
+  /** Which of the three name the same machine: all, two of them, or none. */
+  readonly agree: readonly ("inventory" | "BMC" | "Node")[];
+  readonly identityDetail: string;
+  /** The identifier that each of the three reports, as `uuid …` or `serial …`; absent if it reports none. */
+  readonly witnesses: { readonly inventory?: string; readonly bmc?: string; readonly node?: string };
+  readonly canProveOff: boolean;
+  /** SHA-256 of the BMC's certificate, if that was trusted on first use. */
+  readonly pinned?: string;
+  /** The last drill that the machine passed. */
+  readonly drill?: DrillRow;
+  readonly gpus: string;
+  readonly want?: string;
+  /** It is off, and whoever needs it may wake it. */
+  readonly asleep?: true;
+  /** Every hold on the machine. */
+  readonly holds: readonly string[];
+  readonly quarantine?: string;
+  readonly incident?: string;
+  /** What earlier runs left on the machine and no run will undo. */
+  readonly left: readonly string[];
+  /** The run that has claimed the machine. */
+  readonly run?: string;
+  /** The guards' current objections to acting on the machine; empty if there are none. */
+  readonly objections: readonly Objection[];
+}
+
+/** Which machines are lost now, and what they have in common. */
+export interface Outage {
+  /** When this was read, by the server's clock; ISO 8601. */
+  readonly now: string;
+  readonly lost: readonly LostMachine[];
+  /** How many machines are meant to be on. Machines that a person has taken out of service do not count. */
+  readonly of: number;
+  /** What most of the lost machines share but not all machines do: a switch, a PDU, a rack, a pool. */
+  readonly common: readonly { readonly what: string; readonly lost: number; readonly of: number }[];
+  /** Groups in which too many machines are lost, or were a moment ago. No recovery starts there. */
+  readonly storms: readonly string[];
+}
+
+export interface LostMachine {
+  readonly machine: string;
+  /** ISO 8601; absent if the machine has no open incident. */
+  readonly since?: string;
+  /** What is being done about the machine, or what holds that back. */
+  readonly state: string;
+  /** The run that has claimed the machine. */
+  readonly run?: string;
+}
+
+/** The trust level that was set, and the one in force now. */
+export interface Trusted {
+  readonly trust: string;
+  /** The level in force: without a valid drill, `auto` counts as `ask`. */
+  readonly trustInForce: string;
+  /** Why the level in force is lower than the one that was set. */
+  readonly trustWhy?: string;
+}
+
+export interface DrillRow {
+  /** ISO 8601. */
+  readonly at: string;
+  readonly run: string;
+  readonly offMs: number;
+  readonly bootMs: number;
+  readonly gpus: number;
+  /** Why the drill no longer counts: the machine, its BMC's firmware or its address has changed. */
+  readonly lapsed?: string;
+}
+
+/** A guard's objection to an act that nobody has requested yet. */
+export interface Objection {
+  readonly against: readonly ("recovery" | "off" | "on")[];
+  readonly guard: string;
+  readonly says: string;
+  readonly reason: string;
+}
+
+export interface Why extends Trusted {
+  readonly machine: string;
+  /** When this was read, by the server's clock; ISO 8601. */
+  readonly now: string;
+  /** What needs a person's attention about this machine, urgent entries first. */
+  readonly attention: readonly AttentionEntry[];
+  readonly ledger: LedgerEntry;
+  readonly incident?: Incident;
+  readonly holds: readonly string[];
+  readonly frozen?: string;
+  /** Who stated that the machine is off, until when that counts, and why. */
+  readonly attested?: string;
+  readonly drill?: DrillRow;
+  /** Clients that asked to boot as this machine during its last arm and were refused. */
+  readonly refusedBoots: readonly RefusedBoot[];
+  /** What earlier runs left on the machine and no run will undo. */
+  readonly left: readonly string[];
+  /** What did not answer in time. Its part of the information is missing here. */
+  readonly silent: readonly string[];
+  /** Runs that have not ended, and the newest of the others. */
+  readonly runs: readonly WhyRun[];
+  /** The explanation in one plain sentence. */
+  readonly answer: string;
+}
+
+/** A recent run, and the guards' last verdicts. */
+export interface WhyRun {
+  readonly summary: RunSummary;
+  readonly verdicts: readonly Verdict[];
+  /** The act that the guards judged. `at` is ISO 8601; `verb` is absent if they held the act back before it started. */
+  readonly act?: { readonly step: string; readonly verb?: ActVerb; readonly at: string };
+  readonly ended?: string;
+}

@@ -1,0 +1,73 @@
+import { type Entry, endAsleep, type GuardSources, listed, type RunStatus, sleepRequested, tookAway, wakeRequested } from "#events";
+import type { Ports } from "../define.ts";
+import { isPlanned } from "../rules/acts.ts";
+import { type Backoff, createScaleRecords, dayMs, isRecent } from "./records.ts";
+
+/** After this many failed wakes in a row, the fault is hardly in the machines. */
+const mostFailures = 2;
+
+/** How long the scaler leaves a machine alone after a wake or a sleep that ended like this. */
+const backoffMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
+
+/** Each sleep cordons, and may evict pods. So the pause doubles while sleeps do not succeed, up to this. */
+const longestPauseMs = 6 * 3_600_000;
+
+const isRefusalByBattery = (entry: Entry): boolean =>
+  entry.is === "judged" && entry.verdicts.some(({ guard, says }) => guard === "battery" && says === "refuse");
+
+type Kind = Backoff["of"];
+
+/** Returns a function that updates the records after a wake or a sleep, however it ended. It says which of the two the run was, if any. */
+export function createEndings({ clock, ledger, store }: GuardSources["runtime"], ports: Pick<Ports, "capacity">) {
+  const records = createScaleRecords(store);
+
+  const backOff = async (machine: string, run: string, of: Kind, { at, reason = "", status }: Extract<Entry, { is: "finished" }>) => {
+    const forMs = backoffMs[status];
+    if (forMs === undefined) return;
+    await records.learn(machine, ({ backoff: last }) => {
+      if (last?.run === run) return {};
+      const times = last?.of === of && isRecent(last, at) ? (last.times ?? 1) + 1 : 1;
+      const pauseMs = of === "sleep" ? Math.max(forMs, Math.min(longestPauseMs, forMs * 2 ** (times - 1))) : forMs;
+      return { backoff: { of, run, times, until: at + pauseMs, why: `its last ${of} ended ${status}: ${reason}` } };
+    });
+  };
+
+  const callOffSleep = async (machine: string, run: string) => {
+    const since = new Date(clock.now()).toISOString();
+    await ledger.change(machine, (now) => {
+      // Without the run's turn, a worker that was suspended cannot write *asleep* afterwards.
+      const { turn, ...rest } = now;
+      return endAsleep(turn === run ? rest : now, { why: "its sleep was called off", by: "Lightsout", since }, run);
+    });
+    await records.learn(machine, ({ sleep }) => (sleep?.run === run ? { sleep: undefined } : {}));
+  };
+
+  const endPlannedWake = async (machine: string, run: string, status: RunStatus) => {
+    const { entry, planned } = await ports.capacity.of(machine);
+    if (planned?.run !== run) return;
+    const serves = status === "ok" && !entry.asleep;
+    for (const cause of serves || status === "failed" ? planned.causes : []) {
+      await records.changeDemand(cause, (demand) => {
+        if (!demand || (serves && demand.stopped)) return demand;
+        if (serves) return { ...demand, failed: undefined };
+        const failed = [...(demand.failed ?? []).filter((one) => one.run !== run), { machine, run }];
+        const why = `its last wakes have failed: ${listed(failed.map((one) => one.machine))}`;
+        return { ...demand, failed, ...(failed.length >= mostFailures && { stopped: { at: clock.now(), why } }) };
+      });
+    }
+    await records.changeWake(machine, run, (wake) => (serves ? { servesSince: clock.now(), ...wake } : undefined));
+  };
+
+  return async (machine: string, run: string, entries: readonly Entry[]): Promise<Kind | undefined> => {
+    const [started, finished] = [entries[0], entries.at(-1)];
+    if (started?.is !== "started" || finished?.is !== "finished") return undefined;
+    const kind = started.event.type === wakeRequested.type ? "wake" : started.event.type === sleepRequested.type ? "sleep" : undefined;
+    if (!kind) return undefined;
+    const isRefusedOrder = finished.status === "refused" && !isPlanned(started);
+    // On battery, the planner itself waits until mains is back.
+    if (!isRefusedOrder && !entries.some(isRefusalByBattery)) await backOff(machine, run, kind, finished);
+    if (kind === "wake") await endPlannedWake(machine, run, finished.status);
+    else if (tookAway(entries) === undefined) await callOffSleep(machine, run);
+    return kind;
+  };
+}

@@ -1,0 +1,86 @@
+import type { Template } from "#adapters/scheduling/port.ts";
+import { type Clock, forEachConcurrently } from "#events";
+import type { Ports } from "../define.ts";
+import { createAges } from "./ages.ts";
+import type { Verdict } from "./down.ts";
+import { type Fleet, isSwitchedOn, type Member } from "./fleet.ts";
+import { dayMs, type Learned, type ScaleRecords, withTemplate } from "./records.ts";
+
+/** DaemonSets and labels arrive one by one after a boot, so a template counts when it has not changed for this long. */
+const steadyMs = 5 * 60_000;
+/** The time at which a machine falls asleep is not written again if it has moved by less than this. */
+const toleranceMs = 10_000;
+
+/** Returns a function that records what a round has seen of each machine, and restores the Nodes of sleepers that started without a wake. */
+export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<Ports, "capacity" | "scheduling">) {
+  const templates = createAges<Template | undefined>(clock);
+  const remembered = new WeakSet<Template>();
+  /** The sleeps whose labels and taints were given back to a machine that started although it is meant to be off. */
+  const restored = new Set<string>();
+
+  const noteFoundOn = async (member: Member) => {
+    const { learned, name, power, run, state } = member;
+    if (state !== "asleep" || run || !isSwitchedOn(member)) return;
+    const disturbed = `it was found on at ${power?.since}`;
+    if (disturbed === learned.sleep?.disturbed) return;
+    await records.learn(name, ({ sleep }) => (sleep && sleep.run === learned.sleep?.run ? { sleep: { ...sleep, disturbed } } : {}));
+  };
+
+  const restoreIfStarted = async (member: Member) => {
+    const { entry, learned, name, node, run } = member;
+    if (!learned.sleep || !node?.ready || run) return;
+    if (entry.want !== "off") await ports.capacity.adopt(name);
+    else if (!entry.asleep && isSwitchedOn(member) && !restored.has(learned.sleep.run)) {
+      await ports.scheduling.restoreNode(name, learned.sleep.node);
+      restored.add(learned.sleep.run);
+    }
+  };
+
+  const noteTemplate = async ({ learned, name, node, state }: Member, steadyFor: number, now: number) => {
+    if (state !== "serving" || !node || remembered.has(node.template) || (learned.template && steadyFor < steadyMs)) return;
+    await records.learn(name, (stored) => withTemplate(stored, node.template, now));
+    remembered.add(node.template);
+  };
+
+  const noteVerdict = async (member: Member, verdict: Verdict | undefined, now: number) => {
+    const { sleepsAt, stays, wouldSleep } = member.learned;
+    const next = shown(member, verdict, now);
+    if (next.stays !== stays || next.sleepsAt !== sleepsAt || next.wouldSleep !== wouldSleep) await records.learn(member.name, () => next);
+  };
+
+  return async (fleet: Fleet, verdicts: ReadonlyMap<string, Verdict>): Promise<void> => {
+    const members = [...fleet.members.values()].filter(({ learned, scale }) => scale ?? learned.sleep);
+    const steadyFor = templates(members.map(({ node }) => node?.template));
+    await forEachConcurrently(members, 16, async (member) => {
+      await noteFoundOn(member);
+      await restoreIfStarted(member);
+      await noteTemplate(member, steadyFor(member.node?.template), fleet.now);
+      await noteVerdict(member, verdicts.get(member.name), fleet.now);
+    });
+  };
+}
+
+/** `lightsout shadow` shows two weeks by default. A machine sleeps about six times a day at most. */
+const shadowMs = 30 * dayMs;
+const mostShadows = 300;
+
+/** What people are shown of a verdict. What has not changed is the same value as before. */
+function shown(member: Member, verdict: Verdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
+  const { learned, node, observed, watts } = member;
+  const inMs = verdict && "inMs" in verdict ? verdict.inMs : undefined;
+  const isKnown =
+    inMs !== undefined && learned.sleepsAt !== undefined && Math.abs(Math.max(0, learned.sleepsAt - now) - inMs) < toleranceMs;
+  const spans = learned.wouldSleep ?? [];
+  const last = spans.at(-1);
+  let { wouldSleep } = learned;
+  if (last && last.to === undefined) {
+    if (!observed || inMs === undefined) wouldSleep = spans.with(-1, { ...last, to: now, pod: node?.pods[0]?.name });
+  } else if (observed && inMs === 0) {
+    wouldSleep = [...spans.filter(({ to = now }) => now - to < shadowMs), { from: now, watts: watts?.now }].slice(-mostShadows);
+  }
+  return {
+    stays: verdict && "stays" in verdict ? verdict.stays : undefined,
+    sleepsAt: isKnown ? learned.sleepsAt : inMs === undefined ? undefined : Math.round(now + inMs),
+    wouldSleep,
+  };
+}
