@@ -103,6 +103,7 @@ export async function shutDown(machine: string, unneeded: Condition, step: Step,
     if (attached !== undefined) throw staysAwake(machine, attached);
     await unneeded(signal);
   });
+  if (result === "left-undone") throw staysAwake(machine, "its BMC or the cluster did not answer before the shutdown", "lightsout doctor");
   if (result !== "done") throw new RefusedError(`somebody else has switched ${machine} off`);
 }
 

@@ -22,9 +22,9 @@ export async function switchOff(machine: string, hard: boolean, step: Step, port
   return await off(await shutdown(machine, step, ports));
 }
 
-/** Asks the operating system of a worker to shut down, if the condition still holds at that moment. */
+/** Asks the operating system of a worker to shut down, if the condition still holds at that moment. Gives up if that cannot be read. */
 export async function shutDownIf(machine: string, step: Step, ports: Switching, condition: Condition): Promise<ActOutcome> {
-  return await step.act("power off", { ...onlyIf(condition, await shutdown(machine, step, ports)), patient: true });
+  return await step.act("power off", { ...onlyIf(condition, await shutdown(machine, step, ports)), patient: true, giveUpAfter: "2m" });
 }
 
 async function shutdown(machine: string, step: Step, ports: Switching): Promise<Act> {

@@ -1,6 +1,7 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
 import { type EventDefinition, isSameJson, LightsoutError, listed, RefusedError, type RuntimeContext, wakeRequested } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
+import { cached } from "../guards/cached.ts";
 import { type Fleet, isAwake, type Member, whyNotWoken } from "./fleet.ts";
 import { readFleet, type ScalingSources } from "./read-fleet.ts";
 import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "./records.ts";
@@ -52,6 +53,9 @@ const freshMs = 5000;
 const mostRead = 20;
 
 export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRecords): Planner {
+  const readNow = async () => readFleet(sourcesOf(), (await records.wakes()).value);
+  const readShared = cached({ mono: () => sourcesOf().runtime.clock.mono() }, readNow);
+
   /** Whether the store and the cluster still say what the plan is based on. The picture may be a moment behind them. */
   const isCurrent = async ({ demands, members }: Fleet, wakes: readonly Wake[], only: string | undefined): Promise<boolean> => {
     const { ports, runtime } = sourcesOf();
@@ -139,10 +143,11 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     },
 
     async outcomeOf(cause) {
-      const fleet = await readFleet(sourcesOf(), (await records.wakes()).value);
       const { request } = (await records.demand(cause)) ?? {};
       if (!request) return { isMet: true, text: "the request has ended" };
-      return outcomeIn(fleet, cause, request, sourcesOf().ports);
+      const { ports } = sourcesOf();
+      // The shared reading may be older than the request, so only a new one ends the wait.
+      return outcomeIn(await readShared(), cause, request, ports) && outcomeIn(await readNow(), cause, request, ports);
     },
   };
 }

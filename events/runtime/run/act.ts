@@ -255,11 +255,13 @@ async function settle(context: RunContext, act: Act, times: Times, startedMono: 
 async function observeUntilKnown(context: RunContext, step: string, act: Act, times: Times): Promise<Observation | undefined> {
   const { clock } = context.runtime;
   const end = clock.mono() + times.settleMs;
+  const givesUpAt = act.giveUpAfter && attemptsOf(context, step) === 0 ? clock.mono() + milliseconds(act.giveUpAfter) : undefined;
   const since = clock.now();
   let left: (() => number) | undefined;
   for (let looks = 1; ; looks += 1) {
     const seen = await observe(context, act.before ?? act.observe, times);
     if (seen.is !== "cannot-tell") return seen;
+    if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
     if (act.within !== undefined) {
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;

@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { createPlanner } from "#functions/scaling/planner.ts";
+import { createScaleRecords } from "#functions/scaling/records.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { planWakes } from "#functions/scaling/up.ts";
 import { podsOf, shapeOf } from "../shapes.ts";
@@ -136,4 +138,41 @@ test("a sleeper whose pool is renamed sleeps on, and wakes for a pod", async () 
   site.world.workloads.set("train", { replicas: 1, gpus: 1 });
   await site.clock.sleep(5 * minutes);
   expect([site.on(), site.world.workloads.pending()]).toEqual([[machine], []]);
+});
+
+test("a machine whose BMC goes silent just before its shutdown serves again", async () => {
+  const site = await startSite({ machines: alike(1) });
+  const box = site.world.machine(machine);
+  const { capacity } = site.ports;
+  const { fallAsleep } = capacity;
+  capacity.fallAsleep = async (...given) => {
+    await fallAsleep(...given);
+    box.bmc.silent = true;
+  };
+  await site.until("it is written asleep", () => box.bmc.silent);
+  await site.clock.sleep(5 * minutes);
+  expect(box.node.unschedulable).toBe(false);
+  const { entry, learned } = await capacity.of(machine);
+  expect([entry.asleep, entry.quarantine, learned.sleep]).toEqual([undefined, undefined, undefined]);
+  expect(learned.backoff?.why).toContain("did not answer before the shutdown");
+  expect(site.on()).toEqual([machine]);
+});
+
+test("requests that wait share one reading of the fleet", async () => {
+  const site = await startAsleep({ machines: alike(1) });
+  const { capacity } = site.ports;
+  const causes = ["a", "b", "c"].map((name) => `request:workers:${name}`);
+  for (const cause of causes) await capacity.request(cause, cause, { pool: "workers", to: 1, forMs: 60 * minutes });
+  await site.running("wake", machine);
+  let readings = 0;
+  const stopFile = () => {
+    readings += 1;
+    return undefined;
+  };
+  const sources = { runtime: site.runtime, ports: site.ports, stopFile };
+  const planner = createPlanner(() => sources, createScaleRecords(site.runtime.store));
+  for (const cause of causes) expect(await planner.outcomeOf(cause)).toBeUndefined();
+  expect(readings).toBe(1);
+  await site.clock.sleep(5 * minutes);
+  for (const cause of causes) expect(await planner.outcomeOf(cause)).toMatchObject({ isMet: true });
 });
