@@ -40,7 +40,7 @@ export interface Act {
   readonly undo: string;
   /** The act can wait without risk. If the machine's state cannot be read before the act, the run waits instead of asking a person. */
   readonly patient?: boolean;
-  /** Limits the wait of a `patient` act that was never sent: it is then left undone. Unlike `within`, an unknown outcome still parks the run. */
+  /** A `patient` act that was never sent is left undone after this wait. Unlike `within`, an unknown outcome still parks the run. */
   readonly giveUpAfter?: Duration;
   /**
    * Makes the act optional. If the act cannot start within this time, fails in every attempt, or has an outcome that cannot be observed,

@@ -11,7 +11,7 @@ const steadyMs = 5 * 60_000;
 /** The time at which a machine falls asleep is not written again if it has moved by less than this. */
 const toleranceMs = 10_000;
 
-/** Returns a function that records what a round has seen of each machine, and restores the Nodes of sleepers that started without a wake. */
+/** Returns a function that records what a round has seen, and restores the Nodes of sleepers that started without a wake. */
 export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<Ports, "capacity" | "scheduling">) {
   const templates = createAges<Template | undefined>(clock);
   const remembered = new WeakSet<Template>();
