@@ -52,11 +52,9 @@ export async function until<Found>({ clock }: Pick<Rack, "clock">, what: string,
   throw new Error(`the lab has waited ${humanDuration(patienceMs)} for this in vain: ${what}`);
 }
 
-/** Whether the machine's Talos runs, and its Node is Ready with all GPUs. */
-export const hasBooted = ({ host, kube, talos }: Rack, name: string): boolean =>
-  talos(name).os.stage() === "running" &&
-  kube.ready(name) &&
-  Number(kube.node(name).status.allocatable["nvidia.com/gpu"] ?? 0) === host(name).gpus;
+/** Whether the machine's Node is Ready with all GPUs. */
+export const hasBooted = ({ host, kube }: Rack, name: string): boolean =>
+  kube.ready(name) && Number(kube.node(name).status.allocatable["nvidia.com/gpu"] ?? 0) === host(name).gpus;
 
 const sleeps = ({ host, kube }: Rack, name: string) => host(name).power() === "off" && !kube.object("nodes", name);
 

@@ -11,7 +11,7 @@ function formatFact(fact: Fact): string | undefined {
     case "started":
       return `${fact.event.type} received: run begins`;
     case "done":
-      return `${paint("green", "✔")} ${fact.step}`;
+      return fact.timedOut ? `${paint("red", "✘")} ${fact.step}: not in time` : `${paint("green", "✔")} ${fact.step}`;
     case "waiting":
       return `… ${fact.paused ? fact.reason : fact.step}`;
     case "intent":

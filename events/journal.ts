@@ -63,7 +63,8 @@ export type Fact =
       readonly from: string;
       readonly obligations: readonly Obligation[];
     }
-  | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number }
+  /** `timedOut`: what `step.until` waited for did not happen. */
+  | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number; readonly timedOut?: true }
   | {
       readonly is: "failed";
       readonly step: string;

@@ -47,6 +47,7 @@ function entryText(entry: Entry): string {
     case "inherited":
       return `inherits from ${entry.from}: ${entry.obligations.map(({ kind }) => kind).join(", ") || "nothing"}`;
     case "done":
+      if (entry.timedOut) return `${bad("timed out")}  ${entry.step}`;
       return `${good("done")}  ${entry.step}${resultText(entry.result)}`;
     case "failed":
       if (entry.refused !== undefined) return `${bad("refused")}  ${entry.step}: ${entry.error}`;

@@ -23,7 +23,10 @@ export async function wakeFirst(
   await startSleeper(machine, { sleep, untouched, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
   await uncordon(machine, waking, ports);
   // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.
-  const isReady = async (signal: AbortSignal) => (await ports.talos.of(machine).status(signal)).ready;
+  const isReady = async (signal: AbortSignal) => {
+    const { ready, stage } = await ports.talos.of(machine).status(signal);
+    return ready && stage === "running";
+  };
   if (sleep.system) await waking.until("Talos is ready", isReady, { every: "2s", within: "2m" });
   return { ...step, self: { ...step.self, marks: step.self.marks.filter((kind) => kind !== "cordon") } };
 }

@@ -191,16 +191,14 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     failed(`runs ${now} instead of ${before}`, "Check who upgraded it, or why Talos rolled back");
   const { system } = sleep;
   if (system) {
-    const stage = async (signal: AbortSignal) => (await ports.talos.of(machine).status(signal)).stage;
-    const answers = async (signal: AbortSignal) => ["booting", "running"].includes(await stage(signal));
-    if (!(await step.until("Talos answers", answers, { ...look, planned: true }))) throw failed("its Talos has not started in time");
-    const isUp = async (signal: AbortSignal) => {
-      if ((await stage(signal)) !== "running") return false;
-      const { schematic, version } = await runningNow(machine, ports, signal);
-      return { version, schematic };
+    const answers = async (signal: AbortSignal) => {
+      const { schematic, stage, version } = await runningNow(machine, ports, signal);
+      const now = { version, schematic };
+      // Early in a boot, Talos may not list its schematic yet. So a difference counts only when the boot is over.
+      return (stage === "running" || (stage === "booting" && isSameJson(now, system))) && now;
     };
-    const now = await step.until("its services run", isUp, { ...often, planned: system });
-    if (!now) throw failed("its Talos has not started all services in time", "See which one waits: talosctl services");
+    const now = await step.until("Talos answers", answers, { ...look, planned: system });
+    if (!now) throw failed("its Talos has not started in time");
     const { capacity, configs } = ports;
     const isProven = async () => configs.has(machine) && capacity.isProven({ ...now, profile: configs.declared(machine).profile });
     if (!isSameJson(now, system) && !(await step.read("see whether an upgrade has proven that system", isProven))) {

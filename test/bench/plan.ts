@@ -19,7 +19,9 @@ export async function plan(): Promise<Record<string, number>> {
     const start = process.cpuUsage();
     const machines = work({ pods, sleepers, serving: [], coming: [], selects: slowly });
     const ms = process.cpuUsage(start).user / 1000;
-    process.stdout.write(`${who}: ${machines.length} pods on ${new Set(machines).size} machines in ${Math.round(ms)} ms of processor time\n`);
+    process.stdout.write(
+      `${who}: ${machines.length} pods on ${new Set(machines).size} machines in ${Math.round(ms)} ms of processor time\n`,
+    );
     return ms;
   };
   const ours = () => measure("lightsout", (placing) => [...place(placing).on.values()]);

@@ -5,7 +5,7 @@ import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
 
 const pollMs = 10_000;
 const count = 10;
-/** Their boot times are spread evenly over one interval of the polls. On half of them Talos is the last to be ready, on the others the GPU. */
+/** Their boot times are spread evenly over one interval of the polls. */
 const machines = Array.from(
   { length: count },
   (_, at): RackMachine => ({
@@ -14,8 +14,6 @@ const machines = Array.from(
     model: "Box",
     gpus: 1,
     bootMs: 5000 + (at * pollMs) / count,
-    // The GPU comes 5 to 6 s after Talos answers, so one more interval keeps the phase.
-    readyMs: at % 4 < 2 ? 1000 : pollMs + 5000 + 110 * at,
   }),
 );
 const names = machines.map(({ name }) => name);

@@ -291,7 +291,7 @@ test("an API that does not answer for minutes after the power cut does not cause
 });
 
 test("a node that fails for another reason while the power cut waits does not cause a freeze", async () => {
-  const rig = await startRig({ machines: [...rack, "gpu-04", "gpu-05", "gpu-06", "gpu-07", "gpu-08", "gpu-09", "gpu-10", "gpu-11"] });
+  const rig = await startRig({ machines: [...rack, "gpu-11"] });
   const { cluster } = rig.world.ports;
   const cordon = cluster.cordon.bind(cluster);
   let held = false;

@@ -20,8 +20,6 @@ export interface RackMachine {
   readonly gpus?: number;
   readonly role?: "worker" | "control-plane";
   readonly bootMs?: number;
-  /** How long its Talos takes to start its services. @default 10000 */
-  readonly readyMs?: number;
   readonly faults?: Partial<Faults>;
   /** `off`: installed, and off at the start. `blank`: off, and nothing on its disks. @default "installed", which runs */
   readonly state?: "installed" | "off" | "blank";
@@ -109,7 +107,6 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
     storage,
     slot,
     role,
-    ...(machine.readyMs !== undefined && { readyMs: machine.readyMs }),
     etcd: around.etcd,
     firmware: createFirmware({ host, storage, bootUrl: around.bootUrl, say: (line) => talos.os.say(line) }),
     nodeReady: around.nodeReady,

@@ -44,7 +44,7 @@ export const entry = component<Entry>()(
       fact("fenced", { victim: z.string() }),
       fact("released", {}),
       fact("inherited", { from: z.string(), obligations: z.array(obligation) }),
-      fact("done", { step, result: json.exactOptional(), position: position.exactOptional() }),
+      fact("done", { step, result: json.exactOptional(), position: position.exactOptional(), timedOut: z.literal(true).exactOptional() }),
       fact("failed", { step, attempt, error: z.string(), refused: z.string().exactOptional() }),
       fact("waiting", {
         step,

@@ -13,7 +13,7 @@ export interface StepMemory {
   enter<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
   done(name: string): Done | undefined;
   /** Records a step's result. With `replay`, the handler then starts again from the top. */
-  record(name: string, result: Json | undefined, position?: number): Promise<void>;
+  record(name: string, result: Json | undefined, more?: Pick<Done, "position" | "timedOut">): Promise<void>;
   /** The step in progress. */
   readonly open: { readonly name: string; readonly ended: Promise<unknown> } | undefined;
   /** The error with which a step ended the run. Later steps throw it again, so the handler cannot continue by catching it. */
@@ -78,12 +78,12 @@ export function createStepMemory(context: RunContext): StepMemory {
         open = undefined;
       }
     },
-    async record(step, result, position) {
+    async record(step, result, more) {
       await journal.append({
         is: "done",
         step,
         ...(result === undefined ? {} : { result }),
-        ...(position === undefined ? {} : { position }),
+        ...more,
       });
       if (runtime.replay) throw new RunEnd({ kind: "replay" });
     },

@@ -70,7 +70,7 @@ export function createStep(pass: StepMemory): Step {
           if (!isMet && !countsOutages) await countOutage("error" in looked ? outage(context, looked.error) : undefined);
           if (isMet || left() <= 0) {
             const result = isMet ? (met as Json) : undefined;
-            await pass.record(name, result);
+            await pass.record(name, result, isMet ? {} : { timedOut: true });
             return result as never;
           }
           // Lists show the last error, not only the name of the step.
@@ -114,7 +114,7 @@ export function createStep(pass: StepMemory): Step {
           const news = await retryStore(context, () => runtime.bus.since(event, context.name.key, from));
           const match = news.find((item) => where?.(item.event.data) ?? true);
           if (match || left() <= 0) {
-            await pass.record(name, match?.event.data as Json | undefined, match?.position);
+            await pass.record(name, match?.event.data as Json | undefined, match && { position: match.position });
             return match?.event.data;
           }
           await control.wait(left());

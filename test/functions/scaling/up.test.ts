@@ -26,17 +26,16 @@ test("a pending pod wakes the machine that fits best, whose Node comes back as i
   expect(await site.ports.capacity.fleet()).toMatchObject({ demands: new Map(), wakes: {} });
 });
 
-test("a Node that is Ready stays cordoned while its Talos starts services, and is uncordoned as soon as they run", async () => {
+test("a Node that is Ready stays cordoned until it offers its GPUs, and no longer", async () => {
   const site = await startAsleep({ machines: alike(1) });
   const machine = site.world.machine("gpu-1");
+  machine.host.gpusMissing = 1;
+  Object.defineProperty(machine.system, "stage", { get: () => "booting", set: () => undefined });
   await site.say("wake-requested", { machine: "gpu-1" });
-  await site.until("it is on", () => site.wakes() === 1);
-  let stage = "booting";
-  Object.defineProperty(machine.system, "stage", { get: () => stage, set: () => undefined });
-  await site.until("it is Ready", machine.isReady);
+  await site.until("it is Ready", () => machine.up() && machine.isReady());
   await site.clock.sleep(20_100);
   expect(machine.node.unschedulable).toBe(true);
-  stage = "running";
+  machine.host.gpusMissing = 0;
   await site.clock.sleep(300);
   expect(machine.node.unschedulable).toBe(false);
 });
@@ -95,6 +94,8 @@ test("a machine that lacks a GPU is quarantined and the next is woken; after two
     expect.stringMatching(/gpu-1 is quarantined.*does not offer its 1 GPUs/),
     expect.stringContaining("gpu-2 is quarantined"),
   ]);
+  const failed = await site.journal((await site.runtime.ledger.of("gpu-1")).quarantine?.run ?? "");
+  expect(failed.filter((entry) => entry.is === "done" && entry.timedOut)).toMatchObject([{ step: "GPUs allocatable" }]);
   await site.ended(await site.say("scale-up-requested", { cause: train }, { origin: "external" }));
   await site.clock.sleep(5 * minutes);
   expect(site.wakes()).toBe(2);
