@@ -1,9 +1,9 @@
 import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
-import { type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
+import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers } from "../settings.ts";
-import { byPlace, type Found, isDown, isOff, patienceMs, type SiteRecords } from "./site.ts";
+import { byPlace, type Found, isDown, isOff, listed, patienceMs, type SiteRecords } from "./site.ts";
 
 /** Machines that are down and that no run takes care of, machines that wait for a person's decision, and BMCs that do not answer. */
 export function entriesOfMachines(site: SiteRecords): Found[] {
@@ -15,6 +15,7 @@ export function entriesOfMachines(site: SiteRecords): Found[] {
   return [
     ...quarantined(site),
     ...withOldEtcd(site),
+    ...removedAsleep(site),
     ...foundOff(site, unattended),
     ...lost(site, unattended),
     ...silentBmcs(site),
@@ -82,6 +83,21 @@ function leftOut(machine: string, { reason, run, since }: NonNullable<LedgerEntr
       since,
     },
   ];
+}
+
+/** No record says when a machine was removed, so this counts from its sleep. It is twice the default of `scale.airing`. */
+const removedAsleepMs = 60 * 24 * 3_600_000;
+
+/** Sleepers that are no longer in the inventory. They have no Node either, so nothing else shows them. */
+function removedAsleep({ ledger, now, placeOf }: SiteRecords): Found[] {
+  const machines = [...ledger.values()]
+    .filter((entry) => isAsleep(entry) && !placeOf(entry.machine) && now - Date.parse(entry.since ?? "") < removedAsleepMs)
+    .map(({ machine }) => machine);
+  if (machines.length === 0) return [];
+  const what = `Nothing wakes sleepers that were removed from lightsout.yaml: ${listed(machines)}`;
+  const why = "Write each in the file again, and wake or retire it before you remove it";
+  const commands = [`lightsout wake ${machines[0]}`, `lightsout retire ${machines[0]}`];
+  return [{ id: "removed-asleep", severity: "news", what, why, machines, commands }];
 }
 
 /**

@@ -49,3 +49,11 @@ test("a machine that is half installed is listed with its remedy, also while a r
     { id: "left/gpu-01", severity: "urgent", commands: ["lightsout rebuild gpu-01", "lightsout why gpu-01"] },
   ]);
 });
+
+test("a sleeper that was removed from the inventory is listed, but not for ever", () => {
+  const entries = ["kept", "removed", "retired"].map((machine) => ({ machine, since, want: "off", asleep: machine !== "retired" }));
+  const ledger = new Map(entries.map((entry) => [entry.machine, entry])) as SiteRecords["ledger"];
+  const after = { ...site, offOrSilent: [], ledger, placeOf: (name: string) => (name === "kept" ? site.placeOf(name) : undefined) };
+  expect(entriesOfMachines(after)).toMatchObject([{ id: "removed-asleep", machines: ["removed"] }]);
+  expect(entriesOfMachines({ ...after, now: Date.parse("2026-04-01") })).toEqual([]);
+});
