@@ -101,7 +101,8 @@ const knownNames = (inventory: Inventory) => (definition: EventDefinition, data:
   if (name === undefined || (scope !== "pool" && scope !== "rack")) return;
   const known = [...new Set(inventory.machines().flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
   if (known.includes(name)) return;
+  const similar = nearest(name, known);
   throw new LightsoutError("LO_EVENT_INVALID", `${definition.type}: there is no ${scope} ${name}`, {
-    hint: `Known: ${known.length === 0 ? `no ${scope} at all` : nearest(name, known).join(", ") || known.join(", ")}`,
+    hint: similar.length > 0 ? `Did you mean ${similar.join(" or ")}?` : `Known: ${known.join(", ") || `no ${scope} at all`}`,
   });
 };

@@ -4,7 +4,7 @@ import { hardwareOf } from "./drills.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
-import { noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
+import { empty, noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
@@ -40,9 +40,12 @@ export default defineFunction(
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
     await first.approve("agree", { ask, plan: { machine, hardware }, within: "24h" });
-    const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
+    const sleep = await noteSleep(machine, first, ports);
+    const step = await wakeFirst(event, sleep, first, ports);
 
-    if ((await takeOutOfService(machine, step, ports, false)).power !== "on")
+    // A plan has not really woken the sleeper, so it would find it off and without a Node.
+    if (sleep && step.self.run === "plan") await empty(machine, step, ports);
+    else if ((await takeOutOfService(machine, step, ports, false)).power !== "on")
       throw new TerminalError(`${machine} is not on, so nothing can be measured`);
     await detachedOrAgreed(machine, step, ports);
     const before = await noteBefore(machine, step, ports);

@@ -41,9 +41,11 @@ export default defineFunction(
       await first.read("see that it is worth a wake", (signal) => demandUpgradable(machine, saved, { ...request, sleep }, ports, signal));
     }
     const step = await wakeFirst(event, sleep, first, ports);
-    const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal));
+    const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
     if (isThere(before, target)) return cold ? notStartedCold : undefined;
-    await step.read("see that it may go there", (signal) => demandUpgradable(machine, before, request, ports, signal));
+    await step.read("see that it may go there", (signal) => demandUpgradable(machine, before, request, ports, signal), {
+      planned: saved ? "it may" : undefined,
+    });
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
 

@@ -27,7 +27,7 @@ export default defineFunction(
     const keepAwake = async () =>
       lasts && step.run("keep it awake", () => capacity.keepAwake(machine, milliseconds(lasts), `${by} woke it (${why})`));
 
-    const sleep = await step.read("see that it sleeps", (signal) => sleepOf(machine, ports, signal));
+    const sleep = await step.read("see that it sleeps", (signal) => sleepOf(machine, ports, signal), { brief: true });
     if (!sleep) {
       await keepAwake();
       await uncordon(machine, step, ports);

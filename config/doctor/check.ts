@@ -12,7 +12,12 @@ export const failure = (name: string, seen: string, todo: string): Finding => ({
 export function broken(name: string, error: unknown): Finding {
   const seen = error instanceof Error ? error.message : String(error);
   const hint = error instanceof LightsoutError ? error.hint : undefined;
-  return { name, result: "failure", seen, ...(hint !== undefined && { todo: hint }) };
+  return {
+    name,
+    result: "failure",
+    seen: seen.startsWith(`${name}: `) ? seen.slice(name.length + 2) : seen,
+    ...(hint !== undefined && { todo: hint }),
+  };
 }
 
 /** Runs `work` and returns its result or its error. Never throws, and stops waiting at most a second after `withinMs`. */

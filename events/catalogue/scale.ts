@@ -30,7 +30,7 @@ export const scaleUpRequested = defineEvent("scale-up-requested", {
     .refine(({ machine, pool }) => machine === undefined || pool === undefined, "name a machine or a pool, not both")
     .refine(
       ({ add, pool, to }) => [add, to].filter((count) => count !== undefined).length === (pool === undefined ? 0 : 1),
-      "a pool needs either add or to, and these need a pool",
+      "write pool with either add (so many more) or to (so many in all)",
     ),
   key: () => "capacity",
 });

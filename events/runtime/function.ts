@@ -73,7 +73,7 @@ export interface RunOptions<Result> {
   /** Asks the guards before the work and every five seconds during it. The work is aborted if one objects, and restarted when all agree. */
   readonly guarded?: boolean;
   /** The result that a plan assumes for work that it must not run. */
-  readonly planned?: Result;
+  readonly planned?: Result | undefined;
 }
 
 /** The kinds of plans for which a site can require a second person: those that wipe disks, and those that affect many machines. */
@@ -105,12 +105,17 @@ export interface Step {
     readonly marks: readonly Obligation["kind"][];
     readonly position: number;
   };
-  /** Reads or checks something. The result is recorded once. A plan does it too. */
+  /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` is given. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   read<Result extends StepResult | void>(
     name: string,
     work: (signal: AbortSignal) => Promise<Result> | Result,
-    options?: Pick<RunOptions<Result>, "attempts" | "timeout">,
+    options?: Pick<RunOptions<Result>, "attempts" | "timeout"> & {
+      /** The result that a plan assumes, because the read depends on an earlier act. */
+      readonly planned?: Result | undefined;
+      /** The result is long, so a plan shows only whether there is one. */
+      readonly brief?: boolean;
+    },
   ): Promise<Result>;
   /** Does something that may be done twice, such as an idempotent write. The result is recorded once. A plan does not do it. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined

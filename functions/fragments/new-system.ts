@@ -27,7 +27,10 @@ export const startNewSystem = (machine: string, system: NewSystem, step: Step, p
 /** Sends nothing and returns `undefined` if somebody has restarted or upgraded the machine while the installation waited. */
 async function unlessChanged(machine: string, system: NewSystem, again: string, step: Step, ports: Starting): Promise<Started | undefined> {
   const { before, cold, image, target } = system;
-  const from = await step.read(`what it runs after the drain${again}`, (signal) => runningNow(machine, ports, signal), { attempts: 60 });
+  const from = await step.read(`what it runs after the drain${again}`, (signal) => runningNow(machine, ports, signal), {
+    attempts: 60,
+    planned: before,
+  });
   if (isThere(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
   const obstacle = upgradeObstacle({ from: from.version, to: target.version, gpus: 0 });
   if (obstacle !== undefined) {

@@ -22,7 +22,7 @@ export async function sleepNow(machine: string, ports: Scaling): Promise<Sleep |
 
 /** Like `sleepNow`, as a step. */
 export const noteSleep = async (machine: string, step: Step, ports: Scaling): Promise<Sleep | null> =>
-  scales(machine, ports) ? step.read("see whether it sleeps", () => sleepNow(machine, ports)) : null;
+  scales(machine, ports) ? step.read("see whether it sleeps", () => sleepNow(machine, ports), { brief: true }) : null;
 
 /** What a sleeper ran when it last served; `null` if its Talos could not be asked. */
 export const ranBefore = ({ bootId, system }: Sleep): Running | null =>

@@ -117,6 +117,7 @@ export async function waitForOutcome(machine: string, started: Started, target: 
   const came = await step.until("it runs in a new boot", (signal) => settledIn(machine, before, ports, signal), {
     every: "5s",
     within: ports.policy.upgrade.within,
+    planned: { ...before, ...target, bootId: "plan" },
   });
   if (!came) return await step.read("why it does not", (signal) => whyNot(machine, before, ports, signal));
   const { version, schematic, bootId } = came;

@@ -78,10 +78,17 @@ const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && p
 function stateOf(member: Member, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {
   const { entry, learned, observed, planned, run, state } = member;
   const wokenFor = (causes: readonly string[] = []) => (causes.length > 0 ? `for ${listed(causes)}` : undefined);
+  if (state === "away" && entry.want === "off") return { state, since: entry.since, why: `${entry.by} wants it off (${entry.why})` };
   if (state === "away") return { state, why: whyAway(member) };
   if (state === "asleep") {
     const why = entry.by === "Lightsout" ? entry.why : `${entry.by}: ${entry.why}`;
-    return { state, since: entry.since, why, next: nextOfSleeper(member), airsAt: timeOf(airingAt(member)) };
+    return {
+      state,
+      since: entry.since,
+      why,
+      next: nextOfSleeper(member),
+      airsAt: member.restricted ? undefined : timeOf(airingAt(member)),
+    };
   }
   if (state !== "serving")
     return { state, since: run?.startedAt, why: wokenFor(planned?.causes), next: run && `${run.function} ${progressOf(run)}` };

@@ -77,7 +77,7 @@ it("a rollout of an unknown pool is refused, and the error suggests the nearest 
   const { run } = await running();
   expect(await run("upgrade", "--pool", "gup")).toMatchObject({
     exit: 1,
-    out: expect.stringMatching(/there is no pool gup\n {2}Known: gpu/),
+    out: expect.stringMatching(/there is no pool gup\n {2}Did you mean gpu/),
   });
 });
 

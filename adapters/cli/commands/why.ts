@@ -14,10 +14,12 @@ export function whyCommand(program: Command, shell: Shell): void {
     .command("why")
     .description("explain why Lightsout did, or did not, act on a machine; `why pod <namespace>/<name>`: what a pending pod waits for")
     .argument("<machine>", "or the word pod")
-    .argument("[pod]", "after the word pod: <namespace>/<name>")
+    .argument("[pod]", "after the word pod: <namespace>/<name>, or only the name")
+    .option("-n, --namespace <name>", "the namespace of a pod that is given without one", "default")
     .action(
-      shell.action(async (machine: string, pod: string | undefined) => {
-        if (pod !== undefined) return explainPod(shell, machine, pod);
+      shell.action(async (machine: string, pod: string | undefined, { namespace }: { readonly namespace: string }) => {
+        if (pod !== undefined) return explainPod(shell, machine, pod, namespace);
+        if (machine.startsWith("pod/")) return explainPod(shell, "pod", machine.slice("pod/".length), namespace);
         const why = await shell.client.get<Why>(`/v1/machines/${segment(machine)}/why`);
         shell.show(why, () => lines(why, { now: Date.parse(why.now), columns: shell.columns }));
         return "ok";
@@ -25,9 +27,10 @@ export function whyCommand(program: Command, shell: Shell): void {
     );
 }
 
-async function explainPod(shell: Shell, word: string, pod: string): Promise<"ok"> {
+async function explainPod(shell: Shell, word: string, name: string, namespace: string): Promise<"ok"> {
+  const pod = name.includes("/") ? name : `${namespace}/${name}`;
   if (word !== "pod" || !/^\w[^/]*\/\w[^/]*$/.test(pod)) {
-    throw new Failure("usage", `"${word} ${pod}" is neither one machine nor a pod`, {
+    throw new Failure("usage", `"${word} ${name}" is neither one machine nor a pod`, {
       hint: "Write lightsout why <machine>, or lightsout why pod <namespace>/<name>",
     });
   }

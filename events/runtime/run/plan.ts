@@ -45,6 +45,8 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const held: string[] = [];
   const signal = new AbortController().signal;
   let acted = false;
+  /** Machines that the plan would have switched on by now. In fact they are still off, and do not answer. */
+  const stillOff = new Set<string>();
 
   const plannedAct = async (name: string, act: Act) => {
     const observed = await (act.before ?? act.observe)(signal).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
@@ -61,7 +63,8 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       planned: true,
     };
     const verdicts = await askGuards(previews(runtime.guards), intent);
-    steps.push({ step: name, what: `${act.verb} ${act.machine} (now: ${observed.seen})`, verdicts });
+    steps.push({ step: name, what: `${act.verb} ${act.machine} (now: ${stillOff.has(act.machine) ? "off" : observed.seen})`, verdicts });
+    if (act.verb === "power-on" && observed.is === "not-done") stillOff.add(act.machine);
     for (const { guard, says, reason } of verdicts) if (says !== "allow") held.push(`${name}: ${guard} says ${says}: ${reason}`);
     acted = true;
     return { result: "done" as const, seen: "planned" };
@@ -69,9 +72,13 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
 
   const step: Step = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY },
-    async read(name, work) {
+    async read(name, work, { brief, planned } = {}) {
+      if (planned !== undefined) {
+        steps.push({ step: name, what: `assumes ${JSON.stringify(planned)}` });
+        return planned;
+      }
       const result = await work(signal);
-      steps.push({ step: name, what: `reads ${result === undefined ? "" : JSON.stringify(result)}`.trim() });
+      steps.push({ step: name, what: `reads ${result === undefined ? "" : JSON.stringify(brief ? Boolean(result) : result)}`.trim() });
       return result;
     },
     async run(name, _, { clears, leaves, planned } = {}) {

@@ -135,3 +135,28 @@ test("capacity counts the watts of a machine that is on after a failed wake", as
   await site.clock.sleep(minutes);
   expect(await cli("capacity")).toContain("up to 420 W");
 });
+
+test("the plan of maintenance goes on after the wake, and does not print the saved Node", async () => {
+  const { cli, site } = await start({ machines: alike(2), scale: { min: 1 } });
+  expect(await cli("wake gpu-2 --plan")).toContain("see that it sleeps: reads true");
+  expect(await cli("drill gpu-2 --plan")).toMatch(/it sleeps: reads true.*wake: power on.*\(now: off\).*drain.*would complete/s);
+  for (const machine of ["gpu-1", "gpu-2"])
+    expect(await cli(`emit upgrade-requested machine=${machine} version=v1.14.0 --plan`)).toMatch(/install beside.*would complete/s);
+  expect(site.on()).toEqual(["gpu-1"]);
+});
+
+test("why takes a pod as kubectl does", async () => {
+  const { cli } = await start({ machines: alike(1) });
+  expect(await cli("why pod train")).toContain("no pod default/train");
+  for (const pod of ["pod train -n ml", "pod/train -n ml", "pod ml/train"]) expect(await cli(`why ${pod}`)).toContain("no pod ml/train");
+});
+
+test("in a freeze, capacity still says who wants a machine off, and promises no airing", async () => {
+  const { cli, site } = await start({ machines: alike(2) });
+  await site.ended(await site.say("power-off-requested", { machine: "gpu-1", reason: "fans" }));
+  expect(await cli("capacity")).toContain("airing on");
+  await cli("freeze --reason audit");
+  const shown = await cli("capacity");
+  expect(shown).toMatch(/gpu-1 +away.*wants it off \(fans\)/);
+  expect(shown).not.toContain("airing on");
+});
