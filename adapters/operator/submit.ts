@@ -10,6 +10,7 @@ import {
   type RunSummary,
   runCancelRequested,
   runResumeRequested,
+  scaleUpRequested,
   trustChanged,
 } from "#events";
 import type { OperatorApi, Question, Role } from "./port.ts";
@@ -53,6 +54,11 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
   }),
   condition(runResumeRequested, (operator, { run, step }) => findParked(operator, run, step)),
   condition(runCancelRequested, (operator, { run }) => findUnfinished(operator, run)),
+  condition(scaleUpRequested, async (operator, { cause, machine, pool }) => {
+    if (cause === undefined || (machine ?? pool) !== undefined) return;
+    if ((await operator.capacity()).causes.some((known) => known.cause === cause)) return;
+    throw new LightsoutError("LO_EVENT_INVALID", `no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
+  }),
   condition(inventoryAccepted, (operator, { id }) => checkUnaccepted(operator, id)),
 ]);
 

@@ -147,7 +147,7 @@ export async function shadowOfSleep({ capacity, policy }: Ports, days: number): 
   if (policy.scale.size === 0) return undefined;
   const { members, now } = await capacity.fleet();
   const start = now - days * dayMs;
-  const found = [...members.values()].flatMap(({ bootMs, learned, name: machine, scale, watts: drawn }) => {
+  const found = [...members.values()].flatMap(({ learned, name: machine, scale, watts: drawn }) => {
     const spans = (learned.wouldSleep ?? [])
       .map(({ from, to = now, ...span }) => ({ ...span, to, ms: to - Math.max(from, start) }))
       .filter(({ ms }) => ms > 0);
@@ -155,7 +155,7 @@ export async function shadowOfSleep({ capacity, policy }: Ports, days: number): 
     return {
       row: { machine, sleeps: spans.length, asleepMs: spans.reduce((total, { ms }) => total + ms, 0) },
       wattHours: sum(spans.map(({ ms, watts }) => watts && (Math.max(0, watts - (drawn?.standby ?? 0)) * ms) / 3_600_000)),
-      waits: spans.flatMap(({ pod, to }) => (pod === undefined ? [] : { pod, machine, at: iso(to), waitMs: bootMs })),
+      waits: spans.flatMap(({ to, waits = [] }) => waits.map((wait) => ({ ...wait, machine, at: iso(to) }))),
     };
   });
   if (found.length === 0) return undefined;

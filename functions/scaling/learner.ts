@@ -63,24 +63,34 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
 /** `lightsout shadow` shows two weeks by default. A machine sleeps about six times a day at most. */
 const shadowMs = 30 * dayMs;
 const mostShadows = 300;
+const mostPods = 10;
 
 /** What people are shown of a verdict. What has not changed is the same value as before. */
 function shown(member: Member, verdict: Verdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
-  const { learned, node, observed, watts } = member;
+  const { learned } = member;
   const inMs = verdict && "inMs" in verdict ? verdict.inMs : undefined;
   const isKnown =
     inMs !== undefined && learned.sleepsAt !== undefined && Math.abs(Math.max(0, learned.sleepsAt - now) - inMs) < toleranceMs;
-  const spans = learned.wouldSleep ?? [];
-  const last = spans.at(-1);
-  let { wouldSleep } = learned;
-  if (last && last.to === undefined) {
-    if (!observed || inMs === undefined) wouldSleep = spans.with(-1, { ...last, to: now, pod: node?.pods[0]?.name });
-  } else if (observed && inMs === 0) {
-    wouldSleep = [...spans.filter(({ to = now }) => now - to < shadowMs), { from: now, watts: watts?.now }].slice(-mostShadows);
-  }
   return {
     stays: verdict && "stays" in verdict ? verdict.stays : undefined,
     sleepsAt: isKnown ? learned.sleepsAt : inMs === undefined ? undefined : Math.round(now + inMs),
-    wouldSleep,
+    wouldSleep: shadowOf(member, inMs, now),
   };
+}
+
+/** The times in which the machine would have slept, each with the pods that came before it could have booted. */
+function shadowOf({ bootMs, learned: { wouldSleep }, node, observed, watts }: Member, inMs: number | undefined, now: number) {
+  const spans = wouldSleep ?? [];
+  const last = spans.at(-1);
+  const isOpen = last !== undefined && last.to === undefined;
+  if (observed && inMs === 0 && !isOpen) {
+    return [...spans.filter(({ to = now }) => now - to < shadowMs), { from: now, watts: watts?.now }].slice(-mostShadows);
+  }
+  if (!last || (isOpen && observed && inMs !== undefined)) return wouldSleep;
+  const { to = now, waits = [] } = last;
+  const waitMs = Math.round(to + bootMs - now);
+  const arrived = (waitMs > 0 && node ? node.pods : [])
+    .flatMap(({ name }) => (waits.some(({ pod }) => pod === name) ? [] : { pod: name, waitMs }))
+    .slice(0, mostPods - waits.length);
+  return isOpen || arrived.length > 0 ? spans.with(-1, { ...last, to, waits: [...waits, ...arrived] }) : wouldSleep;
 }

@@ -62,12 +62,12 @@ export type Sleep = {
   readonly excused?: readonly string[];
 };
 
-/** `pod` is the one that would have waited for the machine to boot. */
+/** `waits` has the pods that would have waited for the machine to boot. */
 export type WouldSleep = {
   readonly from: number;
   readonly to?: number;
   readonly watts?: number | undefined;
-  readonly pod?: string | undefined;
+  readonly waits?: readonly { readonly pod: string; readonly waitMs: number }[];
 };
 
 /** One cause to wake machines. */

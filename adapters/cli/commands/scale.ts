@@ -25,7 +25,7 @@ export function scaleCommands(program: Command, shell: Shell): void {
   const scale = program.command("scale").description("ask for awake machines, and let Lightsout choose them");
   sendingOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
     .argument("<pool>", "a pool with scale: in lightsout.yaml")
-    .argument("<count>", "+2: two more than now; 3: at least three; 0: end your request")
+    .argument("<count>", "+2: two more than now; 3: at least three, or all if it has fewer; 0: end your request")
     .option("--for <duration>", "how long the request lasts, at most 7d (default 1h)")
     .action(
       shell.action(async (pool: string, count: string, { for: lasts, ...given }: Given) =>

@@ -68,6 +68,7 @@ test("a stopped cause is shown, completed and tried again", async () => {
   expect(await pend(1)).toContain(`it failed. Next: lightsout scale retry ${cause}`);
   expect(await cli("complete -- scale retry d")).toBe(cause);
   expect(await cli("scale retry typo --plan")).toContain("no cause is called typo");
+  expect(await cli("scale retry typo")).toContain("no cause is called typo");
   await cli(`scale retry ${cause}`);
   expect(await pend(1)).toContain("It waits for gpu-1");
   expect(await pend(1, 2)).toContain("No sleeper is left");

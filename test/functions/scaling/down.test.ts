@@ -124,9 +124,17 @@ test("a machine that one cause has woken six times in a day stays awake, and say
 test("at trust observe nothing is done, and the time that the machine would have slept is kept", async () => {
   const site = await startAsleep({ machines: [{ name: "gpu-1", trust: "observe" }], drills: true });
   site.world.workloads.set("train", { replicas: 1 });
+  for (const replicas of [2, 3]) {
+    await site.clock.sleep(40_000);
+    site.world.workloads.set("train", { replicas });
+  }
   await site.clock.sleep(minutes);
   const [span] = (await site.ports.capacity.of("gpu-1")).learned.wouldSleep ?? [];
-  expect([Math.round(((span?.to ?? 0) - (span?.from ?? 0)) / minutes), span?.pod]).toEqual([10, "default/train-0"]);
+  expect(Math.round(((span?.to ?? 0) - (span?.from ?? 0)) / minutes)).toBe(10);
+  expect(span?.waits).toEqual([
+    { pod: "default/train-0", waitMs: 60_000 },
+    { pod: "default/train-1", waitMs: expect.closeTo(20_000, -4) },
+  ]);
   expect(await site.runsOf("gpu-1")).toEqual([]);
 });
 
