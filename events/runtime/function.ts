@@ -40,6 +40,8 @@ export interface Act {
   readonly undo: string;
   /** The act can wait without risk. If the machine's state cannot be read before the act, the run waits instead of asking a person. */
   readonly patient?: boolean;
+  /** A `patient` act that was never sent is left undone after this wait. Unlike `within`, an unknown outcome still parks the run. */
+  readonly giveUpAfter?: Duration;
   /**
    * Makes the act optional. If the act cannot start within this time, fails in every attempt, or has an outcome that cannot be observed,
    * the run continues without it and nobody is asked.
@@ -73,7 +75,7 @@ export interface RunOptions<Result> {
   /** Asks the guards before the work and every five seconds during it. The work is aborted if one objects, and restarted when all agree. */
   readonly guarded?: boolean;
   /** The result that a plan assumes for work that it must not run. */
-  readonly planned?: Result;
+  readonly planned?: Result | undefined;
 }
 
 /** The kinds of plans for which a site can require a second person: those that wipe disks, and those that affect many machines. */
@@ -105,12 +107,17 @@ export interface Step {
     readonly marks: readonly Obligation["kind"][];
     readonly position: number;
   };
-  /** Reads or checks something. The result is recorded once. A plan does it too. */
+  /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` is given. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   read<Result extends StepResult | void>(
     name: string,
     work: (signal: AbortSignal) => Promise<Result> | Result,
-    options?: Pick<RunOptions<Result>, "attempts" | "timeout">,
+    options?: Pick<RunOptions<Result>, "attempts" | "timeout"> & {
+      /** The result that a plan assumes, because the read depends on an earlier act. */
+      readonly planned?: Result | undefined;
+      /** The result is long, so a plan shows only whether there is one. */
+      readonly brief?: boolean;
+    },
   ): Promise<Result>;
   /** Does something that may be done twice, such as an idempotent write. The result is recorded once. A plan does not do it. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
