@@ -8,7 +8,7 @@ export default defineConfig({
     hookTimeout: 60_000,
     pool: "forks",
     // Many tests wait for other programs, so two workers would leave the cores idle for a third of the time.
-    maxWorkers: 3,
+    maxWorkers: 4,
     // With sockets and processes of others everywhere, what fails in a run of everything is tried once more, and named in the report.
     retry: process.env.PEERS_REQUIRED ? 1 : 0,
   },

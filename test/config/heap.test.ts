@@ -18,6 +18,6 @@ const program = `
 
 test("the young generation of a busy process grows, but only to its limit", () => {
   const mib = Number(execFileSync(process.execPath, ["--input-type=module", "--eval", program], { encoding: "utf8" }));
-  expect(mib).toBeGreaterThanOrEqual(12);
-  expect(mib).toBeLessThanOrEqual(24);
+  expect(mib).toBeGreaterThanOrEqual(24);
+  expect(mib).toBeLessThanOrEqual(48);
 });

@@ -65,6 +65,8 @@ function sampleText({ format, maxLength, minLength, pattern }: Schema, dice: Dic
   if (format === "date-time") return new Date(1_800_000_000_000 + dice(1_000_000_000)).toISOString();
   if (words.length > 0 && dice(4) > 0) return pick(words, dice);
   if (typeof pattern !== "string") return pick([...odd, ...(minLength === undefined ? [""] : [])], dice).slice(0, Number(maxLength ?? 1e6));
-  const fit = [...words, "v1.13.9", "7", "90s", "0123456789ab", ...odd].filter((text) => new RegExp(pattern, "u").test(text));
+  const fit = [...words, "v1.13.9", "7", "90s", "0123456789ab", "ab".repeat(32), ...odd].filter((text) =>
+    new RegExp(pattern, "u").test(text),
+  );
   return pick(fit, dice);
 }
