@@ -42,6 +42,7 @@ export interface NodeLoad {
   readonly free: Room;
   /** The pods that keep it awake: all but finished, expendable and mirror pods, and those of DaemonSets. */
   readonly pods: readonly BoundPod[];
+  /** False also while the Node is short of disk space or process ids. */
   readonly ready: boolean;
   readonly cordoned: boolean;
   /** Set by the annotation `cluster-autoscaler.kubernetes.io/scale-down-disabled`. */

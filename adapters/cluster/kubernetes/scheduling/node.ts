@@ -18,6 +18,9 @@ export const isAutoscalerTaint = (key: string): boolean =>
 const ofState =
   /^(node\.(cloudprovider\.)?kubernetes\.io|node\.cilium\.io|(startup|status|ignore)-taint\.cluster-autoscaler\.kubernetes\.io)\//;
 
+/** Such a Node is Ready, but the scheduler puts no ordinary pod on it. */
+const underPressure = /^node\.kubernetes\.io\/(disk|pid)-pressure$/;
+
 /** All taints of a Node. */
 export const taintsOf = (node: unknown): Taint[] =>
   items(field(node, "spec", "taints")).map((one) => ({
@@ -41,7 +44,7 @@ export const nodeFacts = (node: unknown, taints = lastingTaints): NodeFacts => (
       Object.entries(amounts(field(node, "status", "allocatable"), 0)).filter(([, amount]) => Number.isFinite(amount)),
     ),
   },
-  ready: isReady(node),
+  ready: isReady(node) && !taintsOf(node).some(({ key }) => underPressure.test(key)),
   cordoned: isUnschedulable(node),
   ...(field(node, "metadata", "annotations", "cluster-autoscaler.kubernetes.io/scale-down-disabled") === "true" && { staysAwake: true }),
 });

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { requestsOf } from "#adapters/cluster/kubernetes/requests.ts";
+import { nodeFacts } from "#adapters/cluster/kubernetes/scheduling/node.ts";
 import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-load.ts";
 import { spareCapacity } from "#functions/rules/spare-capacity.ts";
 
@@ -134,4 +135,9 @@ test("never throws, whatever the API sends", () => {
       expect(typeof spareCapacity(loadOf(nodes, pods), "own").fits).toBe("boolean");
     }),
   );
+});
+
+test("the scaler counts no room on a Node under disk pressure, and does not remember that taint", () => {
+  const facts = nodeFacts(node("w2", { taints: [{ key: "node.kubernetes.io/disk-pressure", effect: "NoSchedule" }] }));
+  expect(facts).toMatchObject({ ready: false, offer: { taints: [] } });
 });
