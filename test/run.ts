@@ -14,6 +14,7 @@ const { values, positionals: named } = parseArgs({
 const folders = ["test/events", "test/functions", "test/adapters/cli", "test/adapters/http"];
 const slow = [
   "adapters/cli/following",
+  "adapters/cli/scale",
   "events/runtime/act",
   "events/runtime/everything",
   "events/runtime/faults",
@@ -24,9 +25,11 @@ const slow = [
   "functions/quorum-histories",
   "functions/recover",
   "functions/rounds",
+  "functions/scaling/{autoscaler,everywhere,faults,maintenance,restraint,stuck}",
   "functions/storm",
+  "functions/ups/*",
 ].map((name) => `--exclude=test/${name}.test.ts`);
-const positionals = values.quick ? [...folders, ...slow, "--no-isolate"] : named;
+const positionals = values.quick ? [...folders, ...slow, "--no-isolate", "--maxWorkers=2"] : named;
 const folder = mkdtempSync(join(tmpdir(), "lightsout-test-"));
 // Tests start Lightsout hundreds of times. With the cache, each start takes half as long.
 const env = { ...process.env, NODE_COMPILE_CACHE: join(folder, "compiled"), ...(values["peers-required"] ? { PEERS_REQUIRED: "1" } : {}) };
