@@ -10,6 +10,7 @@ import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/ma
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
 import { type NightwatchConfig, nightwatch } from "./schema/nightwatch.ts";
+import { checkPeople, type NotifyConfig, notify, type PeopleConfig, people } from "./schema/people.ts";
 import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
@@ -36,6 +37,8 @@ export const writtenConfig = section({
   site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
   http: http.prefault({}).describe("The API."),
+  people: people.default({}).describe("Who is told and whose answer counts, by name."),
+  notify: notify.prefault({}).describe("Who is told what, and the accounts at the chat services."),
   nightwatch: nightwatch.optional().describe("Serves the HTTP API of nightwatch, so that its clients change only a URL."),
   cluster: section({
     kubeconfig: path.describe("File with the login to the cluster."),
@@ -69,6 +72,8 @@ export interface Config extends Policies {
   readonly site: string;
   readonly store: StoreConfig;
   readonly http: z.output<typeof http>;
+  readonly people: PeopleConfig;
+  readonly notify: NotifyConfig;
   readonly nightwatch?: NightwatchConfig | undefined;
   readonly cluster?: { readonly kubeconfig: string; readonly context?: string };
   /** The trust of machines and pools that set none. */
@@ -152,6 +157,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
         near ? `Did you mean ${near}?` : "Remove it, or write it as the pool of a machine",
       );
     }
+    checkPeople(rest.people, rest.notify, report);
     if (rest.ups) checkUpsNames(rest.ups, machines, (name) => used.has(name) || elsewhere || machines.length === 0, report);
     for (const [name, { scale }] of Object.entries(shared)) {
       const problem = scale && scalerProblem(scale, rest.autoscaler);

@@ -118,6 +118,8 @@ export type Fact =
       readonly from: string;
       /** The person whose approval does not count: the one who ordered the run, if somebody else must approve. */
       readonly except?: string;
+      /** Whether an approval lets disks be wiped. */
+      readonly wipes?: boolean;
       readonly until: number;
       readonly position: number;
     }

@@ -111,6 +111,8 @@ export type Bucket =
   | "seen"
   | "attention"
   | "capacity"
+  | "messages"
+  | "sessions"
   | "inventory";
 
 export interface KvEntry {

@@ -24,6 +24,8 @@ export const BUCKETS: readonly Bucket[] = [
   "seen",
   "attention",
   "capacity",
+  "messages",
+  "sessions",
   "inventory",
 ];
 /** How long the marker of a deleted key is kept for watchers, in milliseconds. */

@@ -193,6 +193,8 @@ export interface Question {
   readonly from: string;
   /** Whose approval does not count: the person who requested the run, if the site requires somebody else to approve. */
   readonly except?: string;
+  /** An approval lets disks be wiped. */
+  readonly wipes?: true;
   readonly until: string;
 }
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { choice, flag, like, path, Refused, section, text, value } from "#adapters/values.ts";
-import { listen } from "./address.ts";
+import { baseUrl, listen } from "./address.ts";
 
 // SHA-256 of an empty text and of a lone line break. People get these if the command that makes a token fails.
 const ofNothing = [
@@ -94,6 +94,7 @@ const defaultTls: ApiTls = { kind: "self-signed", file: "", asked: false };
 /** `http`: where the API listens, and who may use it. Listening beyond loopback requires tokens. */
 export const http = section({
   listen: listen.prefault("127.0.0.1:7480").describe("Host and port of the API; beyond loopback it needs tokens."),
+  url: baseUrl("https://lightsout.home.example").optional().describe("Where people open the dashboard; links in messages begin with it."),
   tls: tls
     .optional()
     .describe(

@@ -1,19 +1,8 @@
 import { z } from "zod";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { choice, flag, like, path, Refused, section, value } from "#adapters/values.ts";
-import { listen } from "./address.ts";
+import { baseUrl, listen } from "./address.ts";
 import { present } from "./store.ts";
-
-const baseUrl = (example: string) =>
-  value(
-    `a URL such as ${example}`,
-    (given) => {
-      const plain = given.replace(/\/+$/, "");
-      if (/^https?:\/\/[A-Za-z0-9.:[\]-]+(\/[A-Za-z0-9._/-]+)?$/.test(plain) && URL.canParse(plain)) return plain;
-      return new Refused("is not a valid URL", `Write it like ${example}, without a user, a query or spaces`);
-    },
-    like(/^https?:\/\/[A-Za-z0-9.:[\]-]+(\/[A-Za-z0-9._/-]*)?$/, example),
-  );
 
 const address = value(
   "an IPv4 address",

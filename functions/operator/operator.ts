@@ -150,7 +150,8 @@ function openQuestion(summary: RunSummary, journal: readonly Entry[]) {
   const { run, function: functionId, key } = summary;
   const { step, nonce, digest, ask, plan, from, except, until } = asked;
   const question = { run, function: functionId, machine: key, step, nonce, digest, ask, plan, from, until: new Date(until).toISOString() };
-  return { ...question, ...(except !== undefined && { except }) };
+  // A question from an older version does not say whether it wipes.
+  return { ...question, ...(except !== undefined && { except }), ...(asked.wipes !== false && { wipes: true as const }) };
 }
 
 const patienceMs = 20_000;

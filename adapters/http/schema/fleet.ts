@@ -32,6 +32,7 @@ export const question = component<Question>()(
       plan: z.unknown(),
       from: z.string().describe("who may answer"),
       except: z.string().exactOptional().describe("who may not approve, because they ordered it"),
+      wipes: z.literal(true).exactOptional().describe("an approval lets disks be wiped"),
       until: moment,
     })
     .describe("a run's question to a person"),

@@ -83,6 +83,7 @@ export const entry = component<Entry>()(
         plan: json,
         from: z.string(),
         except: z.string().exactOptional().describe("who may not approve, because they ordered it"),
+        wipes: z.boolean().exactOptional().describe("whether an approval lets disks be wiped"),
         until: z.number(),
         position,
       }),

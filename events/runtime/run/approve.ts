@@ -24,6 +24,7 @@ interface Question {
   readonly from?: string;
   /** The person whose approval does not count. */
   readonly except?: string | undefined;
+  readonly wipes: boolean;
   readonly withinMs: number;
 }
 
@@ -56,8 +57,8 @@ export async function approveStep(pass: StepMemory, step: string, approval: Appr
     await pass.record(step, nobody);
     return nobody;
   }
-  const { ask, plan, within } = approval;
-  const decided = await decide(context, step, { ask, plan, ...asked, withinMs: milliseconds(within) });
+  const { ask, kinds = [], plan, within } = approval;
+  const decided = await decide(context, step, { ask, plan, ...asked, wipes: kinds.includes("wipes"), withinMs: milliseconds(within) });
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
     throw new RefusedError(`${step}: ${context.spec.overtakenBy?.type} arrived before somebody answered`);
   if (!decided.approved && decided.who !== overtaken)
@@ -110,6 +111,7 @@ async function ask(context: RunContext, step: string, digest: string, question: 
     plan: question.plan,
     from: question.from ?? approvers,
     ...(question.except === undefined ? {} : { except: question.except }),
+    wipes: question.wipes,
     until: clock.now() + question.withinMs,
     position: await retryStore(context, () => bus.position()),
   } as const;

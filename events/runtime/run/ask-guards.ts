@@ -111,7 +111,8 @@ export async function judge(
       ...(held.about && { about: held.about }),
     };
     const ask = `${spec.id} wants to ${act.verb} ${act.machine}. ${held.reason}`;
-    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, withinMs: askMs });
+    const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
+    const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: refused by ${answer.who}`);
     return undefined;
   }

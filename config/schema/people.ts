@@ -1,0 +1,81 @@
+import { z } from "zod";
+import { services } from "#adapters/chat/services.ts";
+import { nearest } from "#adapters/inventory/mod.ts";
+import { choice, duration, named, secret, section, text } from "#adapters/values.ts";
+
+const addresses = Object.fromEntries(Object.entries(services).map(([kind, { address }]) => [kind, optional(address)]));
+const accounts = Object.fromEntries(
+  Object.entries(services).flatMap(([kind, { account }]) => (account ? [[kind, optional(account)]] : [])),
+);
+
+function optional(reader: z.ZodType): z.ZodType {
+  return reader.optional().describe(reader.description ?? "");
+}
+
+/** `people`: who is told, and whose answer counts. */
+export const people = named(
+  /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/,
+  section({
+    role: choice(["viewer", "operator", "admin"]).prefault("viewer").describe("What the person may do, as with a token."),
+    ...addresses,
+  }).transform(({ role, ...rest }) => ({ role, addresses: rest as Readonly<Record<string, unknown>> })),
+);
+
+const names = z.array(text("a name from people")).optional();
+
+/** `notify`: who is told what, and the accounts at the services. */
+export const notify = section({
+  urgent: names.describe("Who is told at once, one after the other until somebody answers; default those of normal, or else all people."),
+  normal: names.describe("Who is told what can wait for the end of the quiet hours; default the first of urgent."),
+  news: names.describe("Who gets one digest a day; default nobody."),
+  escalateAfter: duration("24h").prefault("15m").describe("How long an urgent message waits for an answer until the next person is told."),
+  heartbeat: secret
+    .refine((url) => /^https?:$/.test(URL.parse(url.reveal())?.protocol ?? ""), {
+      message: "The secret is not a URL",
+      params: { fix: "Put the whole push URL there, with https://" },
+    })
+    .optional()
+    .describe("Reference to a push URL of Uptime Kuma or healthchecks.io, which is called while Lightsout can tell people."),
+  ...accounts,
+}).transform(({ escalateAfter, heartbeat, news, normal, urgent, ...rest }) => ({
+  ...{ urgent, normal, news, escalateAfter, heartbeat },
+  accounts: rest as Readonly<Record<string, unknown>>,
+}));
+
+export type PeopleConfig = z.output<typeof people>;
+export type NotifyConfig = z.output<typeof notify>;
+
+/** The names of those who have an address. */
+export const reachable = (all: PeopleConfig): string[] =>
+  Object.entries(all).flatMap(([name, person]) => (Object.values(person.addresses).some((one) => one !== undefined) ? [name] : []));
+
+/** Reports what would keep a message from its person, or would let one person answer as another. */
+export function checkPeople(
+  all: PeopleConfig,
+  told: NotifyConfig,
+  report: (at: readonly (string | number)[], message: string, fix: string) => void,
+): void {
+  const known = reachable(all);
+  for (const list of ["urgent", "normal", "news"] as const) {
+    for (const [index, name] of (told[list] ?? []).entries()) {
+      if (known.includes(name)) continue;
+      const at = ["notify", list, index];
+      const [near] = nearest(name, known, 1);
+      if (Object.hasOwn(all, name)) report(at, `${name} has no address`, `Give people.${name} one of: ${Object.keys(services).join(", ")}`);
+      else report(at, "Nobody in people has this name", near ? `Did you mean ${near}?` : "Add the person to people");
+    }
+  }
+  for (const [kind, { account, identify }] of Object.entries(services)) {
+    const owners = new Map<string | undefined, string>();
+    for (const [name, person] of Object.entries(all)) {
+      const address = person.addresses[kind];
+      if (address === undefined) continue;
+      const at = ["people", name, kind];
+      if (told.accounts[kind] === undefined && account?.safeParse(undefined).success === false)
+        report(at, `notify.${kind} is missing`, `Write notify.${kind}: ${account.description}`);
+      const other = identify && owners.get(identify(address));
+      if (other) report(at, `${other} has the same address`, "Give each person their own: the address decides who has answered");
+      owners.set(identify?.(address), name);
+    }
+  }
+}

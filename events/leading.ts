@@ -1,0 +1,37 @@
+import { explain } from "./errors.ts";
+import { leaderOf, workersOf } from "./leases.ts";
+import { startPolling } from "./loops.ts";
+import type { RuntimeContext } from "./runtime/context.ts";
+import type { Stop } from "./store.ts";
+
+/**
+ * Runs work that needs only one worker, such as a connection to a chat service: starts it when this worker becomes the leader, and stops it
+ * when another does. While the store does not answer, nothing changes. Two workers can overlap, so the work must be safe to do twice.
+ */
+export function whileLeading(
+  { clock, log, store, worker }: Pick<RuntimeContext, "clock" | "log" | "store" | "worker">,
+  start: () => Stop | Promise<Stop>,
+  everyMs = 5000,
+): Stop {
+  let stop: Stop | undefined;
+  const follow = async () => {
+    const workers = await workersOf(store).catch(() => undefined);
+    if (!workers) return;
+    if (leaderOf(workers) === worker()) stop ??= await start();
+    else await end();
+  };
+  const end = async () => {
+    const running = stop;
+    stop = undefined;
+    await running?.();
+  };
+  const stopFollowing = startPolling(
+    clock,
+    () => follow().catch((error: unknown) => log.note("warn", explain(error))),
+    () => everyMs,
+  );
+  return async () => {
+    await stopFollowing();
+    await end();
+  };
+}
