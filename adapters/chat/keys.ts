@@ -1,0 +1,43 @@
+import { z } from "zod";
+import { like, Refused, Secret, secret, section, value } from "../values.ts";
+
+/** A section that can also be written as the value of its `main` key alone. */
+export function shortOrLong<Shape extends Record<string, z.ZodType>>(main: keyof Shape & string, shape: Shape) {
+  const long = (input: unknown) => (typeof input === "string" || input instanceof Secret ? { [main]: input } : input);
+  const { description: _, ...inOneWord } = shape[main]?.meta() ?? {};
+  return z.preprocess(long, section(shape)).meta({ inOneWord });
+}
+
+/** Whether nobody on the network can read what is sent to this URL. */
+export const isConfidential = ({ hostname, protocol }: URL): boolean =>
+  protocol === "https:" || protocol === "wss:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+
+const urlForm = /^https?:\/\/[^\s@?#]+$/;
+
+/** A URL that is no secret, without its last slash. */
+export const baseUrl = (example: string) =>
+  value(
+    `a URL such as ${example}`,
+    (given) =>
+      urlForm.test(given) && URL.canParse(given)
+        ? given.replace(/\/$/, "")
+        : new Refused("is not a URL without a login and a query", `Write it like ${example}`),
+    like(urlForm, example),
+  );
+
+/** The URL of an API that gets a token. */
+export const apiUrl = (usual: string) =>
+  baseUrl(usual)
+    .refine((url) => isConfidential(new URL(url)), { message: "A token needs https", params: { fix: `Write it like ${usual}` } })
+    .prefault(usual)
+    .describe("URL of the service's API.");
+
+/** The id of a user or a channel. */
+export const idLike = (grammar: RegExp, form: string) =>
+  value(form, (given) => (grammar.test(given) ? given : new Refused("is not valid", `Write ${form}`)), {
+    ...like(grammar),
+    type: ["string", "integer"],
+  });
+
+/** The certificate authority of a server of one's own. */
+export const ca = secret.optional().describe("Reference to the certificate authority of the server, as PEM; default those of the system.");
