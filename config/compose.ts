@@ -6,6 +6,7 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
+import { createTestMessages } from "#adapters/notify/test-messages.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
@@ -23,6 +24,7 @@ import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openTalos } from "./os.ts";
+import { openChats, tellPeople } from "./people.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
 import { createPowers, earlyLogin } from "./powers.ts";
@@ -121,10 +123,12 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const { arms } = netboot;
     const refused = options.shared?.refused ?? (() => undefined);
     const tokenUses = opened(createTokenUses(store, systemClock, log));
+    const chats = await openChats(config);
     const operator = createOperatorApi({
       ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills },
       ...createDeclared({ config, ports, arms, refused }),
       stopFile: stopped,
+      testMessages: createTestMessages(site, chats),
       clusterHealth: cluster.health,
       limits: stormLimits(config),
       pinOf: async (machine, from) => createPins(from).get(machine),
@@ -144,6 +148,9 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     started(stopWorker);
     if (config.store.kind === "nats") started(await openNatsIngress(config.store, site, worker, log));
     const watchesTalos = (options.talosconfigText ?? config.talos?.talosconfig) !== undefined;
+    const stopAfterWorker = (stop: Stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop);
+    const notifier = tellPeople(config, { runtime: worker.runtime, operator, chats, inventory });
+    stopAfterWorker(notifier.stop);
     await startWatchers(config, {
       worker,
       ports,
@@ -152,7 +159,8 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       watchesTalos,
       refused,
       started,
-      stopAfterWorker: (stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop),
+      stopAfterWorker,
+      sources: { notify: notifier.troubles },
     });
     if (config.autoscaler) {
       const { serveAutoscaler } = await import("./autoscaler.ts");

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
+import { type PeopleResult, playPeople, startPhone } from "./demo-people.ts";
 import { playScale, type ScaleResult, scalingRack } from "./demo-scale.ts";
 import { blank, followed, playStory, type StoryResult } from "./demo-stories.ts";
 import { type Lab, startLab } from "./lab.ts";
@@ -69,8 +70,10 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     if (!json) out(line);
   };
   const stopping = once ? undefined : stopSignal();
+  const phone = story === "people" ? await startPhone() : undefined;
   const lab = await startLab({
     log,
+    ...phone?.lab,
     ...(story === "bootstrap" && { machines: blank }),
     ...(story === "scale" && scalingRack),
     ...(store !== undefined && { store }),
@@ -83,7 +86,8 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   const play = async (): Promise<number> => {
     if (story === "scale") return end(await playScale(lab, { say, bootFails: fault === "boot" }), scaleLine);
     if (story !== "bootstrap") await healthy(lab);
-    if (story) return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
+    if (phone) return end(await playPeople(lab, phone.ntfy, say), peopleLine);
+    if (story && story !== "people") return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
     return end(await recoverOne(lab, say), recoveryLine);
   };
   try {
@@ -99,6 +103,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     return 0;
   } finally {
     await lab.close();
+    await phone?.ntfy.close();
   }
 }
 
@@ -127,6 +132,11 @@ function scaleLine(result: ScaleResult): string {
   const failed = result.proof.quarantined.map((name) => `${name} did not boot, and is left on in quarantine. `).join("");
   const { after, idle } = result.watts;
   return `scale: done. ${failed}${result.machine} woke, ran the pod and sleeps again: ${after} W instead of ${idle} W. ${took(result)}`;
+}
+
+function peopleLine(result: PeopleResult): string {
+  if (!result.ok) return `people: not as expected: ${JSON.stringify(result)}`;
+  return `people: done. ${result.machine} stayed off until sam approved, was switched on once, and is back in service`;
 }
 
 function storyLine(result: StoryResult): string {

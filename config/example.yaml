@@ -18,6 +18,10 @@ http:
   #   - { name: me, role: admin, sha256: <the digest>, expires: 2027-06-30 }
   # tls: { cert: ./tls.pem, key: ./tls.key }      # by default Lightsout creates one, except on loopback
 
+# people:                        # who is told on their phone, and whose yes counts: docs/people.md
+#   sam: { role: admin, ntfy: "${env:SAM_NTFY}" }
+# notify: { urgent: [sam], normal: [sam], news: [sam], heartbeat: "${env:HEARTBEAT_URL}" }
+
 # approvals: { wipes: somebody-else, fleet: somebody-else }    # a second person must approve; default anybody
 
 cluster:

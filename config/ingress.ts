@@ -5,7 +5,7 @@ import type { StoreConfig } from "./schema.ts";
 import { natsAddress } from "./stores.ts";
 
 /** The name that events record for the interface through which they arrived. */
-export const ingressName = (kind: "grpc" | "http" | "nats"): string => `${kind}@${hostname()}`;
+export const ingressName = (kind: string): string => `${kind}@${hostname()}`;
 
 /**
  * Accepts events that other programs publish to `lightsout.<site>.in.<type>.<key>`. Refused events go to the dead letters with the reason.

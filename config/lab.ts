@@ -55,6 +55,7 @@ function declared(rack: Rack, folder: string) {
  * @param stopFile default: a file in the lab's temporary folder
  * @param machines default: the seven machines, all installed
  * @param more further keys of `lightsout.yaml`
+ * @param env the secrets that `more` refers to
  * @param cluster starts another cluster for the rack, and returns its kubeconfig
  */
 export async function startLab(options: {
@@ -65,6 +66,7 @@ export async function startLab(options: {
   stopFile?: string;
   machines?: readonly RackMachine[];
   more?: Readonly<Record<string, unknown>>;
+  env?: Readonly<Record<string, string>>;
   cluster?: (rack: Rack) => Promise<string>;
 }): Promise<Lab> {
   const { log, store = "embedded", listen = "127.0.0.1:0", scale = labSpeed, stopFile = "./STOP" } = options;
@@ -77,7 +79,7 @@ export async function startLab(options: {
       talos: { ...rack.declared(name), ...(gpus > 0 && { modules: nvidiaModules }) },
     });
     const yaml = rack.yaml({ store: written, listen, more: { ...declared(rack, folder), stopFile, ...options.more }, moreOf });
-    const config = parseConfig(yaml, { file: "the lab's configuration", folder, env: rack.env });
+    const config = parseConfig(yaml, { file: "the lab's configuration", folder, env: { ...rack.env, ...options.env } });
     const lightsout = await compose(config, {
       log,
       clock,

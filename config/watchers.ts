@@ -1,4 +1,5 @@
 import { findInCluster } from "#adapters/cluster/attention.ts";
+import { createIsCovered } from "#adapters/cluster/covered.ts";
 import { watchServing } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
@@ -40,6 +41,8 @@ export async function startWatchers(
     lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
     /** Why a newer configuration is not in use. */
     refused: () => RefusedConfig | undefined;
+    /** Further causes that need a person. */
+    sources?: Readonly<Record<string, Source>>;
     started: (stop: Stop) => void;
     /** Like `started`, but for what is stopped after the worker. */
     stopAfterWorker: (stop: Stop) => void;
@@ -49,6 +52,7 @@ export async function startWatchers(
   const { runtime, runs } = worker;
   const placeOf = (name: string) => (ports.inventory.has(name) ? ports.inventory.machine(name) : undefined);
   const sources: Record<string, Source> = {
+    ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
     // Ends the entries of scaling when no pool scales any more.
@@ -84,9 +88,10 @@ export async function startWatchers(
     started(watchPendingUpgrades(talos, runtime));
   }
   if (arms) started(await watchArms({ arms, runtime, runs }));
+  const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
-  stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
+  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, own: () => refusedConfiguration(refused()) }));
   if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;

@@ -96,6 +96,7 @@ export type {
 } from "./runtime/function.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit } from "./runtime/permit.ts";
+export { isDecidedByPerson } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
 export { createControl } from "./runtime/run/control.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";

@@ -63,6 +63,8 @@ export interface FunctionOptions<Data, Use extends keyof Ports> {
    * again. If `step.approve` asked it, that throws `RefusedError`.
    */
   readonly overtakenBy?: EventDefinition;
+  /** How a guard's question begins while the run has at most cordoned its machine. Default: the function's id and its next act. */
+  readonly question?: FunctionSpec["question"];
   /** Working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;
   readonly limit?: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate };
@@ -97,6 +99,7 @@ export function defineFunction<Data, const Use extends keyof Ports>(
     keeps,
     cancelOn: options.cancelOn,
     overtakenBy: options.overtakenBy,
+    question: options.question,
     timeout: options.timeout,
     limit: options.limit,
     notes: options.notes as FunctionSpec["notes"],

@@ -33,6 +33,7 @@ export default defineFunction(
     ],
     acts: ["cordon", "os-shutdown", "power-off", "boot-once", "power-on"],
     aim: "on",
+    question: (machine) => `May Lightsout switch ${machine} off and on, as a drill?`,
     timeout: "3h",
   },
   async ({ event, step: first, ports }) => {

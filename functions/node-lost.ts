@@ -23,6 +23,7 @@ export default defineFunction(
     recovery: true,
     cancelOn: nodeRetired,
     overtakenBy: nodeReady,
+    question: (machine) => `${machine} is lost. May Lightsout switch it off and on?`,
     timeout: "2h",
     limit: { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" },
   },

@@ -19,6 +19,7 @@ export default defineFunction(
     uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "history", "policy", "capacity", "scheduling"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "boot-once", "power-on"],
     aim: "on",
+    question: (machine) => `May Lightsout switch ${machine} off and on?`,
     timeout: "2h",
     notes: { step: "note its boot id", read: bootIdNow },
   },

@@ -15,6 +15,7 @@ export default defineFunction(
     acts: ["cordon", "os-shutdown", "power-off", "force-off"],
     aim: "off",
     keeps: ["cordon"],
+    question: (machine) => `May Lightsout switch ${machine} off?`,
     timeout: "1h",
   },
   async ({ event, step, ports }) => {

@@ -16,6 +16,7 @@ export default defineFunction(
     aim: "on",
     cancelOn: nodeRetired,
     overtakenBy: nodeReady,
+    question: nodeLost.question,
     timeout: nodeLost.timeout,
   },
   async ({ event, step, ports }) => {

@@ -44,7 +44,7 @@ export const longestText = 1200;
 
 export type Button =
   /** `nonce` has at most 60 letters, digits, `-`, `_` and `.`. */
-  | { readonly label: string; readonly does: "approve" | "refuse" | "hold" | "freeze"; readonly nonce: string }
+  | { readonly label: string; readonly does: "approve" | "refuse" | "hold" | "freeze" | "acknowledge"; readonly nonce: string }
   | { readonly label: string; readonly does: "open"; readonly url: string };
 
 /** Who pressed or wrote, by the id that the service vouches for. */

@@ -22,6 +22,7 @@ import { machinesCommand } from "./commands/machines.ts";
 import { maintenanceCommands } from "./commands/maintenance.ts";
 import { armsCommands, dnsmasqCommand } from "./commands/netboot.ts";
 import { nkeyCommand } from "./commands/nkey.ts";
+import { notifyCommand } from "./commands/notify.ts";
 import { openapiCommand } from "./commands/openapi.ts";
 import { powerCommand } from "./commands/power.ts";
 import { recoverCommand } from "./commands/recover.ts";
@@ -56,6 +57,7 @@ const commands = [
   doctorCommand,
   loginCommands,
   attentionCommand,
+  notifyCommand,
   machinesCommand,
   identifyCommand,
   powerCommand,

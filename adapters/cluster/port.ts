@@ -27,9 +27,13 @@ export interface Cluster {
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
   /**
    * The current number of pods of each workload. Workloads are named as in an incident: `namespace/Kind/name`. Finished pods and pods that
-   * are being deleted do not count.
+   * are being deleted do not count. With `readyWithout`, only Ready pods on other machines than this one count.
    */
-  replicas(workloads: readonly string[], signal?: AbortSignal): Promise<ReadonlyMap<string, number>>;
+  replicas(
+    workloads: readonly string[],
+    signal?: AbortSignal,
+    only?: { readonly readyWithout: string },
+  ): Promise<ReadonlyMap<string, number>>;
   /** Names of the volumes still attached to the Node (VolumeAttachments). `exceptDaemonSets` leaves out those that only DaemonSets use. */
   attachments(machine: string, signal?: AbortSignal, options?: { readonly exceptDaemonSets?: boolean }): Promise<string[]>;
   /**

@@ -28,6 +28,12 @@ export interface OperatorApi {
   attention(): Promise<readonly AttentionEntry[]>;
   /** Questions waiting for a person. */
   questions(): Promise<readonly Question[]>;
+  /** Sends a test message to each address of one person, or of all. Throws LO_UNKNOWN_PERSON if there is none. */
+  testMessages(test: {
+    readonly by: string;
+    readonly person?: string | undefined;
+    readonly urgent: boolean;
+  }): Promise<readonly TestMessage[]>;
   /** The names of all machines, and where they are. Reads nothing. */
   inventory(): readonly InventoryEntry[];
   /** The machines as they were last seen, in the order of the inventory. Default: all. Throws LO_UNKNOWN_MACHINE. */
@@ -196,6 +202,13 @@ export interface Question {
   /** An approval lets disks be wiped. */
   readonly wipes?: true;
   readonly until: string;
+}
+
+export interface TestMessage {
+  readonly person: string;
+  readonly service: string;
+  /** Absent if the service has taken the message. */
+  readonly error?: string;
 }
 
 export interface PlannedRun {

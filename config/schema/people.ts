@@ -30,10 +30,6 @@ export const notify = section({
   news: names.describe("Who gets one digest a day; default nobody."),
   escalateAfter: duration("24h").prefault("15m").describe("How long an urgent message waits for an answer until the next person is told."),
   heartbeat: secret
-    .refine((url) => /^https?:$/.test(URL.parse(url.reveal())?.protocol ?? ""), {
-      message: "The secret is not a URL",
-      params: { fix: "Put the whole push URL there, with https://" },
-    })
     .optional()
     .describe("Reference to a push URL of Uptime Kuma or healthchecks.io, which is called while Lightsout can tell people."),
   ...accounts,

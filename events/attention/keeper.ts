@@ -3,6 +3,7 @@ import { explain } from "../errors.ts";
 import type { Incident } from "../incidents.ts";
 import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
+import { filterAsync } from "../loops.ts";
 import type { Mirrored } from "../mirror.ts";
 import { isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
@@ -11,7 +12,7 @@ import { createControl } from "../runtime/run/control.ts";
 import { activeSettings } from "../settings.ts";
 import type { Bucket, Stop } from "../store.ts";
 import type { KeptEntry, NewEntry } from "./list.ts";
-import { entriesOfMachines } from "./machines.ts";
+import { entriesOfMachines, lostControlPlanes } from "./machines.ts";
 import type { Found, Place, SiteRecords } from "./site.ts";
 import { entriesOfWaits } from "./waits.ts";
 
@@ -26,6 +27,10 @@ const ofWorker = "worker ";
 const causes: readonly Bucket[] = ["runs", "ledger", "incidents", "seen", "settings"];
 /** How long to wait after a change before the next update, because many changes come at once. */
 const gatherMs = 3000;
+/** An entry about more machines than this stays urgent, even if others do their work. */
+const mostCovered = 3;
+/** About so many machines at most is the cluster asked in one update. */
+const mostAsked = 30;
 
 /**
  * Keeps the list of what needs a person up to date, until it is stopped. Only one worker, the one whose lease comes first, updates the
@@ -35,6 +40,8 @@ export function keepAttention(options: {
   readonly runtime: RuntimeContext;
   readonly placeOf: (machine: string) => Place | undefined;
   readonly sources: Readonly<Record<string, Source>>;
+  /** Whether other machines do the work of one that is down. Default: they do not. */
+  readonly isCovered?: ((machine: string) => Promise<boolean>) | undefined;
   readonly own: () => readonly NewEntry[];
 }): Stop {
   const { runtime, own, placeOf } = options;
@@ -50,7 +57,12 @@ export function keepAttention(options: {
   const ofStore: Source = async () => {
     const told = (await listed()).filter(({ source }) => source === undefined);
     const site = await readSite(runtime, placeOf, told);
-    return [...entriesOfWaits(site), ...entriesOfMachines(site)];
+    const found = entriesOf(site);
+    const down = new Set(
+      found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= mostCovered ? machines : [])),
+    );
+    const covered = options.isCovered ? await filterAsync([...down].slice(0, mostAsked), options.isCovered) : [];
+    return covered.length === 0 ? found : entriesOf({ ...site, covered: new Set(covered) });
   };
   const sources = Object.entries({ store: ofStore, ...options.sources }).map(([name, find]) => ({
     name,
@@ -106,6 +118,11 @@ export function keepAttention(options: {
     stopListening();
     await keeping;
   };
+}
+
+function entriesOf(site: SiteRecords): Found[] {
+  const found = [...entriesOfWaits(site), ...entriesOfMachines(site)];
+  return [...found, ...lostControlPlanes(site, found)];
 }
 
 /** Keeps only what has lasted long enough to be listed, and what is on the list already. */

@@ -3,7 +3,7 @@ import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers } from "../settings.ts";
-import { byPlace, type Found, isDown, isOff, listed, patienceMs, type SiteRecords } from "./site.ts";
+import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords } from "./site.ts";
 
 /** Machines that are down and that no run takes care of, machines that wait for a person's decision, and BMCs that do not answer. */
 export function entriesOfMachines(site: SiteRecords): Found[] {
@@ -40,7 +40,7 @@ const quarantined = (site: SiteRecords): Found[] =>
     if (!site.placeOf(machine)) return leftOut(machine, quarantine, site);
     return {
       id: `quarantine/${machine}`,
-      severity: isDown(machine, site) ? "urgent" : "normal",
+      severity: isMissed(machine, site) ? "urgent" : "normal",
       what: `${machine} is quarantined until somebody releases it: ${quarantine.reason}`,
       machines: [machine],
       commands: [`lightsout why ${machine}`, `lightsout release ${machine}`],
@@ -167,9 +167,9 @@ const halfInstalled = (site: SiteRecords): Found[] =>
     };
   });
 
-/** Not urgent if all the machines are held: whoever set the hold is working on them and knows their state. */
+/** Not urgent if each machine is covered by others, or held: whoever set the hold is working on it and knows its state. */
 const severityOf = (machines: readonly string[], site: SiteRecords): "normal" | "urgent" =>
-  machines.every((machine) => isHeld(machine, site)) ? "normal" : "urgent";
+  machines.every((machine) => site.covered?.has(machine) || isHeld(machine, site)) ? "normal" : "urgent";
 
 /** Whether there is a hold on exactly this machine. A hold on its pool or its rack covers other machines too. */
 const isHeldAlone = (machine: string, { holds }: SiteRecords): boolean =>
@@ -224,6 +224,22 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
     commands: [`lightsout why ${machine}`, recoveryCommand(machine, site)],
     afterMs: patienceMs,
   }));
+}
+
+/** Lost control planes that no other entry names. People must know even if the recovery needs nobody: etcd may not survive another loss. */
+export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): Found[] {
+  const recoveries = site.runs.filter(({ event, key }) => isRecovery(event.type) && site.placeOf(key)?.role === "control-plane");
+  return recoveries.flatMap(({ key: machine, run }) => {
+    if (!site.incidents.has(machine) || [...others, ...site.told].some(({ machines }) => machines.includes(machine))) return [];
+    return {
+      id: `control-plane/${machine}`,
+      severity: severityOf([machine], site),
+      what: `The control plane ${machine} is lost, and its recovery has begun`,
+      machines: [machine],
+      commands: [`lightsout show ${run}`],
+      afterMs: 2 * 60_000,
+    };
+  });
 }
 
 /** The command that leads to the recovery of a lost machine. */

@@ -15,6 +15,7 @@ export interface Found extends NewEntry {
 /** Where a machine is. Machines in the same place can have a problem in common. */
 export interface Place {
   readonly pool: string;
+  readonly role?: string;
   readonly rack?: string;
   /** Failure domains, such as `switch:a` and `pdu:3`. */
   readonly domains: readonly string[];
@@ -36,6 +37,8 @@ export interface SiteRecords {
   readonly holds: readonly Hold[];
   /** Machines that a person has attested to be off. */
   readonly attested: ReadonlySet<string>;
+  /** Machines whose work is done by others while they are down. */
+  readonly covered?: ReadonlySet<string>;
   readonly specs: readonly Pick<FunctionSpec, "id" | "aim">[];
   /** Entries that other parts of Lightsout have added to the list. */
   readonly told: readonly AttentionEntry[];
@@ -58,6 +61,9 @@ export function isOff(machine: string, { now, power }: SiteRecords): boolean {
 /** Whether the machine is meant to serve and does not. */
 export const isDown = (machine: string, site: SiteRecords): boolean =>
   site.placeOf(machine) !== undefined && site.ledger.get(machine)?.want !== "off" && (isLost(machine, site) || isOff(machine, site));
+
+/** Whether the machine is down and no others do its work. That cannot wait for the morning. */
+export const isMissed = (machine: string, site: SiteRecords): boolean => isDown(machine, site) && !site.covered?.has(machine);
 
 const mostNamed = 5;
 /** The first names in alphabetical order, and how many more there are. */

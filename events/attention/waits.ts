@@ -1,7 +1,7 @@
 import type { RunSummary } from "../runs.ts";
 import { covers, type Hold } from "../settings.ts";
 import type { AttentionEntry } from "./list.ts";
-import { type Found, isDown, listed, patienceMs, type SiteRecords } from "./site.ts";
+import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
 
 /** Runs that wait for the same thing. */
 interface Wait {
@@ -85,7 +85,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
     }
     case "behind": {
       const what = `${listed(others)} ${others.length === 1 ? "waits" : "wait"} for the end of ${nameOf(root)}`;
-      const severity = about.severity === "urgent" ? "urgent" : "news";
+      const severity = machines.some((machine) => isDown(machine, site)) ? about.severity : "news";
       const why = root.status === "waiting" ? { why: `That run waits too: ${reason}` } : {};
       return [{ ...about, ...why, severity, what, commands: [show, cancel], afterMs: 2 * patienceMs }];
     }
@@ -142,4 +142,4 @@ const machinesOf = (runs: readonly RunSummary[], { placeOf }: SiteRecords): stri
   [...new Set(runs.map(({ key }) => key))].filter((key) => placeOf(key) !== undefined).toSorted();
 
 const severityOf = (machines: readonly string[], site: SiteRecords): "urgent" | "normal" =>
-  machines.some((machine) => isDown(machine, site)) ? "urgent" : "normal";
+  machines.some((machine) => isMissed(machine, site)) ? "urgent" : "normal";

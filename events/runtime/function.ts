@@ -192,6 +192,7 @@ export interface FunctionSpec {
   readonly cancelOn: EventDefinition | undefined;
   /** When this event arrives for the run's machine, questions that the run asked earlier need no answer any more. */
   readonly overtakenBy?: EventDefinition | undefined;
+  readonly question?: ((machine: string) => string) | undefined;
   /** The limit of a run's working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;
   readonly limit: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate } | undefined;

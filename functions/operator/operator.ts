@@ -29,7 +29,7 @@ import { scorecard } from "./shadow.ts";
 import { explainMachine } from "./why.ts";
 
 /** What `createOperatorApi` needs: a worker with its store, the ports, and values that only the configuration knows. */
-export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot" | "snapshots" | "tokens" | "attested"> {
+export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot" | "snapshots" | "tokens" | "attested" | "testMessages"> {
   readonly version: string;
   /** The name of the entry point that events record, such as `http@rack-a`. */
   readonly ingress: string;
@@ -72,7 +72,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     site: runtime.site,
     version,
     events: [...runtime.bus.known.values()],
-    accept: (incoming) => worker.accept({ ...incoming, ingress }),
+    accept: (incoming) => worker.accept({ ingress, ...incoming }),
     runs: runs.newest,
     async run(id) {
       const summary = await find(id);
@@ -101,6 +101,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     why: (machine) => explainMachine(machine, { ...sources, drills, frozen, arms: options.arms }),
     plan: (incoming) => planned(incoming),
     attested: options.attested,
+    testMessages: options.testMessages,
     identify: identifyOver(runtime, ports),
     ...createDeadLetters(runtime),
     frozen,

@@ -95,9 +95,10 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       machine.power();
       return machine.pods.map(podView);
     },
-    async replicas(workloads) {
+    async replicas(workloads, _, only) {
       of(machines[0]?.name ?? "", "read pods");
-      const running = machines.flatMap(({ pods }) => pods.map(({ name, namespace = "default", owner = name }) => `${namespace}/${owner}`));
+      const counted = machines.filter((machine) => !only || (machine.name !== only.readyWithout && machine.isReady()));
+      const running = counted.flatMap(({ pods }) => pods.map(({ name, namespace = "default", owner = name }) => `${namespace}/${owner}`));
       return new Map(workloads.map((workload) => [workload, running.filter((one) => one === workload).length]));
     },
     async attachments(name) {

@@ -12,7 +12,7 @@ export function entriesOfUps(seen: UpsSeen, now: number): NewEntry[] {
   }
   if (!outage || (!outage.reachedStage && outage.batteryMs < 30_000)) return [];
   const what = reading?.status.includes("FSD") ? `UPS ${name} reports a forced shutdown, until upsd is restarted` : outageText(seen);
-  return [{ ...about, id: `ups/${name}`, severity: "normal", what }];
+  return [{ ...about, id: `ups/${name}`, severity: on === "battery" ? "urgent" : "normal", what }];
 }
 
 /** One entry for all machines that are not shut down, or not brought back. */

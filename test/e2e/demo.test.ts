@@ -86,6 +86,17 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
     });
   });
 
+  test("a machine that somebody switched off asks on the phone, and the message ends as back in service", async (context) => {
+    const { said, ended } = start(context, "main.ts", ["demo", "people", "--json"]);
+    context.expect([await ended, said.err]).toEqual([[0, null], ""]);
+    context.expect(JSON.parse(said.out)).toMatchObject({
+      ok: true,
+      asked: { text: context.expect.stringContaining("Bring it back?"), buttons: ["Approve", "Refuse", "Hold"] },
+      ended: context.expect.stringMatching(/gpu-02 is back in service.\nsam approved/),
+      powerActions: { beforeApproval: 0, on: 1 },
+    });
+  });
+
   test("SIGTERM also ends the lab cleanly before the recovery is complete", async (context) => {
     const { child, said, ended, hears } = start(context, "main.ts", ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     await hears(/gpu-02 hangs now/);

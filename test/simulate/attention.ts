@@ -20,7 +20,10 @@ export interface Shown {
 
 /** Returns what the attention list says about a machine that went down at `since`, or `undefined` if it says nothing. */
 export function askedAbout(machine: string, { attention, begunAt, runs }: Shown, since: number): string | undefined {
-  const about = attention.filter(({ machines, severity }) => severity !== "news" && machines.includes(machine));
+  // The entry of a lost control plane says that its recovery has begun, and asks for nothing.
+  const about = attention.filter(
+    ({ id, machines, severity }) => severity !== "news" && !id.startsWith("control-plane/") && machines.includes(machine),
+  );
   // A question from before the machine went down is about something else. It counts only if the machine's recovery waits for it.
   const keepsWaiting = (run: string) =>
     runs.some(({ behind, event, key, run: id }) => key === machine && (behind === run || (id === run && isRecovery(event.type))));

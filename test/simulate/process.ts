@@ -1,5 +1,6 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Chat } from "#adapters/chat/port.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { WhyPod } from "#adapters/operator/port.ts";
@@ -7,6 +8,7 @@ import { createDeclared } from "#config/declared.ts";
 import { limited, loadFunctions } from "#config/functions.ts";
 import { parseConfig } from "#config/load.ts";
 import { machinesOf, patienceOf } from "#config/machines.ts";
+import { tellPeople } from "#config/people.ts";
 import { stormLimits } from "#config/policy.ts";
 import type { Config } from "#config/schema.ts";
 import { createSiteWorker } from "#config/site-worker.ts";
@@ -134,8 +136,9 @@ export async function startProcess(options: {
   readonly wallOffsetMs: number;
   readonly log: RuntimeLog;
   readonly sabotage: Sabotage;
+  readonly chats?: readonly Chat[];
 }): Promise<Process> {
-  const { log, name, pace, ports: world, sabotage, time } = options;
+  const { chats = [], log, name, pace, ports: world, sabotage, time } = options;
   const store = sabotage.store?.(options.store) ?? options.store;
   const clock = time.clock({ wallOffsetMs: options.wallOffsetMs });
   const outside = time.clock();
@@ -175,17 +178,27 @@ export async function startProcess(options: {
     guards.splice(0, guards.length, ...(sabotage.guards?.([...guards]) ?? guards));
     await worker.start();
     started(() => worker.stop());
-    const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
-    await startWatchers(config, { worker, ports, ...watched, started, stopAfterWorker: (stop) => void stops.push(stop) });
     const operator = createOperatorApi({
       ...{ version: "simulated", ingress: `http@${name}`, worker, ports, arms: undefined, guardsOver, drills: true, stopFile: stopped },
       ...createDeclared({ config, ports, arms: undefined, refused: () => undefined }),
       clusterHealth: () => ({ ok: true, detail: "simulated" }),
       limits: stormLimits(config),
       pinOf: async () => undefined,
+      testMessages: async () => [],
       tokens: async () => [],
       attested: async () => ({ counts: false, power: "unknown" }),
     });
+    const notifier = tellPeople(config, {
+      runtime: worker.runtime,
+      operator,
+      chats,
+      inventory: ports.inventory,
+      everyMs: pace.leases.heartbeatMs,
+    });
+    stops.push(notifier.stop);
+    const sources = { notify: notifier.troubles };
+    const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
+    await startWatchers(config, { worker, ports, ...watched, sources, started, stopAfterWorker: (stop) => void stops.push(stop) });
     const alice = { operator, who: { name: "alice", role: "admin" }, headers: new Headers() } as const;
     return {
       worker,

@@ -30,7 +30,13 @@ export function demoCommand(program: Command, shell: Shell): void {
     .command("demo")
     .description("start the lab: simulated machines, one of which is lost and recovered; it keeps running so that you can look around")
     .addArgument(
-      new Argument("[story]", "show this instead, then exit; scale keeps running").choices(["upgrade", "rebuild", "bootstrap", "scale"]),
+      new Argument("[story]", "show this instead, then exit; scale keeps running").choices([
+        "upgrade",
+        "rebuild",
+        "bootstrap",
+        "scale",
+        "people",
+      ]),
     )
     .option("--once", "exit when the story has ended; --json does the same")
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")

@@ -103,7 +103,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     uncordon: (machine, by, signal) => uncordon(access, machine, by, signal),
     drain: (machine, { deadlineMs }, signal) => drain(access, machine, { deadlineMs, clock, everyMs: drainEvery, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
-    replicas: (workloads, signal) => countReplicas(access, workloads, signal),
+    replicas: (workloads, signal, only) => countReplicas(access, workloads, signal, only && access.nodeOf(only.readyWithout)),
     attachments: createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),

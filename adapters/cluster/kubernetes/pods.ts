@@ -40,23 +40,28 @@ async function listPods({ client, nodeOf }: NodeAccess, machine: string, signal?
 const listVolumes = async ({ client }: NodeAccess, machine: string, signal?: AbortSignal) =>
   (await client.list({ target: machine, signal, path: "/api/v1/persistentvolumes", operation: "list persistent volumes" })).items;
 
-/** Counts the pods of workloads, with one request for each namespace. */
+/** Counts the pods of workloads, with one request for each namespace. With `withoutNode`, only Ready pods on other Nodes. */
 export async function countReplicas(
   { client }: Pick<NodeAccess, "client">,
   workloads: readonly string[],
   signal?: AbortSignal,
+  withoutNode?: string,
 ): Promise<ReadonlyMap<string, number>> {
+  const isWanted = (pod: unknown) => withoutNode === undefined || (field(pod, "spec", "nodeName") !== withoutNode && isReady(pod));
   const counts = new Map(workloads.map((workload) => [workload, 0]));
   for (const namespace of new Set(workloads.map((workload) => workload.split("/", 1)[0] ?? ""))) {
     const path = `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`;
     const { items: listed } = await client.list({ path, target: namespace, operation: "list pods", signal });
-    for (const pod of listed.flatMap((one) => podRead(one, new Set()) ?? [])) {
+    for (const pod of listed.filter(isWanted).flatMap((one) => podRead(one, new Set()) ?? [])) {
       const count = counts.get(workloadOf(pod));
       if (count !== undefined && !pod.deleting && !pod.finished) counts.set(workloadOf(pod), count + 1);
     }
   }
   return counts;
 }
+
+const isReady = (pod: unknown) =>
+  items(field(pod, "status", "conditions")).some((one) => field(one, "type") === "Ready" && field(one, "status") === "True");
 
 /** Removes the fields that are not part of `PodView`. */
 export function podView({ uid: _, deleting: _d, graceSeconds: _g, finished: _f, ...view }: PodRead): PodView {

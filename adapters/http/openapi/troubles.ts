@@ -5,6 +5,8 @@ export type Codes = Readonly<Record<number, readonly string[]>>;
 export const troubles = {
   /** It names a machine. */
   machine: { 404: ["LO_UNKNOWN_MACHINE"] },
+  /** It names one of the people. */
+  person: { 404: ["LO_UNKNOWN_PERSON"] },
   /** It names a pool that scales. */
   pool: { 404: ["LO_UNKNOWN_POOL"] },
   /** It names a pod. */

@@ -10,6 +10,7 @@ import { holdRoutes } from "./holds.ts";
 import { identifyRoutes } from "./identify.ts";
 import { machineRoutes } from "./machines.ts";
 import { netbootRoutes } from "./netboot.ts";
+import { notifyRoutes } from "./notify.ts";
 import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
 import { snapshotRoutes } from "./snapshots.ts";
@@ -22,6 +23,7 @@ export const routes: readonly Route[] = [
   ...runRoutes,
   ...attentionRoutes,
   ...questionRoutes,
+  ...notifyRoutes,
   ...machineRoutes,
   ...capacityRoutes,
   ...recoverRoutes,

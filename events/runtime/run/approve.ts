@@ -18,6 +18,9 @@ export const noAnswer = "nobody: no answer in time";
 /** Recorded instead of a person if an event has made the question pointless. If the question arises again, it is asked again. */
 export const overtaken = "nobody: the question no longer matters";
 
+/** Whether a person has answered, as opposed to a question that has ended by itself. */
+export const isDecidedByPerson = ({ who }: { readonly who: string }): boolean => who !== noAnswer && who !== overtaken;
+
 interface Question {
   readonly ask: string;
   readonly plan: Json;

@@ -110,7 +110,9 @@ export async function judge(
       because: held.reason,
       ...(held.about && { about: held.about }),
     };
-    const ask = `${spec.id} wants to ${act.verb} ${act.machine}. ${held.reason}`;
+    // An approval of the cordon covers the acts after it, so the question says what the whole run does.
+    const hasBegun = act.verb === "power-on" || journal.entries.some((entry) => entry.is === "intent" && entry.verb !== "cordon");
+    const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} wants to ${act.verb} ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, withinMs: askMs });
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: refused by ${answer.who}`);

@@ -1,0 +1,27 @@
+import { z } from "zod";
+import { answer, type Route, route } from "../route.ts";
+
+const result = z.strictObject({
+  person: z.string(),
+  service: z.string(),
+  error: z.string().optional().describe("absent if the service has taken the message"),
+});
+
+/** Tests the way to people's phones. */
+export const notifyRoutes: readonly Route[] = [
+  route({
+    id: "testMessages",
+    tag: "access",
+    method: "POST",
+    path: "/v1/notify/test",
+    needs: "operator",
+    summary: "sends a test message to each address in people",
+    body: z.strictObject({
+      person: z.string().min(1).optional().describe("only to this person"),
+      urgent: z.boolean().default(false).describe("rings as an urgent message does"),
+    }),
+    answers: { 200: z.strictObject({ sent: z.array(result) }) },
+    troubles: ["person"],
+    handle: async ({ body, operator, who }) => answer({ sent: await operator.testMessages({ ...body, by: who.name }) }),
+  }),
+];

@@ -1,0 +1,72 @@
+import { approvalDecided, explain, LightsoutError, stableId } from "#events";
+import { withResponses } from "./advance.ts";
+import { type Caller, freeze, hold, type Send } from "./commands.ts";
+import type { Asked, Matter, Matters, Offer } from "./matter.ts";
+import type { NotifySite } from "./site.ts";
+import { cut } from "./wording.ts";
+
+/**
+ * Does what a button offers, and returns the reply. The ids of its events follow from the nonce. So a button works once, even if Lightsout
+ * crashes before it has recorded the press.
+ */
+export async function press(nonce: string, caller: Caller, site: NotifySite, matters: Matters): Promise<string[]> {
+  caller.requireRole("operator");
+  const id = /^([0-9a-f]{24})\./.exec(nonce)?.[1];
+  const matter = id === undefined ? undefined : await matters.get(id);
+  const offer = matter?.offers.find((one) => one.nonce === nonce);
+  if (!matter || !offer) return ["This button is out of date, so nothing was done.", ...(matter?.notes.slice(-1) ?? [])];
+  if (offer.usedBy !== undefined) return [`Already decided by ${offer.usedBy}.`];
+
+  const reply = await perform(offer, matter, caller, site);
+  const note = `${caller.name} is on it (${site.policy.localTime(site.runtime.clock.now())}).`;
+  // Decisions are read from the journals, like those of other interfaces.
+  const responses = "questions" in offer.action ? [] : [{ note, byPerson: true, leaves: [] }];
+  await matters.change(matter.id, (stored) => ({
+    ...withResponses(stored, responses),
+    offers: stored.offers.map((one) => (one.nonce === nonce ? { ...one, usedBy: caller.name } : one)),
+  }));
+  return reply;
+}
+
+async function perform({ action, nonce }: Offer, matter: Matter, caller: Caller, site: NotifySite): Promise<string[]> {
+  const once =
+    (part: string): Send =>
+    (event, data) =>
+      caller.send(event, data, stableId(nonce, part));
+  const reason = `in answer to: ${cut(matter.text, 150)}`;
+  switch (action.does) {
+    case "approve":
+    case "refuse":
+      return decide(action.questions, action.does === "approve", caller, site);
+    case "hold":
+      return Promise.all(action.machines.map((machine) => hold({ machine, reason }, once(machine), site)));
+    case "freeze":
+      return [await freeze(reason, once("freeze"))];
+    case "acknowledge":
+      return ["Noted. Nobody else is woken for this."];
+  }
+}
+
+async function decide(asked: readonly Asked[], approve: boolean, caller: Caller, { operator }: NotifySite): Promise<string[]> {
+  const open = (await operator.questions()).filter(({ nonce }) => asked.some((one) => one.nonce === nonce));
+  const decided = "Already decided, so nothing was done";
+  if (open.length === 0) throw new LightsoutError("LO_QUESTION_CLOSED", decided);
+  // A member of a channel may be the same person under another name.
+  const own = open.find(({ except }) => except !== undefined && (caller.isMember || except === caller.name));
+  if (approve && own) {
+    throw new LightsoutError("LO_APPROVAL_OWN", `${own.except} ordered this, so another person must approve it`, {
+      hint: "That person needs an entry of their own in people, or a token",
+    });
+  }
+  const results = await Promise.allSettled(
+    open.map(async ({ digest, function: name, machine, nonce, run, step }) => {
+      // Approving and refusing share the id, so only the first of them is stored.
+      const { repeated } = await caller.send(approvalDecided, { run, step, nonce, digest, approve }, stableId("decided", nonce));
+      if (repeated) throw new LightsoutError("LO_QUESTION_CLOSED", `${name} of ${machine}: ${decided}`);
+      return `${approve ? "Approved" : "Refused"}: ${name} of ${machine}.`;
+    }),
+  );
+  const lines = results.map((result) => (result.status === "fulfilled" ? result.value : explain(result.reason)));
+  if (results.some(({ status }) => status === "rejected")) throw new LightsoutError("LO_QUESTION_CLOSED", lines.join(" "));
+  return lines;
+}

@@ -1,0 +1,153 @@
+import {
+  type Accepted,
+  type Duration,
+  freezeRequested,
+  holdReleased,
+  holdRequested,
+  isDuration,
+  LightsoutError,
+  milliseconds,
+  sleepRequested,
+  wakeRequested,
+} from "#events";
+import { commands } from "../chat/port.ts";
+import type { Role } from "../operator/port.ts";
+import type { NotifySite } from "./site.ts";
+import { cut, stateOf, statesOf } from "./wording.ts";
+
+/** A person from `people:` who has pressed or written something. */
+export interface Caller {
+  readonly name: string;
+  readonly role: Role;
+  /** The caller has the role as a member of a channel. */
+  readonly isMember: boolean;
+  requireRole(needed: Role): void;
+  /** Sends an event in the caller's name. The same `id` is the same event. */
+  send(event: { readonly type: string }, data: object, id: string): Promise<Accepted>;
+}
+
+/** Sends the one event of a command or a button. */
+export type Send = (event: { readonly type: string }, data: object) => Promise<Accepted>;
+
+type Name = keyof typeof commands;
+/** Returns the reply, or `undefined` if the words do not fit the command. */
+type Handler = (words: readonly string[], send: Send, site: NotifySite) => Promise<readonly string[] | undefined>;
+
+const usageOf = (name: Name) => `${name} ${commands[name].takes}`.trim();
+const names = Object.keys(commands) as readonly Name[];
+const repeatedText = "This was done before, and is not done again.";
+const mostListed = 6;
+/** How long the reply to an order waits for the end of its run, to tell of a refusal. */
+const refusalMs = 2000;
+
+/** Carries out what a person has written, and returns the reply. */
+export async function runCommand(text: string, send: Send, site: NotifySite): Promise<readonly string[]> {
+  // People copy commands from messages, and phones write the first letter as a capital.
+  const [first = "", ...words] = text
+    .trim()
+    .replace(/^lightsout\s+/i, "")
+    .split(/\s+/);
+  const name = names.find((one) => one === first.toLowerCase());
+  if (!name) return ["Lightsout knows these commands:", ...names.map((one) => `${usageOf(one)}: ${commands[one].does}`)];
+  // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
+  const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await handlers[name](words, send, site);
+  return reply ?? [`Nothing was done. Write: ${usageOf(name)}`];
+}
+
+const handlers: Readonly<Record<Name, Handler>> = {
+  async status(_, __, { operator }) {
+    const [entries, frozen, { cluster }, { machines }] = await Promise.all([
+      operator.attention(),
+      operator.frozen(),
+      operator.health(),
+      operator.machines(),
+    ]);
+    const open = entries.filter(({ severity }) => severity !== "news");
+    const counts = [...Map.groupBy(machines, stateOf)].map(([state, { length }]) => `${length} ${state}`);
+    return [
+      `${operator.site}: ${counts.join(", ") || "no machines"}.`,
+      ...(frozen ? [`Frozen by ${frozen.by}: ${frozen.reason}`] : []),
+      ...(cluster.ok ? [] : [`The cluster: ${cluster.detail}`]),
+      open.length === 0 ? "Nothing needs you." : `${open.length} ${open.length === 1 ? "thing needs" : "things need"} you:`,
+      ...open.slice(0, mostListed).map(({ what }) => cut(what, 160)),
+    ];
+  },
+  async machines([pool, ...more], _, { operator }) {
+    if (more.length > 0) return undefined;
+    const { machines } = await operator.machines({ pool });
+    return machines.length === 0 ? [`No machine is ${pool === undefined ? "configured" : `in the pool ${pool}`}.`] : statesOf(machines);
+  },
+  async why([machine, ...more], _, { operator }) {
+    if (machine === undefined || more.length > 0) return undefined;
+    const { answer, attention } = await operator.why(machine);
+    return [answer, ...attention.map(({ what }) => what).filter((what) => !answer.includes(what))];
+  },
+  async runs([machine, ...more], _, { operator, policy }) {
+    if (more.length > 0) return undefined;
+    if (machine !== undefined) await operator.held(machine);
+    const lines: string[] = [];
+    for await (const { function: name, key, reason, startedAt, status } of operator.runs(machine)) {
+      lines.push(cut(`${policy.localTime(Date.parse(startedAt))} ${name} of ${key}, ${status}: ${reason}`, 190));
+      if (lines.length === mostListed) break;
+    }
+    return lines.length === 0 ? ["No runs yet."] : lines;
+  },
+  async wake([machine, length, ...more], send, site) {
+    if (machine === undefined || more.length > 0) return undefined;
+    return replyToOrder(`wake of ${machine}`, await send(wakeRequested, { machine, ...(length && { for: length }) }), site);
+  },
+  async sleep([machine, ...more], send, site) {
+    if (machine === undefined || more.length > 0) return undefined;
+    return replyToOrder(`sleep of ${machine}`, await send(sleepRequested, { machine }), site);
+  },
+  async hold([machine, second = "", ...rest], send, site) {
+    const length = isDuration(second) ? second : undefined;
+    // Neither a second machine nor "2 hours" may pass as a reason.
+    if (machine === undefined || site.placeOf(second) || (!length && /^\d/.test(second))) return undefined;
+    const reason = (length ? rest : [second, ...rest]).join(" ") || "from chat";
+    return [await hold({ machine, reason, length }, send, site)];
+  },
+  async release([machine, ...more], send, { operator }) {
+    if (machine === undefined || more.length > 0) return undefined;
+    const { others, own } = await operator.held(machine);
+    if ((await send(holdReleased, { scope: "machine", name: machine })).repeated) return [repeatedText];
+    const released = own.length === 0 ? `${machine} had no hold of its own.` : `${machine} is released from: ${own.join("; ")}`;
+    return [released, ...others.map((one) => `It is still held: ${one}`)];
+  },
+  freeze: async (words, send) => [await freeze(words.join(" ") || "from chat", send)],
+};
+
+async function replyToOrder(what: string, { repeated, runs: [run = ""], waits = [] }: Accepted, site: NotifySite): Promise<string[]> {
+  if (repeated) return [repeatedText];
+  await site.runtime.clock.sleep(refusalMs);
+  const summary = (await site.operator.run(run).catch(() => undefined))?.summary;
+  return [summary ? `${what}, ${summary.status}: ${summary.reason}` : `${what} is queued.`, ...waits];
+}
+
+/** Holds a machine. A hold that lasts longer stays as it is, because somebody may rely on it. */
+export async function hold(
+  { length, machine, reason }: { readonly machine: string; readonly reason: string; readonly length?: Duration | undefined },
+  send: Send,
+  { operator, policy, runtime }: NotifySite,
+): Promise<string> {
+  if (length && milliseconds(length) > milliseconds("365d"))
+    throw new LightsoutError("LO_DURATION", `${length} is more than a year`, {
+      hint: "Without a duration, a hold lasts until its release",
+    });
+  const end = length ? runtime.clock.now() + milliseconds(length) : Number.POSITIVE_INFINITY;
+  await operator.held(machine);
+  const before = (await operator.holds()).find(({ name, scope }) => scope === "machine" && name === machine);
+  if (before && (before.until === undefined || Date.parse(before.until) >= end))
+    return `${machine} is already held by ${before.by}: ${before.reason}`;
+  const until = length && { until: new Date(end).toISOString() };
+  if ((await send(holdRequested, { scope: "machine", name: machine, reason: cut(reason, 200), ...until })).repeated) return repeatedText;
+  return length
+    ? `${machine} is held for ${length}, until ${policy.localTime(end)}.`
+    : `${machine} is held. To end that: release ${machine}`;
+}
+
+/** Freezes everything. Chat cannot end a freeze. */
+export async function freeze(reason: string, send: Send): Promise<string> {
+  if ((await send(freezeRequested, { reason: cut(reason, 200) })).repeated) return repeatedText;
+  return "Everything is frozen. End that on the dashboard, or with: lightsout unfreeze";
+}

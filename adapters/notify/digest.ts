@@ -1,0 +1,56 @@
+import { listed, type RunSummary } from "#events";
+import { type Matters, newMatter } from "./matter.ts";
+import type { NotifySite } from "./site.ts";
+import { cut } from "./wording.ts";
+
+/** The digest is stored as a matter that never ends, and that has a new alarm each morning. */
+export const digestId = "digest";
+const mostRuns = 20_000;
+
+/** Writes the digest if a morning has come since the last one. The first call only notes where the first digest begins. */
+export async function writeDigest(site: NotifySite, matters: Matters): Promise<void> {
+  const { operator, policy, runtime } = site;
+  if (policy.news.length === 0) return;
+  const now = runtime.clock.now();
+  const last = await matters.get(digestId);
+  if (last && now < policy.nextMorning(last.alarm.at)) return;
+  const { saved } = await operator.capacity();
+  if (!last) {
+    await matters.change(digestId, (first) => ({ ...first, severity: "news", savedKWh: saved?.kWh ?? 0 }), newMatter(digestId, now));
+    return;
+  }
+  const entries = await operator.attention();
+  const news = entries.filter(({ severity }) => severity === "news");
+  const open = entries.length - news.length;
+  const kWh = (saved?.kWh ?? 0) - (last.savedKWh ?? 0);
+  const worth = saved?.money === undefined ? "" : `, worth ${((saved.money * kWh) / saved.kWh).toFixed(2)}`;
+  const lines = [
+    ...(kWh > 0 ? [`Sleep saved ${kWh.toFixed(1)} kWh${worth}.`] : []),
+    ...(await linesOfRuns(site, last.alarm.at)),
+    ...news.map(({ what }) => cut(what, 200)),
+  ];
+  const needs = open === 0 ? "nothing needs" : open === 1 ? "1 thing needs" : `${open} things need`;
+  const text = `${operator.site} since ${policy.localTime(last.alarm.at)}: ${needs} you.`;
+  const alarm = { count: last.alarm.count + 1, at: now };
+  await matters.change(digestId, (stored) =>
+    stored.alarm.count === last.alarm.count ? { ...stored, text, lines, alarm, savedKWh: saved?.kWh ?? 0, sent: {} } : stored,
+  );
+}
+
+/** One line for each function and way of ending, those that did not succeed first. */
+async function linesOfRuns({ operator, placeOf }: NotifySite, since: number): Promise<string[]> {
+  const runs: RunSummary[] = [];
+  for await (const run of operator.runs()) {
+    if (run.status !== "finished") continue;
+    if (Date.parse(run.updatedAt) < since || runs.length === mostRuns) break;
+    runs.push(run);
+  }
+  if (runs.length === 0) return ["Lightsout had nothing to do."];
+  const endOf = ({ reason }: RunSummary) => reason.split(":", 1)[0];
+  const sorted = runs.toSorted((one, other) => Number(endOf(one) === "ok") - Number(endOf(other) === "ok"));
+  const lines = [...Map.groupBy(sorted, (run) => `${run.function} ${endOf(run)}`)].map(([what, some]) => {
+    const machines = [...new Set(some.map(({ key }) => key))].filter((key) => placeOf(key));
+    return `${some.length} × ${what}${machines.length === 0 ? "" : `: ${listed(machines)}`}`;
+  });
+  return runs.length === mostRuns ? [`Of the newest ${mostRuns} runs:`, ...lines] : lines;
+}

@@ -1,0 +1,96 @@
+import { type AttentionEntry, createRecords, type EventStore, isSameJson } from "#events";
+import type { Question } from "../operator/port.ts";
+
+/** What one message is about: entries of the attention list that belong together, from the first of them until all is over. */
+export interface Matter {
+  readonly id: string;
+  readonly openedAt: number;
+  /** `open`: it needs a person. `working`: it needs nobody now, and its end is not known yet. */
+  readonly state: "open" | "working" | "over";
+  readonly stateSince: number;
+  readonly severity: AttentionEntry["severity"];
+  readonly text: string;
+  readonly lines: readonly string[];
+  /** Who has answered what, oldest first. */
+  readonly notes: readonly string[];
+  /** Later entries join the matter if they share one of these: an entry's id, a machine, a rollout or a place. */
+  readonly keys: readonly string[];
+  readonly machines: readonly string[];
+  /** The runs that have waited for a person. */
+  readonly runs: readonly string[];
+  /** The open questions. */
+  readonly asked: readonly Asked[];
+  /** The problems that people know of, or will with the next message. Any other problem may start a new alarm. */
+  readonly known: readonly string[];
+  readonly alarm: Alarm;
+  readonly offers: readonly Offer[];
+  /** By `Recipient.name`. */
+  readonly sent: Readonly<Record<string, Sent>>;
+  /** Only in the digest: what sleep had saved in all when it was written. */
+  readonly savedKWh?: number | undefined;
+}
+
+/** An edit makes no sound. So a matter that gets worse starts a new alarm, which replaces its message by a new one. */
+export interface Alarm {
+  readonly count: number;
+  readonly at: number;
+  /** A person has responded, so nobody else is woken. */
+  readonly answered?: true;
+}
+
+export type Asked = Pick<Question, "run" | "step" | "nonce" | "digest" | "until">;
+
+/** What a button does. It covers exactly the questions or machines that its message showed. */
+export type Action =
+  | { readonly does: "approve" | "refuse"; readonly questions: readonly Asked[] }
+  | { readonly does: "hold"; readonly machines: readonly string[] }
+  | { readonly does: "freeze" | "acknowledge" };
+
+/** A button. One that is no longer `shown` may still be on a phone, and works while its questions are open. */
+export interface Offer {
+  readonly nonce: string;
+  readonly action: Action;
+  readonly shown: boolean;
+  readonly usedBy?: string;
+}
+
+/** A message as it stands at its service. */
+export interface Sent {
+  readonly id: string;
+  readonly reference: string;
+  /** The `count` of its alarm. */
+  readonly alarm: number;
+  readonly severity: Matter["severity"];
+  readonly at: number;
+  readonly editedAt: number;
+  /** Digests of the whole message, and of the parts whose change cannot wait. */
+  readonly whole: string;
+  readonly essence: string;
+  readonly over: boolean;
+  /** The message of an earlier alarm, until it is marked as replaced. */
+  readonly replaces?: Pick<Sent, "id" | "reference"> | undefined;
+}
+
+/** A matter without content. */
+export const newMatter = (id: string, now: number): Matter => ({
+  ...{ id, openedAt: now, state: "open", stateSince: now, severity: "normal", text: "", alarm: { count: 0, at: now }, sent: {} },
+  ...{ lines: [], notes: [], keys: [], machines: [], runs: [], asked: [], known: [], offers: [] },
+});
+
+export type Matters = ReturnType<typeof createMatters>;
+
+/** The matters in the store. */
+export function createMatters({ kv }: EventStore) {
+  const records = createRecords<Matter>(kv, "messages");
+  return {
+    all: async () => (await records.all()).map(({ value }) => value),
+    get: async (id: string) => (await records.get(id))?.value,
+    /** Writes only if something changes. A matter that is not stored begins as `first`; without that, nothing is written. */
+    change: (id: string, change: (now: Matter) => Matter | null, first?: Matter) =>
+      records.change(id, (stored) => {
+        const now = stored ?? first;
+        const next = now && change(now);
+        return stored && next && isSameJson(stored, next) ? undefined : next;
+      }),
+  };
+}

@@ -1,0 +1,100 @@
+import { createControl, explain, type Found, leaderOf, patienceMs, type Source, type Stop, whileLeading, workersOf } from "#events";
+import { type Audience, recipientsOf } from "./audience.ts";
+import { createDelivery, type Delivery } from "./delivery.ts";
+import { createInboxes } from "./inbox.ts";
+import { createMatters } from "./matter.ts";
+import type { NotifySite } from "./site.ts";
+import { createUpdate, settleMs } from "./update.ts";
+import { startWatchdog, type Vitals } from "./watchdog.ts";
+
+/** How often the notifier looks while no matter is open. A change of the attention list wakes it at once. */
+const idleMs = 60_000;
+/** The least time between two looks, because many changes come at once. */
+const gatherMs = 2000;
+/** After so long without a delivery, the next person is told. */
+const unreachableMs = 60_000;
+/** How long a stop waits for requests that are under way. The next worker would repeat them. */
+const finishMs = 3000;
+
+/**
+ * Tells people what needs them, and takes their answers, while this worker leads. `troubles` lists the services that fail.
+ *
+ * @param everyMs how often the worker checks whether it leads
+ */
+export function startNotifier(site: NotifySite, everyMs?: number): { readonly stop: Stop; readonly troubles: Source } {
+  let troubles = (): readonly Found[] => [];
+  const start = () => {
+    const leading = lead(site);
+    troubles = leading.troubles;
+    return leading.stop;
+  };
+  return { stop: whileLeading(site.runtime, start, everyMs), troubles: async () => troubles() };
+}
+
+function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Found[] } {
+  const { clock, log, picture, store, worker } = site.runtime;
+  const control = createControl(clock);
+  const requests = new AbortController();
+  const matters = createMatters(store);
+  const update = createUpdate(site, matters);
+  const audience: Audience = {
+    policy: site.policy,
+    recipients: recipientsOf(site.chats),
+    isUnreachable: ({ name }) => clock.mono() - (deliveries.get(name)?.failure()?.since ?? clock.mono()) >= unreachableMs,
+  };
+  const deliveries: ReadonlyMap<string, Delivery> = new Map(
+    audience.recipients.map((to) => [to.name, createDelivery(to, site, audience, matters, requests.signal)]),
+  );
+  const vitals: Vitals = { updatedAt: clock.mono() };
+  /** Why something fails, by what it is. */
+  const failing = new Map<string, string | undefined>();
+  const reporter = (what: string) => (why: string | undefined) => {
+    if (why !== undefined && failing.get(what) === undefined && !control.ended) log.note("warn", `cannot ${what}: ${why}`);
+    failing.set(what, why);
+  };
+
+  let isBusy = false;
+  const look = async () => {
+    // The next leader may have begun before this one is stopped.
+    if (leaderOf(await workersOf(store)) !== worker()) return;
+    await update();
+    const all = await matters.all();
+    if (control.ended) return;
+    for (const delivery of deliveries.values()) delivery.deliver(all);
+    isBusy = all.some(({ severity }) => severity !== "news");
+    vitals.updatedAt = clock.mono();
+  };
+  const looking = (async () => {
+    while (!control.ended) {
+      vitals.why = await look().then(() => undefined, explain);
+      reporter("update the messages")(vitals.why);
+      await clock.sleep(gatherMs, control.signal).catch(() => undefined);
+      await control.wait(isBusy ? settleMs : idleMs);
+    }
+  })();
+
+  const inboxOf = createInboxes(site, matters, control.wake);
+  const stops = [
+    picture.onChange((bucket) => bucket === "attention" && control.wake()),
+    startWatchdog(site, audience, vitals, reporter("send the heartbeat")),
+    ...site.chats.flatMap((chat) => chat.listen?.({ ...inboxOf(chat.kind), trouble: reporter(`get answers from ${chat.kind}`) }) ?? []),
+  ];
+  return {
+    troubles: () => [...failing, ...[...deliveries].map(([name, one]) => [`tell ${name}`, one.failure()?.why] as const)].flatMap(entriesOf),
+    async stop() {
+      control.end({ kind: "stopped" });
+      control.abort.abort();
+      for (const delivery of deliveries.values()) delivery.deliver([]);
+      const finished = Promise.all([looking, ...stops.map((stop) => stop()), ...[...deliveries.values()].map((one) => one.idle())]);
+      await Promise.race([finished, clock.sleep(finishMs, requests.signal)]);
+      requests.abort();
+      await finished;
+    },
+  };
+}
+
+function entriesOf([what, why]: readonly [string, string | undefined]): Found[] {
+  if (why === undefined) return [];
+  const commands = ["lightsout notify test"];
+  return [{ id: `notify/${what}`, severity: "normal", what: `Lightsout cannot ${what}`, why, machines: [], commands, afterMs: patienceMs }];
+}

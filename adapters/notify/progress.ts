@@ -1,0 +1,67 @@
+import { covers, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
+import type { Response } from "./advance.ts";
+import type { Item } from "./grouping.ts";
+import type { Asked, Matter } from "./matter.ts";
+import type { NotifySite } from "./site.ts";
+import { cut, stateOf, statesOf, subjectOf } from "./wording.ts";
+
+/** The freeze and the holds in force. */
+export interface Restrictions {
+  readonly freeze: { readonly by: string; readonly since: string } | undefined;
+  readonly holds: readonly Hold[];
+}
+
+/** Reads what people have done about a matter: in chat, on the dashboard or with the CLI. */
+export async function readResponses(matter: Matter, items: readonly Item[], now: Restrictions, site: NotifySite): Promise<Response[]> {
+  const { alarm, asked, machines } = matter;
+  const open = new Set(items.map(({ question }) => question?.nonce));
+  const decisions = await Promise.all(asked.filter(({ nonce }) => !open.has(nonce)).map((one) => readDecision(one, site)));
+  const since = ({ by, since }: Pick<Hold, "by" | "since">, did: string, leaves: readonly string[], byPerson: boolean): Response[] => {
+    const at = Date.parse(since);
+    return at >= alarm.at ? [{ note: `${by} ${did} (${site.policy.localTime(at)}).`, byPerson, leaves }] : [];
+  };
+  const holds = now.holds.filter((hold) => Date.parse(hold.since) >= alarm.at);
+  const held = machines.filter((name) => holds.some((hold) => covers(hold, { pool: "", ...site.placeOf(name), name })));
+  const hold = holds.find((one) => held.some((name) => covers(one, { pool: "", ...site.placeOf(name), name })));
+  // Whoever answers one question, or holds one machine, may not have seen the others.
+  const othersAsk = asked.some(({ nonce }) => open.has(nonce));
+  return [
+    ...decisions.flat().map((decision) => ({ ...decision, byPerson: decision.byPerson && !othersAsk })),
+    ...(now.freeze && machines.length > 0 ? since(now.freeze, "froze everything", machines, true) : []),
+    ...(hold ? since(hold, `put a hold on ${listed(held)}`, held, held.length === machines.length) : []),
+  ];
+}
+
+async function readDecision({ nonce, run }: Asked, { operator, placeOf, policy }: NotifySite): Promise<Response[]> {
+  const { journal = [], summary } = (await operator.run(run)) ?? {};
+  const after = journal.slice(journal.findIndex((entry) => entry.is === "asked" && entry.nonce === nonce) + 1);
+  const decided = after.find(({ is }) => is === "decided" || is === "asked");
+  if (!summary || decided?.is !== "decided") return [];
+  const { approved, at, who } = decided;
+  const about = `${summary.function}${placeOf(summary.key) ? ` of ${summary.key}` : ""} (${policy.localTime(at)})`;
+  if (!isDecidedByPerson(decided)) return [{ note: `Nobody has answered ${about}.`, byPerson: false, leaves: [] }];
+  return [{ note: `${who} ${approved ? "approved" : "refused"} ${about}.`, byPerson: true, leaves: approved ? [] : [summary.key] }];
+}
+
+/** The unfinished runs that a matter follows to their end: those that have asked, and the recoveries of its machines. */
+export function runsOf(matter: Matter, unfinished: Iterable<RunSummary>): RunSummary[] {
+  const [runs, machines] = [new Set(matter.runs), new Set(matter.machines)];
+  return [...unfinished].filter(({ event, key, run }) => runs.has(run) || (isRecovery(event.type) && machines.has(key)));
+}
+
+/** What a message says while Lightsout works. It names no steps, because services limit the number of edits. */
+export const workingText = (runs: readonly RunSummary[]): string =>
+  `Lightsout is at work: ${listed(runs.map((run) => `${run.function} of ${run.key}`))}.`;
+
+/** What a message says in the end. It says "back in service" only of machines that are Ready after a run that has succeeded. */
+export async function readEnding(matter: Matter, { operator, placeOf }: NotifySite): Promise<Pick<Matter, "text" | "lines">> {
+  const names = matter.machines.filter((name) => placeOf(name));
+  const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
+  const last = matter.runs.at(-1);
+  const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
+  const end = journal.at(-1);
+  const isBack = end?.is === "finished" && end.status === "ok" && rows.length > 0 && rows.every((row) => stateOf(row) === "Ready");
+  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [] };
+  const text = summary ? `${summary.function} of ${summary.key} has ended: ${summary.reason}` : `No longer needs you: ${matter.text}`;
+  return { text: cut(text, 500), lines: statesOf(rows) };
+}

@@ -1,0 +1,33 @@
+import type { Place, RuntimeContext } from "#events";
+import type { Chat } from "../chat/port.ts";
+import type { OperatorApi, Role } from "../operator/port.ts";
+
+/** What the notifier works with. */
+export interface NotifySite {
+  readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "site" | "store" | "worker">;
+  readonly operator: OperatorApi;
+  readonly chats: readonly Chat[];
+  readonly policy: NotifyPolicy;
+  placeOf(machine: string): Place | undefined;
+  /** How events name the entry point of a service, such as `telegram@rack-a`. */
+  ingressOf(kind: string): string;
+  /** Tells a monitor that Lightsout works. */
+  readonly heartbeat?: ((signal: AbortSignal) => Promise<void>) | undefined;
+}
+
+/** Who is told what, and when. Times are milliseconds since the epoch. */
+export interface NotifyPolicy {
+  readonly roles: ReadonlyMap<string, Role>;
+  /** In the order in which they are told. */
+  readonly urgent: readonly string[];
+  readonly normal: readonly string[];
+  readonly news: readonly string[];
+  readonly escalateMs: number;
+  /** Where people open the dashboard. */
+  readonly url: string | undefined;
+  quietUntil(now: number): number | undefined;
+  /** The first 09:00 of local time after `time`. */
+  nextMorning(time: number): number;
+  /** A local time as people read it, such as `Fri 03:15`. */
+  localTime(time: number): string;
+}

@@ -1,0 +1,60 @@
+import { activeSettings, type RunSummary } from "#events";
+import { withItems, withoutItems, withResponses } from "./advance.ts";
+import { digestId, writeDigest } from "./digest.ts";
+import { group, readItems } from "./grouping.ts";
+import type { Matter, Matters } from "./matter.ts";
+import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
+import type { NotifySite } from "./site.ts";
+
+/** A matter ends when nothing has happened for this long. The attention list needs some seconds to show what a run has left. */
+export const settleMs = 15_000;
+/** A matter that is over is kept at most this long for a service that does not take its last edit. */
+const keptMs = 24 * 3_600_000;
+
+/** Returns a function that compares the matters with the attention list and stores what has changed. It sends nothing. */
+export function createUpdate(site: NotifySite, matters: Matters): () => Promise<void> {
+  const { clock, picture } = site.runtime;
+  /** Since when a matter has had neither entries nor runs. */
+  const idleSince = new Map<string, number>();
+
+  /** How a matter without entries goes on. */
+  async function follow(matter: Matter, runs: readonly RunSummary[], now: number): Promise<(matter: Matter) => Matter> {
+    if (runs.length > 0) {
+      idleSince.delete(matter.id);
+      const followed = [...new Set([...matter.runs, ...runs.map(({ run }) => run)])];
+      return (stored) => withoutItems({ ...stored, runs: followed }, { state: "working", text: workingText(runs), lines: [] }, now);
+    }
+    const since = idleSince.get(matter.id) ?? clock.mono();
+    idleSince.set(matter.id, since);
+    if (clock.mono() - since < settleMs) return (stored) => withoutItems(stored, { state: "working", text: stored.text, lines: [] }, now);
+    const ending = await readEnding(matter, site);
+    idleSince.delete(matter.id);
+    return (stored) => withoutItems(stored, { state: "over", ...ending }, now);
+  }
+
+  return async () => {
+    const now = clock.now();
+    const all = await matters.all();
+    const indexed = [...(await picture.records<RunSummary>("runs"))];
+    const runs = new Map(indexed.flatMap(([key, { value }]) => (key === value.run ? [[key, value]] : [])));
+    const restrictions = activeSettings(await picture.records("settings"), now);
+    const current = all.filter(({ id, state }) => state !== "over" && id !== digestId);
+    for (const [matter, items] of group(await readItems(site, runs), current, now)) {
+      const responses = await readResponses(matter, items, restrictions, site);
+      if (items.length > 0) idleSince.delete(matter.id);
+      const next =
+        items.length > 0
+          ? (stored: Matter) => withItems(stored, items, now, site.policy)
+          : await follow(matter, runsOf(matter, runs.values()), now);
+      await matters.change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
+    }
+    for (const { id } of all.filter((matter) => isDone(matter, now))) await matters.change(id, () => null);
+    await writeDigest(site, matters);
+  };
+}
+
+/** A message may be on its way when its matter ends, so the record stays for some minutes even if none is known. */
+function isDone({ sent, state, stateSince }: Matter, now: number): boolean {
+  const allKnow = Object.values(sent).every(({ over, replaces }) => over && !replaces);
+  return state === "over" && now - stateSince >= (allKnow ? 5 * 60_000 : keptMs);
+}

@@ -1,0 +1,63 @@
+import { explain, LightsoutError, patienceMs, type Stop, stableId, startPolling } from "#events";
+import type { Secret } from "../values.ts";
+import type { Audience } from "./audience.ts";
+import { requestMs } from "./delivery.ts";
+import type { NotifySite } from "./site.ts";
+import { plainMessage } from "./wording.ts";
+
+/** Uptime Kuma expects a call each minute by default. */
+const everyMs = 45_000;
+
+/** What the watchdog knows of the notifier. */
+export interface Vitals {
+  /** When the matters were last compared with the store, on the monotonic clock. */
+  updatedAt: number;
+  /** Why that has failed since. */
+  why?: string | undefined;
+}
+
+/**
+ * Tells people when the notifier itself cannot work. The heartbeat stops if the store does not answer or nobody of `urgent` can be reached.
+ * A store that stays away is also told directly, because the attention list is in that store.
+ */
+export function startWatchdog(site: NotifySite, audience: Audience, vitals: Vitals, onHeartbeat: (why: string | undefined) => void): Stop {
+  const { clock, log } = site.runtime;
+  const recipients = audience.recipients.filter(({ person }) => site.policy.urgent.includes(person));
+  const told = new Map<string, { readonly id: string; readonly reference: string }>();
+
+  const tell = async ({ chat, name, person }: (typeof recipients)[number], isBlind: boolean, signal: AbortSignal) => {
+    const before = told.get(name);
+    const text = `Lightsout of ${site.operator.site} cannot see what needs a person: ${vitals.why ?? "its store does not answer"}`;
+    if (!before) {
+      const id = stableId(site.runtime.worker(), vitals.updatedAt, name);
+      if (isBlind) told.set(name, { id, reference: await chat.send(person, plainMessage(id, "urgent", text), signal) });
+    } else if (!isBlind) {
+      await chat.edit(person, before.reference, { ...plainMessage(before.id, "urgent", "Lightsout works again."), over: true }, signal);
+      told.delete(name);
+    } else if (chat.repeatMs) await chat.edit(person, before.reference, plainMessage(before.id, "urgent", text), signal);
+  };
+
+  const look = async (stop: AbortSignal) => {
+    const isBlind = clock.mono() - vitals.updatedAt >= patienceMs;
+    if (!isBlind && told.size === 0 && !site.heartbeat) return;
+    const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMs)]);
+    const telling = recipients.map((one) =>
+      tell(one, isBlind, signal).catch((error: unknown) => log.note("warn", `cannot tell ${one.name}: ${explain(error)}`)),
+    );
+    const canTell = !isBlind && (recipients.length === 0 || !recipients.every(audience.isUnreachable));
+    if (canTell) onHeartbeat(await site.heartbeat?.(signal).then(() => undefined, explain));
+    await Promise.all(telling);
+  };
+  return startPolling(clock, look, (tookMs) => Math.max(1000, everyMs - tookMs));
+}
+
+/** Calls a push URL of Uptime Kuma or healthchecks.io. Errors leave out its path, which is the secret. */
+export const createHeartbeat = (url: Secret) => async (signal: AbortSignal) => {
+  const fail = (why: string) =>
+    new LightsoutError("LO_HEARTBEAT", `${URL.parse(url.reveal())?.host || "Its address, which is not a URL,"} ${why}`, { hint: "Check notify.heartbeat" });
+  const response = await fetch(url.reveal(), { signal, redirect: "manual" }).catch(({ cause, name }: Error) => {
+    throw fail(`does not answer (${(cause as NodeJS.ErrnoException | undefined)?.code ?? name})`);
+  });
+  await response.body?.cancel();
+  if (!response.ok) throw fail(`answers with the status ${response.status}`);
+};

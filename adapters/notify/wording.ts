@@ -1,0 +1,96 @@
+import { harmless, listed } from "#events";
+import { type Button, longestText, type Message } from "../chat/port.ts";
+import type { MachineRow } from "../operator/port.ts";
+import type { Item } from "./grouping.ts";
+import type { Action, Matter } from "./matter.ts";
+import type { NotifyPolicy } from "./site.ts";
+
+/** Questions are approved from a message only if it shows each of them whole. Together they may be this long. */
+const longestAsk = 800;
+const mostShown = 5;
+
+/** What a message says about its items, and whether that is enough to approve their questions. */
+export function describe(items: readonly Item[], policy: NotifyPolicy): Pick<Matter, "text" | "lines"> & { readonly canApprove: boolean } {
+  const questions = items.flatMap(({ question }) => question ?? []);
+  const sorted = items.toSorted((one, other) => Number(!one.question) - Number(!other.question));
+  const wipes = questions.some((question) => question.wipes);
+  const fits = questions.length <= mostShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
+  const canApprove = questions.length > 0 && fits && !wipes;
+
+  const texts = sorted.slice(0, mostShown).map(({ what }) => cut(what, longestAsk));
+  if (items.length > mostShown) texts.push(`and ${items.length - mostShown} more`);
+  const isOne = items.length === 1 || questions.length === 1 || new Set(items.flatMap(({ machines }) => machines)).size === 1;
+  const [text = "", ...lines] = isOne ? texts : [headingOf(items), ...texts];
+  const [first] = sorted;
+  if (wipes) lines.unshift("This wipes disks, so it cannot be approved from a message.");
+  if (isOne && first?.why) lines.push(cut(first.why, 250));
+  const [until] = questions.map((question) => question.until).toSorted();
+  if (until) lines.push(`No answer by ${policy.localTime(Date.parse(until))} means no.`);
+  if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));
+  return { text, lines, canApprove };
+}
+
+function headingOf(items: readonly Item[]): string {
+  const { size } = new Set(items.flatMap(({ machines }) => machines));
+  if (items.some(({ machines }) => machines.length === 0)) return `${items.length} things need you`;
+  // An item that spans many places names no single one.
+  const [narrowest] = items.toSorted((one, other) => one.places.length - other.places.length);
+  const shared = narrowest?.places.find((place) => items.every(({ machines, places }) => machines.length === 1 && places.includes(place)));
+  return `${size} machines${shared === undefined ? "" : ` (${cut(shared, 80)})`} need you`;
+}
+
+/** The message of a matter. Only those who may answer get its buttons. */
+export function messageOf(
+  matter: Matter,
+  to: Pick<Message, "id" | "severity"> & { readonly answers: boolean },
+  { url: base }: NotifyPolicy,
+): Message {
+  const url = base && `${base}/#/${pageOf(matter)}`;
+  const offers = to.answers ? matter.offers.filter(({ shown, usedBy }) => shown && usedBy === undefined) : [];
+  const buttons = offers.map(({ action, nonce }): Button => ({ label: labelOf(action), does: action.does, nonce }));
+  if (url && matter.asked.length > 0 && !buttons.some(({ does }) => does === "approve"))
+    buttons.unshift({ label: "Open the plan", does: "open", url });
+  const [text = "", ...lines] = fitted([matter.text, ...matter.lines, ...matter.notes.slice(-3)]);
+  return { id: to.id, severity: to.severity, over: matter.state === "over", text, lines, machines: matter.machines, buttons, url };
+}
+
+/** A message of one sentence that belongs to no matter. */
+export const plainMessage = (id: string, severity: Message["severity"], text: string): Message => ({
+  ...{ id, severity, text: cut(harmless(text), longestText) },
+  ...{ over: false, lines: [], machines: [], buttons: [] },
+});
+
+function pageOf({ asked: [question, ...more], machines: [machine, ...others] }: Matter): string {
+  if (question && more.length === 0) return `runs/${question.run}`;
+  return machine !== undefined && others.length === 0 ? `machines/${encodeURIComponent(machine)}` : "";
+}
+
+const labels = { approve: "Approve", refuse: "Refuse", hold: "Hold", freeze: "Freeze everything", acknowledge: "I am on it" };
+
+function labelOf(action: Action): string {
+  const { length } = "questions" in action ? action.questions : "machines" in action ? action.machines : [];
+  return length > 1 ? `${labels[action.does]} all ${length}` : labels[action.does];
+}
+
+/** The machine's state in a word or two, as it follows "is". */
+export function stateOf({ asleep, holds, incident, left, powerState, quarantine, ready }: MachineRow): string {
+  if (quarantine !== undefined) return "quarantined";
+  if (asleep) return "asleep";
+  if (holds.length > 0) return "held";
+  if (ready === "true" && incident === undefined) return left.length > 0 ? "Ready, but not in service" : "Ready";
+  if (powerState === "off") return "off";
+  return incident === undefined ? "not known to be Ready" : "lost";
+}
+
+/** One line for each state, with its machines. */
+export const statesOf = (rows: readonly MachineRow[]): string[] =>
+  [...Map.groupBy(rows, stateOf)].map(([state, some]) => `${subjectOf(some.map(({ name }) => name))} ${state}.`);
+
+/** Names with the verb "to be", such as `gpu-1, gpu-2 are`. */
+export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? "is" : "are"}`;
+
+/** Shortens a text to at most `most` characters. */
+export const cut = (text: string, most: number): string => (text.length <= most ? text : `${text.slice(0, most - 1).toWellFormed()}…`);
+
+/** As much of these lines as a message holds. */
+export const fitted = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");
