@@ -87,7 +87,7 @@ test("a freeze and a hold stop the shutdown, urgently, until they end", async ()
   expect([acts(), await urgent()]).toEqual([down.slice(1), expect.stringContaining("new fan")]);
   await say("hold-released", { scope: "machine", name: "gpu" });
   await pass(2);
-  expect([on(), await urgent()]).toEqual(["", ""]);
+  expect([on(), await urgent()]).toEqual(["", "UPS eaton is on battery. OB LB, 100 %, 30m left, 900 W"]);
 });
 
 test.each([{ trust: "observe" }, { carriesLightsout: true }] as const)("a machine with %o stays on", async (gpu) => {
