@@ -8,6 +8,16 @@ export function addressOf<Address>(addresses: ReadonlyMap<string, Address>, pers
   return address;
 }
 
+/** Returns a function that gives a person's client. It opens each at its first use, so a wrong address fails only for its own person. */
+export function perPerson<Address, Client>(addresses: ReadonlyMap<string, Address>, open: (person: string, address: Address) => Client) {
+  const clients = new Map<string, Client>();
+  return (person: string): Client => {
+    const client = clients.get(person) ?? open(person, addressOf(addresses, person));
+    clients.set(person, client);
+    return client;
+  };
+}
+
 /**
  * Finds who has pressed or written. A user's own entry wins over that of the channel.
  *

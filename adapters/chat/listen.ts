@@ -15,6 +15,8 @@ export interface Connection {
 }
 
 const connectMs = 60_000;
+/** A connection that lasts so long ends a row of failures. */
+const stableMs = 100_000;
 // Discord revokes the token of a bot that logs in 1,000 times in a day.
 const longestPauseMs = 120_000;
 
@@ -31,10 +33,7 @@ export function keepListening(
   const answering = new Set<Promise<void>>();
   let tries = 0;
   let failures = 0;
-  const ready = () => {
-    failures = 0;
-    trouble(undefined);
-  };
+  const ready = () => trouble(undefined);
   const listen = async (stopped: AbortSignal) => {
     const over = new AbortController();
     const signal = AbortSignal.any([stopped, over.signal]);
@@ -45,11 +44,13 @@ export function keepListening(
       answering.add(done);
       return done;
     };
+    const started = clock.mono();
     silence.set(connectMs);
     try {
       await connect({ signal, ready, answer, expectWithin: silence.set });
+      failures = 0;
     } catch (error) {
-      failures += 1;
+      failures = clock.mono() - started > stableMs ? 1 : failures + 1;
       if (!stopped.aborted && failures > 1) trouble(explain(unreachable(name, over.signal.reason ?? error)));
     } finally {
       silence.clear();
@@ -57,7 +58,7 @@ export function keepListening(
     }
   };
   const stop = startPolling(clock, listen, (tookMs) => {
-    tries = tookMs > longestPauseMs ? 0 : tries + 1;
+    tries = tookMs > stableMs ? 0 : tries + 1;
     return Math.min(500 * 2 ** tries, longestPauseMs) * (1 + Math.random() / 4);
   });
   return async () => {

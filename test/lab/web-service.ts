@@ -64,7 +64,7 @@ export async function startWebService(
       failure = how;
     },
     stall() {
-      for (const socket of sockets) if (!idle.has(socket)) socket.write = () => true;
+      for (const socket of sockets) if (socket.bytesRead > 0 && !idle.has(socket)) socket.write = () => true;
     },
     async close() {
       drop();

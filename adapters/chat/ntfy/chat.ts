@@ -1,5 +1,5 @@
 import type { Clock } from "#events";
-import { addressOf } from "../addresses.ts";
+import { perPerson } from "../addresses.ts";
 import { keepListening } from "../listen.ts";
 import type { Button, Chat, Message } from "../port.ts";
 import type { ChatOptions } from "../service.ts";
@@ -15,13 +15,7 @@ const priorities = { urgent: 5, normal: 3, news: silent };
 export function createNtfy({ addresses, clock, site }: ChatOptions<NtfyAddress>): Chat {
   const people = [...addresses.keys()];
   const quota = createQuota(clock);
-  const topics = new Map<string, Topic>();
-  // A topic is opened when it is used, so that one wrong URL keeps no message from other people.
-  const topicOf = (person: string) => {
-    const topic = topics.get(person) ?? openTopic(person, addressOf(addresses, person), clock);
-    topics.set(person, topic);
-    return topic;
-  };
+  const topicOf = perPerson(addresses, (person, address) => openTopic(person, address, clock));
   const publish = async (topic: Topic, message: Message, priority: number, signal: AbortSignal) => {
     const actions = message.buttons.slice(0, 3).map((button) => actionOf(button, topic));
     const shown = { title: titleOf(site, message), message: bodyOf(message), click: message.url, actions };

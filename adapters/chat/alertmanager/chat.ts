@@ -1,0 +1,59 @@
+import type { Secret } from "../../values.ts";
+import { perPerson } from "../addresses.ts";
+import type { Chat, Message } from "../port.ts";
+import { createServer } from "../request.ts";
+import type { ChatOptions } from "../service.ts";
+import { alertSeverities, bodyOf, cut } from "../text.ts";
+
+interface Address {
+  readonly url: string;
+  readonly token?: Secret | undefined;
+  readonly user?: string | undefined;
+  readonly password?: Secret | undefined;
+  readonly ca?: Secret | undefined;
+}
+
+/** An alert outlasts a restart of Lightsout, which would otherwise look like its end. */
+const lastsMs = 3_600_000;
+/** Starts and ends are dated back, because Alertmanager ignores an earlier end that its own clock has not reached. */
+const skewMs = 60_000;
+
+/** Creates the client of Alertmanager. Labels identify an alert, so the reference keeps its first severity, and its start. */
+export function createAlertmanager({ addresses, clock, site }: ChatOptions<Address>): Chat {
+  const postTo = perPerson(addresses, (person, { ca, password, token, url, user }) => {
+    const basic = password && Buffer.from(`${user}:${password.reveal()}`).toString("base64");
+    const headers = { authorization: token ? `Bearer ${token.reveal()}` : basic && `Basic ${basic}` };
+    const secrets = [token?.reveal(), basic, password?.reveal()];
+    const server = createServer({ name: "Alertmanager", key: `people.${person}.alertmanager`, clock, ca, secrets });
+    return async (reference: string, message: Message, signal: AbortSignal) => {
+      const [severity, since] = reference.split("/");
+      const alert = {
+        // No label names a machine: the silences for planned acts must not match.
+        labels: { alertname: "LightsoutAttention", site, person, severity, id: message.id },
+        annotations: { summary: message.text, description: bodyOf(message), machines: cut(message.machines.join(", "), 4000) },
+        startsAt: new Date(Number(since)),
+        endsAt: new Date(Math.max(Number(since), clock.now() + (message.over ? -skewMs : lastsMs))),
+        generatorURL: message.url,
+      };
+      const answer = await server.call({ url: `${url}/api/v2/alerts`, headers, body: [alert] }, signal);
+      // Alertmanager answers without a body. A page with status 200 comes from something else.
+      if (answer.status >= 300 || answer.text.trim() !== "") throw server.refused(answer);
+    };
+  });
+  return {
+    kind: "alertmanager",
+    people: [...addresses.keys()],
+    pages: true,
+    // Alertmanager loses its alerts when it restarts.
+    repeatMs: 60_000,
+    async send(person, message, signal) {
+      const reference = `${alertSeverities[message.severity]}/${Math.floor(clock.now() - skewMs)}`;
+      await postTo(person)(reference, message, signal);
+      return reference;
+    },
+    async edit(person, reference, message, signal) {
+      await postTo(person)(reference, message, signal);
+      return true;
+    },
+  };
+}

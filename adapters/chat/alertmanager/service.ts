@@ -1,0 +1,20 @@
+import { secret, user } from "../../values.ts";
+import { baseUrl, ca, shortOrLong } from "../keys.ts";
+import { chatService } from "../service.ts";
+
+/** Alerts that an Alertmanager routes. */
+export const alertmanager = chatService({
+  address: shortOrLong("url", {
+    url: baseUrl("http://alertmanager:9093").describe("URL of the Alertmanager."),
+    token: secret.optional().describe("Reference to a bearer token; needs https."),
+    user: user.optional().describe("User for basic authentication; needs https."),
+    password: secret.optional().describe("Reference to that user's password."),
+    ca,
+  })
+    .refine((given) => Boolean(given.user) === Boolean(given.password) && !(given.token && given.user), {
+      message: "This is not one complete login",
+      params: { fix: "Write either token, or user and password" },
+    })
+    .describe("URL of an Alertmanager that gets each message as the alert LightsoutAttention."),
+  open: async (options) => (await import("./chat.ts")).createAlertmanager(options),
+});

@@ -1,0 +1,79 @@
+import { z } from "zod";
+import type { Clock } from "#events";
+import type { Secret } from "../../values.ts";
+import type { Connection } from "../listen.ts";
+import { chatError } from "../request.ts";
+import { openSocket, socketUrl } from "../socket.ts";
+import { type DiscordApi, tokenHint, withId } from "./api.ts";
+import { slashCommand } from "./payloads.ts";
+
+const op = { heartbeat: 1, identify: 2, resume: 6, reconnect: 7, invalidSession: 9, hello: 10, heartbeatAck: 11 };
+const closed = { wrongToken: 4004, sessionOver: [4004, 4007, 4009] };
+
+const frame = z.object({ op: z.number(), d: z.unknown().optional(), s: z.number().nullish(), t: z.string().nullish() });
+const hello = z.object({ heartbeat_interval: z.number().min(1000) });
+const started = z.object({ session_id: z.string(), resume_gateway_url: socketUrl });
+const application = withId.extend({ interactions_endpoint_url: z.string().nullish() });
+const entrance = z.object({ url: socketUrl, session_start_limit: z.object({ remaining: z.number() }) });
+
+type Session = z.output<typeof started>;
+
+/** Returns what `keepListening` calls to receive interactions. A new connection resumes the session of the last one. */
+export function gateway(
+  { api, clock, token }: { readonly api: DiscordApi; readonly clock: Clock; readonly token: Secret },
+  interact: (event: unknown, signal: AbortSignal) => Promise<void>,
+): (connection: Connection) => Promise<void> {
+  let session: Session | undefined;
+  let sequence: number | null = null;
+  return async ({ answer, expectWithin, ready, signal }) => {
+    // A session gets one try, because its server may be gone.
+    const resumed = session;
+    session = undefined;
+    if (!resumed) sequence = null;
+    const url = resumed?.resume_gateway_url ?? (await prepare(api, signal));
+    const socket = openSocket(`${url}?v=10&encoding=json`, frame, clock, signal);
+    const beat = () => socket.send({ op: op.heartbeat, d: sequence });
+    let beatMs = 0;
+    for await (const { d: data, op: code, s, t: event } of socket.frames) {
+      sequence = s ?? sequence;
+      if (code === op.hello) {
+        beatMs = hello.parse(data).heartbeat_interval;
+        socket.repeat(beat, beatMs, beatMs * Math.random());
+        socket.send(login(token, resumed, sequence));
+      }
+      if (code === op.hello || code === op.heartbeatAck) expectWithin(2 * beatMs);
+      if (code === op.heartbeat) beat();
+      if (code === op.reconnect) return;
+      if (code === op.invalidSession) {
+        if (!data) session = undefined;
+        throw chatError("Discord has ended the session", "Check that no other program uses this bot");
+      }
+      if (event === "READY" || event === "RESUMED") {
+        session = event === "READY" ? started.parse(data) : resumed;
+        ready();
+      }
+      if (event === "INTERACTION_CREATE") void answer((stopped) => interact(data, stopped));
+    }
+    const code = socket.closeCode() ?? 0;
+    if (closed.sessionOver.includes(code)) session = undefined;
+    const hint = code === closed.wrongToken ? tokenHint : "Check that this host may open WebSockets";
+    throw chatError(`The connection to Discord has ended with code ${code}`, hint);
+  };
+}
+
+function login(token: Secret, session: Session | undefined, sequence: number | null) {
+  if (session) return { op: op.resume, d: { token: token.reveal(), session_id: session.session_id, seq: sequence } };
+  const properties = { os: process.platform, browser: "lightsout", device: "lightsout" };
+  return { op: op.identify, d: { token: token.reveal(), intents: 0, properties } };
+}
+
+/** Checks the application, registers the slash command, and returns the URL for a new session. */
+async function prepare(api: DiscordApi, signal: AbortSignal): Promise<string> {
+  const { id, interactions_endpoint_url: elsewhere } = api.read(await api.call("GET", "/applications/@me", undefined, signal), application);
+  if (elsewhere) throw chatError("Discord sends presses to another server", "Clear the Interactions Endpoint URL in the Developer Portal");
+  // Buttons work without the command, so a refusal does not end the try.
+  await api.call("POST", `/applications/${id}/commands`, slashCommand, signal);
+  const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), entrance);
+  if (logins.remaining < 1) throw chatError("Discord allows this bot no more logins today", "Check that no other program uses it");
+  return url;
+}

@@ -1,0 +1,35 @@
+import { z } from "zod";
+import type { Clock } from "#events";
+import type { Secret } from "../../values.ts";
+import { type Answer, createServer } from "../request.ts";
+
+/** `notify.telegram`. */
+export interface TelegramAccount {
+  readonly token: Secret;
+  readonly api: string;
+  readonly ca?: Secret | undefined;
+}
+
+export type TelegramApi = ReturnType<typeof createApi>;
+
+const hints: readonly (readonly [RegExp, string])[] = [
+  [/Unauthorized|"Not Found"/, "Put the token from @BotFather into notify.telegram"],
+  [/migrate_to_chat_id/, "The group has a new number: write it in people"],
+  [
+    /chat not found|Forbidden/,
+    "Check the number in people. A person must first send /start to the bot, and a group must have it as a member",
+  ],
+  [/Conflict/, "Another program uses this bot. Give each site its own"],
+];
+const retryAfter = z.object({ parameters: z.object({ retry_after: z.number() }) }).transform(({ parameters }) => parameters.retry_after);
+
+/** Creates the client of the Bot API. */
+export function createApi({ api, ca, token }: TelegramAccount, clock: Clock) {
+  const server = createServer({ name: "Telegram", key: "notify.telegram", clock, ca, secrets: [token.reveal()], retryAfter });
+  return {
+    call: (method: string, body: Readonly<Record<string, unknown>>, signal: AbortSignal, timeoutMs?: number) =>
+      server.call({ url: `${api}/bot${token.reveal()}/${method}`, body, limit: String(body.chat_id ?? method), timeoutMs }, signal),
+    read: <Result>(answer: Answer, result: z.ZodType<Result>): Result =>
+      server.read(answer, z.object({ ok: z.literal(true), result }), hints.find(([said]) => said.test(answer.text))?.[1]).result,
+  };
+}

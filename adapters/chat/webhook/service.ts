@@ -1,0 +1,13 @@
+import { secret, section } from "../../values.ts";
+import { ca } from "../keys.ts";
+import { chatService } from "../service.ts";
+
+/** Signed requests to a program of one's own. */
+export const webhook = chatService({
+  address: section({
+    url: secret.describe("Reference to the URL that gets the messages."),
+    secret: secret.describe("Reference to the secret that signs them."),
+    ca,
+  }).describe("A URL that gets each message as signed JSON."),
+  open: async (options) => (await import("./chat.ts")).createWebhook(options),
+});

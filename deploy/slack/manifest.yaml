@@ -1,0 +1,28 @@
+# The Slack app of one site. docs/chat.md says how to install it.
+display_information:
+  name: Lightsout
+  description: Tells you what your machines need, and takes your answer
+features:
+  app_home:
+    messages_tab_enabled: true
+    messages_tab_read_only_enabled: false
+  bot_user:
+    display_name: Lightsout
+  slash_commands:
+    - command: /lightsout
+      description: Ask Lightsout, or give it an order
+      usage_hint: status | why <machine> | hold <machine> 2h | freeze
+      should_escape: false
+oauth_config:
+  scopes:
+    bot:
+      - chat:write
+      - commands
+      - channels:read # finds a channel by its name, and checks who is in it
+      - groups:read # the same for private channels
+      - users:read # tells members from guests
+settings:
+  interactivity:
+    is_enabled: true
+  socket_mode_enabled: true
+  token_rotation_enabled: false
