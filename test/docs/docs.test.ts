@@ -78,7 +78,7 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
   const env = { NIGHTWATCH_API_TOKEN: "token", TRUENAS_KEY: "key", GATE_TOKEN: "token", BMC_PASSWORD: "c0rrect-horse" };
   const shown = pages.flatMap((page) => [...read(page).matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({ page, yaml })));
   expect(shown.length).toBeGreaterThan(1);
-  for (const { page, yaml } of shown) expect(() => parseConfig(yaml, { file: page, folder, env, unset: page === "docs/chat.md" })).not.toThrow();
+  for (const { page, yaml } of shown) expect(() => parseConfig(yaml, { file: page, folder, env })).not.toThrow();
 });
 
 /** Every `lightsout …` in the pages, in code blocks and in lines, with names that the lab has. */

@@ -32,7 +32,8 @@ async function start(clock: Clock) {
     phone,
     write: (body: string) => fetch(url, { ...asSam, method: "POST", body }),
     open: (given = token) => openChat("ntfy", clock, { sam: { url: new Secret(url), token: new Secret(given), ca: new Secret(ca) } }),
-    seen: async () => (await phone()).map(({ actions = [], message, priority = 3 }) => ({ text: message, silent: priority < 3, buttons: actions })),
+    seen: async () =>
+      (await phone()).map(({ actions = [], message, priority = 3 }) => ({ text: message, silent: priority < 3, buttons: actions })),
   };
 }
 
