@@ -1,4 +1,4 @@
-import { explain, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
+import { explain, listed, recoveriesRequested, recoveryRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { dispatch } from "./fragments/dispatch.ts";
 
@@ -7,7 +7,7 @@ export default defineFunction(
   { id: "recover-each", on: recoveriesRequested, uses: ["cluster", "childRuns"], timeout: "7d" },
   async ({ event, step, ports }) => {
     const { machines, reason } = event.data;
-    const ask = `Recover ${machines.length} machines in this order?`;
+    const ask = `Recover ${machines.length} machines (${listed(machines)}) in this order?`;
     await step.approve("agree to the order", { ask, plan: { machines }, within: "24h", kinds: ["fleet"], needed: false });
     for (const [index, machine] of machines.entries()) {
       const stop = (why: string): never => {

@@ -1,4 +1,4 @@
-import { rolloutRequested } from "#events";
+import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { untilItsTurn } from "./fragments/dispatch.ts";
 import { planRollout, rollOut } from "./fragments/rollout.ts";
@@ -16,7 +16,9 @@ export default defineFunction(
     if (plan.order.length > 1) {
       const canaries = plan.order.filter(({ canary }) => canary).length;
       const wakes = plan.asleep ? ` ${plan.asleep.length} of them sleep, and are woken one at a time.` : "";
-      const ask = `Upgrade ${plan.order.length} machines in this order, ${canaries} of them as canaries?${wakes}`;
+      const versions = listed([...new Set(plan.order.map(({ to }) => to))]);
+      const where = event.data.pool === undefined ? "" : ` of the pool ${event.data.pool}`;
+      const ask = `Upgrade ${plan.order.length} machines${where} to Talos ${versions} in this order, ${canaries} of them as canaries?${wakes}`;
       await step.approve("agree to the order", { ask, plan, within: "24h", kinds: ["fleet"] });
     }
     await untilItsTurn("rollout", step, ports);
