@@ -38,7 +38,8 @@ export function tellPeople(
   return startNotifier(site, everyMs);
 }
 
-function policyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
+/** Who is told what and when, with the defaults of the lists. */
+export function policyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
   const urgent = notify.urgent ?? notify.normal ?? reachable(people);
   const mornings = new Cron("0 9 * * *", { timezone });
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });

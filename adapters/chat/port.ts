@@ -17,6 +17,8 @@ export interface Chat {
   send(person: string, message: Message, signal: AbortSignal): Promise<string>;
   /** Replaces a message without a sound. Returns false if that is no longer possible, for example because somebody has deleted it. */
   edit(person: string, reference: string, message: Message, signal: AbortSignal): Promise<boolean>;
+  /** Checks a person's address and the login as far as that is possible without a message, and says what it has found. */
+  check?(person: string, signal: AbortSignal): Promise<string>;
   /** Passes on what people press and write, and connects again after a failure, until it is stopped. Only one worker listens at a time. */
   listen?(inbox: Inbox): Stop;
 }

@@ -15,6 +15,7 @@ import { checkConfig, readConfig } from "./configuration.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
+import { checkTelling } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
 import { checkServer, findRunning, listenOf, readPins, readSleepers, servesSite } from "./server.ts";
 import { checkSnapshots } from "./snapshots.ts";
@@ -84,6 +85,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),
       ...of("talos", talos.findings),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
+      ...of("people", await checkTelling(config, withinMs)),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
       ...(await checkMachines(machines, { pinned, cluster, sleepers, talos: talos.talos, withinMs, now })).flatMap(({ found, name }) =>

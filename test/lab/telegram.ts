@@ -48,6 +48,7 @@ export async function startTelegram(token: string, clock: Clock = systemClock): 
   };
   const methods: Record<string, (body: unknown, response: ServerResponse) => WebAnswer | undefined> = {
     getMe: () => ok({ id: 1, is_bot: true, first_name: "Lab", username: "lab_bot" }),
+    getChat: (body) => ok({ id: Number(content.pick({ chat_id: true }).parse(body).chat_id) }),
     deleteWebhook: () => ok(true),
     setMyCommands: (body) => menu.parse(body) && ok(true),
     getUpdates(body, response) {

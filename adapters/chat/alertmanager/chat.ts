@@ -25,34 +25,40 @@ export function createAlertmanager({ addresses, clock, site }: ChatOptions<Addre
     const headers = { authorization: token ? `Bearer ${token.reveal()}` : basic && `Basic ${basic}` };
     const secrets = [token?.reveal(), basic, password?.reveal()];
     const server = createServer({ name: "Alertmanager", key: `people.${person}.alertmanager`, clock, ca, secrets });
-    return async (reference: string, message: Message, signal: AbortSignal) => {
-      const [severity, since] = reference.split("/");
-      const alert = {
-        // No label names a machine: the silences for planned acts must not match.
-        labels: { alertname: "LightsoutAttention", site, person, severity, id: message.id },
-        annotations: { summary: message.text, description: bodyOf(message), machines: cut(message.machines.join(", "), 4000) },
-        startsAt: new Date(Number(since)),
-        endsAt: new Date(Math.max(Number(since), clock.now() + (message.over ? -skewMs : lastsMs))),
-        generatorURL: message.url,
-      };
-      const answer = await server.call({ url: `${url}/api/v2/alerts`, headers, body: [alert] }, signal);
+    return async (alerts: readonly object[], signal: AbortSignal) => {
+      const answer = await server.call({ url: `${url}/api/v2/alerts`, headers, body: alerts }, signal);
       // Alertmanager answers without a body. A page with status 200 comes from something else.
       if (answer.status >= 300 || answer.text.trim() !== "") throw server.refused(answer);
     };
   });
+  const alertOf = (person: string, reference: string, message: Message) => {
+    const [severity, since] = reference.split("/");
+    return {
+      // No label names a machine: the silences for planned acts must not match.
+      labels: { alertname: "LightsoutAttention", site, person, severity, id: message.id },
+      annotations: { summary: message.text, description: bodyOf(message), machines: cut(message.machines.join(", "), 4000) },
+      startsAt: new Date(Number(since)),
+      endsAt: new Date(Math.max(Number(since), clock.now() + (message.over ? -skewMs : lastsMs))),
+      generatorURL: message.url,
+    };
+  };
   return {
     kind: "alertmanager",
     people: [...addresses.keys()],
     pages: true,
     // Alertmanager loses its alerts when it restarts.
     repeatMs: 60_000,
+    async check(person, signal) {
+      await postTo(person)([], signal);
+      return "it takes alerts";
+    },
     async send(person, message, signal) {
       const reference = `${alertSeverities[message.severity]}/${Math.floor(clock.now() - skewMs)}`;
-      await postTo(person)(reference, message, signal);
+      await postTo(person)([alertOf(person, reference, message)], signal);
       return reference;
     },
     async edit(person, reference, message, signal) {
-      await postTo(person)(reference, message, signal);
+      await postTo(person)([alertOf(person, reference, message)], signal);
       return true;
     },
   };

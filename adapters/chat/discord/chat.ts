@@ -3,7 +3,7 @@ import { keepListening } from "../listen.ts";
 import type { Chat } from "../port.ts";
 import type { ChatOptions } from "../service.ts";
 import { createApi, type DiscordAccount, withId } from "./api.ts";
-import { gateway } from "./gateway.ts";
+import { gateway, readApplication } from "./gateway.ts";
 import { answerInteraction } from "./interaction.ts";
 import { contentOf, flags } from "./payloads.ts";
 
@@ -24,6 +24,11 @@ export function createDiscord({ account, addresses, clock, site }: ChatOptions<s
   return {
     kind: "discord",
     people: [...addresses.keys()],
+    async check(person, signal) {
+      await readApplication(api, signal);
+      await messagesOf(person, signal);
+      return "the token works, and the bot finds the address";
+    },
     async send(person, message, signal) {
       const once = { nonce: message.id, enforce_nonce: true };
       const body = { ...contentOf(site, message), ...once, flags: message.severity === "news" ? flags.silent : 0 };

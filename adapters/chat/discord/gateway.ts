@@ -67,10 +67,16 @@ function login(token: Secret, session: Session | undefined, sequence: number | n
   return { op: op.identify, d: { token: token.reveal(), intents: 0, properties } };
 }
 
-/** Checks the application, registers the slash command, and returns the URL for a new session. */
-async function prepare(api: DiscordApi, signal: AbortSignal): Promise<string> {
+/** Returns the id of the bot's application. Throws if its presses would not arrive. */
+export async function readApplication(api: DiscordApi, signal: AbortSignal): Promise<string> {
   const { id, interactions_endpoint_url: elsewhere } = api.read(await api.call("GET", "/applications/@me", undefined, signal), application);
   if (elsewhere) throw chatError("Discord sends presses to another server", "Clear the Interactions Endpoint URL in the Developer Portal");
+  return id;
+}
+
+/** Checks the application, registers the slash command, and returns the URL for a new session. */
+async function prepare(api: DiscordApi, signal: AbortSignal): Promise<string> {
+  const id = await readApplication(api, signal);
   // Buttons work without the command, so a refusal does not end the try.
   await api.call("POST", `/applications/${id}/commands`, slashCommand, signal);
   const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), entrance);

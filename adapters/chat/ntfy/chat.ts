@@ -25,6 +25,10 @@ export function createNtfy({ addresses, clock, site }: ChatOptions<NtfyAddress>)
   return {
     kind: "ntfy",
     people,
+    async check(person, signal) {
+      await Array.fromAsync(topicOf(person).events({ poll: true }, signal));
+      return "the topic and its answers can be read";
+    },
     async send(person, message, signal) {
       await publish(topicOf(person), message, priorities[message.severity], signal);
       return message.id;

@@ -15,6 +15,10 @@ export function createTelegram({ account, addresses, clock, site }: ChatOptions<
   return {
     kind: "telegram",
     people: [...addresses.keys()],
+    async check(person, signal) {
+      api.read(await api.call("getChat", { chat_id: addressOf(addresses, person) }, signal), z.object({ id: z.number() }));
+      return "the token works, and the bot knows the chat";
+    },
     async send(person, message, signal) {
       const chat = addressOf(addresses, person);
       const body = { chat_id: chat, ...contentOf(site, message), disable_notification: message.severity === "news" };

@@ -36,6 +36,10 @@ export function createWebhook({ addresses, clock, site }: ChatOptions<Address>):
   return {
     kind: "webhook",
     people: [...addresses.keys()],
+    async check(person) {
+      postTo(person);
+      return "its URL is valid, and was not called";
+    },
     async send(person, message, signal) {
       await postTo(person)("message.sent", message.id, message, signal);
       return message.id;

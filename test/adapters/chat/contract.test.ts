@@ -19,6 +19,11 @@ describe.each(Object.entries(all))("%s", (kind, start) => failureContract(start,
 describe.each(Object.entries(answering))("%s", (_, start) => answeringContract(start));
 describe.each(Object.entries(messengers))("%s", (_, start) => messengerContract(start));
 
+test.for(["ntfy", "telegram", "discord", "slack", "alertmanager"] as const)("on %s, a check finds a wrong token", async (kind) => {
+  const chat = await (await all[kind](handClock())).open("s3cret-wrong");
+  await expect(chat.check?.("sam", signal)).rejects.toThrow(/401|invalid_auth/);
+});
+
 test.for(["ntfy", "telegram", "discord"] as const)("on %s, only news makes no sound", async (kind) => {
   const { open, seen } = await all[kind](handClock());
   const chat = await open();

@@ -5,6 +5,8 @@ import { onTestFinished } from "vitest";
 import type { Check } from "#adapters/cli/mod.ts";
 import { type DoctorOptions, doctor } from "#config/doctor/doctor.ts";
 import { systemClock } from "#events";
+import { forTest } from "#test/contracts/chat/rig.ts";
+import { startNtfy } from "#test/lab/ntfy.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
 
 /** A rack, and a folder with the configuration of it as an operator has it. */
@@ -46,7 +48,10 @@ export async function examine(machines: readonly RackMachine[] = three): Promise
     chmodSync(join(folder, name), 0o600);
     return `./${name}`;
   };
+  const ntfy = await forTest(startNtfy());
   const all = {
+    http: { listen: "127.0.0.1:0", url: "https://lightsout.example" },
+    people: { sam: { role: "admin", ntfy: `\${file:${keep("topic", `${ntfy.url}/sam`)}}` } },
     cluster: { kubeconfig: keep("kubeconfig", rack.kubeconfig) },
     talos: { talosconfig: keep("talosconfig", rack.talosconfig) },
     netboot: { listen: "127.0.0.1:0", assets: "./assets", source: `${rack.assets.url}/image` },

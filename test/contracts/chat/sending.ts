@@ -18,6 +18,12 @@ export function deliveryContract(start: (clock: Clock) => Promise<Pick<Rig, "ope
     expect(await seen()).toMatchObject(other.pages ? [] : [{ text: expect.stringContaining("back in service"), buttons: [] }]);
   });
 
+  test("a check shows the person nothing", async () => {
+    const { open, seen } = await start(handClock());
+    await (await open()).check?.("sam", signal);
+    expect(await seen()).toEqual([]);
+  });
+
   test("a device's text arrives whole, and neither formats nor mentions", async () => {
     const { open, seen } = await start(handClock());
     const chat = await open();

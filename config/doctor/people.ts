@@ -1,0 +1,47 @@
+import type { Chat } from "#adapters/chat/port.ts";
+import { type Recipient, recipientsOf } from "#adapters/notify/audience.ts";
+import { listed } from "#events";
+import { openChats, policyOf } from "../people.ts";
+import type { Config } from "../schema.ts";
+import { type Finding, failure, findings, ok, warning } from "./check.ts";
+
+/** Checks that somebody is told and may answer, and that the services know the addresses. Sends no message and no heartbeat. */
+export async function checkTelling(config: Config, withinMs: number): Promise<readonly Finding[]> {
+  const chats = await openChats(config);
+  const addresses = await Promise.all(recipientsOf(chats).map((one) => checkAddress(one, withinMs)));
+  return [...judgeLists(config, chats), ...addresses.flat(), ...judgeHeartbeat(config)];
+}
+
+const checkAddress = ({ chat, name, person }: Recipient, withinMs: number) =>
+  findings(name, withinMs, async (signal) => {
+    const seen = (await chat.check?.(person, signal)) ?? "not checked, because that needs a message";
+    return [ok(name, `${seen}. Try it with: lightsout notify test ${person}`)];
+  });
+
+function* judgeLists(config: Config, chats: readonly Chat[]): Iterable<Finding> {
+  const { normal, roles, urgent, url } = policyOf(config);
+  const told = [...new Set([...urgent, ...normal])];
+  if (told.length === 0) {
+    if (config.machines.some(({ trust }) => trust !== "observe"))
+      yield warning("told", "Lightsout may act, but nobody is told when it asks or fails", "Write people, as docs/people.md shows");
+    return;
+  }
+  for (const [list, people] of Object.entries({ urgent, normal })) {
+    yield people.length > 0 ? ok(list, people.join(", ")) : warning(list, "nobody is on this list", `Name somebody in notify.${list}`);
+  }
+  const canAnswer = (person: string) => roles.get(person) !== "viewer" && chats.some((chat) => chat.listen && chat.people.includes(person));
+  if (!told.some(canAnswer)) {
+    const todo = "Give one of them role: operator, and an address on a service that has buttons";
+    yield warning("answers", `nobody who is told can answer from a message: ${listed(told)}`, todo);
+  }
+  if (url === undefined)
+    yield warning("links", "messages have no link to the dashboard", "Write http.url: the address that a phone can open");
+}
+
+function judgeHeartbeat({ notify: { heartbeat } }: Config): Finding[] {
+  if (!heartbeat) return [];
+  const url = URL.parse(heartbeat.reveal());
+  return url && /^https?:$/.test(url.protocol) && !url.username && !url.password
+    ? [ok("heartbeat", `it goes to ${url.host}`)]
+    : [failure("heartbeat", "notify.heartbeat is not a URL without a login", "Copy the push URL from your monitor")];
+}
