@@ -106,7 +106,7 @@ export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker } from "./runtime/worker/worker.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, covers, createSettings, settingsOf } from "./settings.ts";
+export { activeSettings, byItself, covers, createSettings, settingsOf } from "./settings.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { checkName, decodeToken, encodeToken, matches, type Signer } from "./store.ts";

@@ -55,6 +55,9 @@ export interface Drill {
   readonly hardware: Readonly<Record<string, string>>;
 }
 
+/** The `by` of a freeze that a run has set because it found something wrong. */
+export const byItself = "Lightsout";
+
 /** What people have set: the freeze, holds, trust and attestations. Also the last drill of each machine. */
 export interface Settings {
   /** Stores all holds on everything together, if that has not been done. Until then, each check of a machine reads all settings. */

@@ -1,5 +1,5 @@
 import type { Chat } from "../chat/port.ts";
-import type { Matter } from "./matter.ts";
+import { isWithin, type Matter } from "./matter.ts";
 import type { NotifyPolicy } from "./site.ts";
 
 /** One person on one service. */
@@ -29,12 +29,23 @@ export function dueAs(matter: Matter, { chat, person }: Recipient, audience: Aud
   if (state !== "open" || alarm.count === 0) return undefined;
   if (severity === "news") return policy.news.includes(person) && !chat.pages ? "news" : undefined;
   if (severity === "urgent" && !alarm.answered && woken(matter, audience, now).includes(person)) return "urgent";
-  if (!policy.normal.includes(person)) return undefined;
+  if (!toldByDay(audience).includes(person)) return undefined;
   const quietUntil = policy.quietUntil(now);
   const dueAt = quietUntil === undefined ? now : Math.min(quietUntil, policy.nextMorning(alarm.at));
   if (now >= dueAt) return "normal";
   // A question that would end unseen arrives without a sound.
   return !chat.pages && asked.some(({ until }) => Date.parse(until) <= dueAt) ? "news" : undefined;
+}
+
+/** The people of `normal`. If none of them can be reached, also those of `urgent`, up to the first who can. */
+function toldByDay({ isUnreachable, policy: { normal, urgent }, recipients }: Audience): readonly string[] {
+  const isReached = (person: string) => recipients.some((one) => one.person === person && !isUnreachable(one));
+  return normal.length === 0 || normal.some(isReached) ? normal : [...normal, ...upTo(urgent, isReached)];
+}
+
+function upTo(people: readonly string[], isLast: (person: string) => boolean): readonly string[] {
+  const last = people.findIndex(isLast);
+  return last === -1 ? people : people.slice(0, last + 1);
 }
 
 /** The first people of `urgent`: each one's turn comes when the one before has not answered in time, or cannot be reached. */
@@ -46,8 +57,7 @@ function woken({ alarm, sent }: Matter, { isUnreachable, policy, recipients }: A
       return message?.alarm === alarm.count && message.severity === "urgent" ? [{ chat, at: message.at }] : [];
     });
     if (told.length === 0) return !addresses.every(isUnreachable);
-    return told.some(({ chat }) => chat.pages) || told.every(({ at }) => now - at < policy.escalateMs);
+    return told.some(({ chat }) => chat.pages) || told.every(({ at }) => isWithin(policy.escalateMs, at, now));
   };
-  const last = policy.urgent.findIndex(waitsFor);
-  return last === -1 ? policy.urgent : policy.urgent.slice(0, last + 1);
+  return upTo(policy.urgent, waitsFor);
 }

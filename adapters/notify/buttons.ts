@@ -1,9 +1,12 @@
 import { approvalDecided, explain, LightsoutError, stableId } from "#events";
+import { cut } from "../chat/text.ts";
 import { withResponses } from "./advance.ts";
 import { type Caller, freeze, hold, type Send } from "./commands.ts";
-import type { Asked, Matter, Matters, Offer } from "./matter.ts";
+import { type Asked, isWithin, type Matter, type Matters, type Offer } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
-import { cut } from "./wording.ts";
+
+/** An edit can arrive between a person's reading and pressing. So a button that has changed approves nothing for this long. */
+const readingMs = 10_000;
 
 /**
  * Does what a button offers, and returns the reply. The ids of its events follow from the nonce. So a button works once, even if Lightsout
@@ -16,13 +19,16 @@ export async function press(nonce: string, caller: Caller, site: NotifySite, mat
   const offer = matter?.offers.find((one) => one.nonce === nonce);
   if (!matter || !offer) return ["This button is out of date, so nothing was done.", ...(matter?.notes.slice(-1) ?? [])];
   if (offer.usedBy !== undefined) return [`Already decided by ${offer.usedBy}.`];
+  if (offer.changedAt !== undefined && isWithin(readingMs, offer.changedAt, site.runtime.clock.now()))
+    return ["The message has just changed, so nothing was approved. Read it, and press again."];
 
   const reply = await perform(offer, matter, caller, site);
   const note = `${caller.name} is on it (${site.policy.localTime(site.runtime.clock.now())}).`;
   // Decisions are read from the journals, like those of other interfaces.
-  const responses = "questions" in offer.action ? [] : [{ note, byPerson: true, leaves: [] }];
+  const responses = "questions" in offer.action ? [] : [{ note, answersAll: false, knows: [] }];
   await matters.change(matter.id, (stored) => ({
     ...withResponses(stored, responses),
+    ...(responses.length > 0 && stored.alarm.count === matter.alarm.count && { alarm: { ...stored.alarm, answered: true } }),
     offers: stored.offers.map((one) => (one.nonce === nonce ? { ...one, usedBy: caller.name } : one)),
   }));
   return reply;

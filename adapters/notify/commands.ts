@@ -11,9 +11,10 @@ import {
   wakeRequested,
 } from "#events";
 import { commands } from "../chat/port.ts";
+import { cut } from "../chat/text.ts";
 import type { Role } from "../operator/port.ts";
 import type { NotifySite } from "./site.ts";
-import { cut, stateOf, statesOf } from "./wording.ts";
+import { stateOf, statesOf } from "./wording.ts";
 
 /** A person from `people:` who has pressed or written something. */
 export interface Caller {

@@ -95,37 +95,34 @@ function requestFor(matter: Matter, to: Recipient, audience: Audience, now: numb
   if (severity && (!sent || sent.alarm < alarm || loudness[severity] > loudness[sent.severity])) {
     const id = stableId(matter.id, matter.alarm.at, severity, to.name);
     const message = messageOf(matter, { id, severity, answers }, policy);
-    const replaces = sent && { replaces: { id: sent.id, reference: sent.reference } };
+    const replaces = sent ? [...sent.replaces, { id: sent.id, reference: sent.reference }] : [];
+    const at = sent?.severity === severity && sent.alarm >= matter.alarm.first ? sent.at : now;
     return async (signal) => {
       const reference = await chat.send(person, message, signal);
-      return { id, reference, alarm, severity, at: now, ...stateOf(message, matter, now), ...replaces };
+      return { id, reference, alarm, severity, at, replaces, ...stateOf(message, matter, now) };
     };
   }
-  if (!sent) return undefined;
+  return sent && editFor(matter, sent, messageOf(matter, { ...sent, answers }, policy), to, now);
+}
 
-  const { replaces, ...current } = sent;
-  const message = messageOf(matter, { ...sent, answers }, policy);
+/** The next edit that is due: first of the messages that were replaced, then of the present one. */
+function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }: Recipient, now: number): Request | undefined {
+  const [old, ...replaces] = sent.replaces;
+  if (old) {
+    const replaced = { ...plainMessage(old.id, "news", "A newer message replaces this."), over: true };
+    return (signal) => chat.edit(person, old.reference, replaced, signal).then(() => ({ ...sent, replaces }));
+  }
   const next = { ...sent, ...stateOf(message, matter, now) };
   const age = Math.abs(now - sent.editedAt);
   const expires = !sent.over && chat.repeatMs !== undefined && age >= chat.repeatMs / 2;
   if (next.essence !== sent.essence || (next.whole !== sent.whole && age >= detailsMs) || expires)
     return async (signal) => ((await chat.edit(person, sent.reference, message, signal)) ? next : undefined);
-
-  if (!replaces) return undefined;
-  return async (signal) => {
-    await chat.edit(
-      person,
-      replaces.reference,
-      { ...plainMessage(replaces.id, "news", "A newer message replaces this."), over: true },
-      signal,
-    );
-    return current;
-  };
+  return undefined;
 }
 
-const stateOf = (message: Message, { notes, state }: Matter, now: number) => ({
+const stateOf = (message: Message, { notes, severity, state }: Matter, now: number) => ({
   editedAt: now,
   over: message.over,
   whole: stableId(JSON.stringify(message)),
-  essence: stableId(JSON.stringify([state, message.buttons, message.machines, notes])),
+  essence: stableId(JSON.stringify([state, severity, message.buttons, message.machines, notes])),
 });

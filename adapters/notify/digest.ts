@@ -1,7 +1,7 @@
 import { listed, type RunSummary } from "#events";
+import { cut } from "../chat/text.ts";
 import { type Matters, newMatter } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
-import { cut } from "./wording.ts";
 
 /** The digest is stored as a matter that never ends, and that has a new alarm each morning. */
 export const digestId = "digest";
@@ -13,10 +13,12 @@ export async function writeDigest(site: NotifySite, matters: Matters): Promise<v
   if (policy.news.length === 0) return;
   const now = runtime.clock.now();
   const last = await matters.get(digestId);
-  if (last && now < policy.nextMorning(last.alarm.at)) return;
+  const wasSetBack = last !== undefined && last.alarm.at > now + 24 * 3_600_000;
+  if (last && !wasSetBack && now < policy.nextMorning(last.alarm.at)) return;
   const { saved } = await operator.capacity();
-  if (!last) {
-    await matters.change(digestId, (first) => ({ ...first, severity: "news", savedKWh: saved?.kWh ?? 0 }), newMatter(digestId, now));
+  if (!last || wasSetBack) {
+    const first = newMatter(digestId, now);
+    await matters.change(digestId, () => ({ ...first, severity: "news", savedKWh: saved?.kWh ?? 0 }), first);
     return;
   }
   const entries = await operator.attention();
@@ -31,7 +33,7 @@ export async function writeDigest(site: NotifySite, matters: Matters): Promise<v
   ];
   const needs = open === 0 ? "nothing needs" : open === 1 ? "1 thing needs" : `${open} things need`;
   const text = `${operator.site} since ${policy.localTime(last.alarm.at)}: ${needs} you.`;
-  const alarm = { count: last.alarm.count + 1, at: now };
+  const alarm = { ...last.alarm, count: last.alarm.count + 1, at: now };
   await matters.change(digestId, (stored) =>
     stored.alarm.count === last.alarm.count ? { ...stored, text, lines, alarm, savedKWh: saved?.kWh ?? 0, sent: {} } : stored,
   );

@@ -1,6 +1,6 @@
 import { type AttentionEntry, type RunSummary, runOfSource, stableId } from "#events";
 import type { Question } from "../operator/port.ts";
-import { type Matter, newMatter } from "./matter.ts";
+import { isWithin, type Matter, newMatter } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
 
 /** An entry of the attention list, with what it shares with others. */
@@ -24,9 +24,12 @@ const mostItems = 500;
 /** A machine that is found off usually gets a recovery within this time, and that asks a question which has buttons. */
 const recoveryBeginsMs = 2 * 60_000;
 
+/** The notifier's own work. A message that this fails could only be sent when it no longer does, so the watchdog tells that. */
+export const updating = "update the messages";
+
 /** Reads what people must be told. News are left to the digest. */
 export async function readItems({ operator, placeOf, runtime }: NotifySite, runs: ReadonlyMap<string, RunSummary>): Promise<Item[]> {
-  const entries = (await operator.attention()).filter(({ severity }) => severity !== "news");
+  const entries = (await operator.attention()).filter(({ id, severity }) => severity !== "news" && id !== `notify/${updating}`);
   const questions = new Map(entries.some(({ run }) => run) ? (await operator.questions()).map((one) => [one.run, one]) : []);
   return entries.flatMap((entry) => {
     const { id, machines, run = "", since } = entry;
@@ -34,7 +37,7 @@ export async function readItems({ operator, placeOf, runtime }: NotifySite, runs
     const question = kind === "question" ? questions.get(run) : undefined;
     // The list lags some seconds behind an answer.
     if (kind === "question" && !question) return [];
-    if (kind === "off" && Math.abs(runtime.clock.now() - Date.parse(since)) < recoveryBeginsMs) return [];
+    if (kind === "off" && isWithin(recoveryBeginsMs, Date.parse(since), runtime.clock.now())) return [];
     const some = machines.slice(0, mostMachines);
     const parent = runOfSource(runtime.site, runs.get(run)?.event.source ?? "") ?? entry.run;
     const places = some.flatMap((machine) => {
@@ -46,19 +49,22 @@ export async function readItems({ operator, placeOf, runtime }: NotifySite, runs
   });
 }
 
-/** Gives each item to a matter, and begins new matters as needed. The result has every matter of `current`, also those without items. */
-export function group(items: readonly Item[], current: readonly Matter[], now: number): ReadonlyMap<Matter, readonly Item[]> {
+/** Gives each item to a matter, and begins new matters as needed. The result has every matter that is not over, also those without items. */
+export function group(items: readonly Item[], matters: readonly Matter[], now: number): ReadonlyMap<Matter, readonly Item[]> {
+  const current = matters.filter(({ state }) => state !== "over");
+  const ended = new Set(matters.flatMap(({ keys, state }) => (state === "over" ? keys : [])));
+  const begin = ({ id }: Item): Matter => ({ ...newMatter(stableId(id, now), now), recurs: ended.has(`entry ${id}`) });
   const groups = new Map<Matter, Item[]>(current.map((matter) => [matter, []]));
   const oldestFirst = current.toSorted((one, other) => one.openedAt - other.openedAt);
   const byKey = new Map(oldestFirst.flatMap((matter) => matter.keys.map((key) => [key, matter] as const)));
-  const recent = oldestFirst.filter(({ openedAt }) => now - openedAt < togetherMs);
+  const recent = oldestFirst.filter(({ openedAt }) => isWithin(togetherMs, openedAt, now));
   for (const item of items) {
     const related = [
       ...item.keys.map((key) => byKey.get(key)),
       ...item.places.map((place) => recent.find((one) => one === byKey.get(place))),
       recent.length >= mostAtOnce ? recent.at(-1) : undefined,
     ];
-    const matter = related.find((one) => one && (groups.get(one)?.length ?? 0) < mostItems) ?? newMatter(stableId(item.id, now), now);
+    const matter = related.find((one) => one && (groups.get(one)?.length ?? 0) < mostItems) ?? begin(item);
     if (!groups.has(matter)) recent.push(matter);
     groups.set(matter, [...(groups.get(matter) ?? []), item]);
     for (const key of [...item.keys, ...(recent.includes(matter) ? item.places : [])]) byKey.set(key, matter);

@@ -20,8 +20,10 @@ export interface Matter {
   readonly runs: readonly string[];
   /** The open questions. */
   readonly asked: readonly Asked[];
-  /** The problems that people know of, or will with the next message. Any other problem may start a new alarm. */
-  readonly known: readonly string[];
+  /** The problems that people know of, each with the time when it went away; `null` while it lasts. Any other may start a new alarm. */
+  readonly known: Readonly<Record<string, number | null>>;
+  /** It has begun soon after the end of another matter with the same entry, so its problem may return again. */
+  readonly recurs?: boolean;
   readonly alarm: Alarm;
   readonly offers: readonly Offer[];
   /** By `Recipient.name`. */
@@ -33,6 +35,8 @@ export interface Matter {
 /** An edit makes no sound. So a matter that gets worse starts a new alarm, which replaces its message by a new one. */
 export interface Alarm {
   readonly count: number;
+  /** The `count` of the first urgent alarm that is still unanswered. The next person's turn is counted from that one. */
+  readonly first: number;
   readonly at: number;
   /** A person has responded, so nobody else is woken. */
   readonly answered?: true;
@@ -52,6 +56,8 @@ export interface Offer {
   readonly action: Action;
   readonly shown: boolean;
   readonly usedBy?: string;
+  /** When it took the place of a button that approved something else. */
+  readonly changedAt?: number;
 }
 
 /** A message as it stands at its service. */
@@ -61,20 +67,24 @@ export interface Sent {
   /** The `count` of its alarm. */
   readonly alarm: number;
   readonly severity: Matter["severity"];
+  /** Since when the recipient's answer is awaited. */
   readonly at: number;
   readonly editedAt: number;
   /** Digests of the whole message, and of the parts whose change cannot wait. */
   readonly whole: string;
   readonly essence: string;
   readonly over: boolean;
-  /** The message of an earlier alarm, until it is marked as replaced. */
-  readonly replaces?: Pick<Sent, "id" | "reference"> | undefined;
+  /** The messages of earlier alarms, until they are marked as replaced. */
+  readonly replaces: readonly Pick<Sent, "id" | "reference">[];
 }
+
+/** Whether `time` is less than `ms` from now. A stored time can be in the future, because clocks are set back. */
+export const isWithin = (ms: number, time: number, now: number): boolean => Math.abs(now - time) < ms;
 
 /** A matter without content. */
 export const newMatter = (id: string, now: number): Matter => ({
-  ...{ id, openedAt: now, state: "open", stateSince: now, severity: "normal", text: "", alarm: { count: 0, at: now }, sent: {} },
-  ...{ lines: [], notes: [], keys: [], machines: [], runs: [], asked: [], known: [], offers: [] },
+  ...{ id, openedAt: now, state: "open", stateSince: now, severity: "normal", text: "", alarm: { count: 0, first: 0, at: now }, sent: {} },
+  ...{ lines: [], notes: [], keys: [], machines: [], runs: [], asked: [], known: {}, offers: [] },
 });
 
 export type Matters = ReturnType<typeof createMatters>;

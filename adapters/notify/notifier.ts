@@ -1,6 +1,7 @@
 import { createControl, explain, type Found, leaderOf, patienceMs, type Source, type Stop, whileLeading, workersOf } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
+import { updating } from "./grouping.ts";
 import { createInboxes } from "./inbox.ts";
 import { createMatters } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
@@ -67,7 +68,7 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
   const looking = (async () => {
     while (!control.ended) {
       vitals.why = await look().then(() => undefined, explain);
-      reporter("update the messages")(vitals.why);
+      reporter(updating)(vitals.why);
       await clock.sleep(gatherMs, control.signal).catch(() => undefined);
       await control.wait(isBusy ? settleMs : idleMs);
     }

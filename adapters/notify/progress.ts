@@ -1,9 +1,11 @@
-import { covers, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
+import { byItself, covers, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
+import { cut } from "../chat/text.ts";
 import type { Response } from "./advance.ts";
+import { approvedFor, leftAlone } from "./alarm.ts";
 import type { Item } from "./grouping.ts";
 import type { Asked, Matter } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
-import { cut, stateOf, statesOf, subjectOf } from "./wording.ts";
+import { stateOf, statesOf, subjectOf } from "./wording.ts";
 
 /** The freeze and the holds in force. */
 export interface Restrictions {
@@ -15,10 +17,10 @@ export interface Restrictions {
 export async function readResponses(matter: Matter, items: readonly Item[], now: Restrictions, site: NotifySite): Promise<Response[]> {
   const { alarm, asked, machines } = matter;
   const open = new Set(items.map(({ question }) => question?.nonce));
-  const decisions = await Promise.all(asked.filter(({ nonce }) => !open.has(nonce)).map((one) => readDecision(one, site)));
-  const since = ({ by, since }: Pick<Hold, "by" | "since">, did: string, leaves: readonly string[], byPerson: boolean): Response[] => {
+  const decisions = await Promise.all(asked.filter(({ nonce }) => !open.has(nonce)).map((one) => readDecision(one, items, site)));
+  const since = ({ by, since }: Pick<Hold, "by" | "since">, did: string, leaves: readonly string[], answersAll: boolean): Response[] => {
     const at = Date.parse(since);
-    return at >= alarm.at ? [{ note: `${by} ${did} (${site.policy.localTime(at)}).`, byPerson, leaves }] : [];
+    return at >= alarm.at ? [{ note: `${by} ${did} (${site.policy.localTime(at)}).`, answersAll, knows: leaves.map(leftAlone) }] : [];
   };
   const holds = now.holds.filter((hold) => Date.parse(hold.since) >= alarm.at);
   const held = machines.filter((name) => holds.some((hold) => covers(hold, { pool: "", ...site.placeOf(name), name })));
@@ -26,21 +28,26 @@ export async function readResponses(matter: Matter, items: readonly Item[], now:
   // Whoever answers one question, or holds one machine, may not have seen the others.
   const othersAsk = asked.some(({ nonce }) => open.has(nonce));
   return [
-    ...decisions.flat().map((decision) => ({ ...decision, byPerson: decision.byPerson && !othersAsk })),
-    ...(now.freeze && machines.length > 0 ? since(now.freeze, "froze everything", machines, true) : []),
+    ...decisions.flat().map((decision) => ({ ...decision, answersAll: decision.answersAll && !othersAsk })),
+    ...(now.freeze && now.freeze.by !== byItself && machines.length > 0 ? since(now.freeze, "froze everything", machines, true) : []),
     ...(hold ? since(hold, `put a hold on ${listed(held)}`, held, held.length === machines.length) : []),
   ];
 }
 
-async function readDecision({ nonce, run }: Asked, { operator, placeOf, policy }: NotifySite): Promise<Response[]> {
+async function readDecision({ nonce, run }: Asked, items: readonly Item[], { operator, placeOf, policy }: NotifySite): Promise<Response[]> {
   const { journal = [], summary } = (await operator.run(run)) ?? {};
   const after = journal.slice(journal.findIndex((entry) => entry.is === "asked" && entry.nonce === nonce) + 1);
-  const decided = after.find(({ is }) => is === "decided" || is === "asked");
-  if (!summary || decided?.is !== "decided") return [];
-  const { approved, at, who } = decided;
-  const about = `${summary.function}${placeOf(summary.key) ? ` of ${summary.key}` : ""} (${policy.localTime(at)})`;
-  if (!isDecidedByPerson(decided)) return [{ note: `Nobody has answered ${about}.`, byPerson: false, leaves: [] }];
-  return [{ note: `${who} ${approved ? "approved" : "refused"} ${about}.`, byPerson: true, leaves: approved ? [] : [summary.key] }];
+  const next = after.find(({ is }) => is === "decided" || is === "asked" || is === "finished");
+  if (!summary || !next) return [];
+  const { function: name, key } = summary;
+  const about = `${name}${placeOf(key) ? ` of ${key}` : ""} (${policy.localTime(next.at)})`;
+  const answersAll = items.every(({ machines, severity }) => severity !== "urgent" || machines.includes(key));
+  if (next.is === "finished" && next.status === "cancelled")
+    return [{ note: `Somebody cancelled ${about}.`, answersAll, knows: [leftAlone(key)] }];
+  if (next.is !== "decided") return [];
+  if (!isDecidedByPerson(next)) return [{ note: `Nobody has answered ${about}.`, answersAll: false, knows: [] }];
+  const [did, knows] = next.approved ? ["approved", approvedFor(key)] : ["refused", leftAlone(key)];
+  return [{ note: `${next.who} ${did} ${about}.`, answersAll, knows: [knows] }];
 }
 
 /** The unfinished runs that a matter follows to their end: those that have asked, and the recoveries of its machines. */
@@ -53,15 +60,27 @@ export function runsOf(matter: Matter, unfinished: Iterable<RunSummary>): RunSum
 export const workingText = (runs: readonly RunSummary[]): string =>
   `Lightsout is at work: ${listed(runs.map((run) => `${run.function} of ${run.key}`))}.`;
 
-/** What a message says in the end. It says "back in service" only of machines that are Ready after a run that has succeeded. */
-export async function readEnding(matter: Matter, { operator, placeOf }: NotifySite): Promise<Pick<Matter, "text" | "lines">> {
-  const names = matter.machines.filter((name) => placeOf(name));
-  const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
-  const last = matter.runs.at(-1);
+/** The newest run that a matter has followed, and whether it has succeeded. */
+export async function readLastRun({ runs }: Matter, operator: NotifySite["operator"]) {
+  const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
-  const isBack = end?.is === "finished" && end.status === "ok" && rows.length > 0 && rows.every((row) => stateOf(row) === "Ready");
-  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [] };
+  return { summary, isOk: end?.is === "finished" && end.status === "ok" };
+}
+
+interface Ending extends Pick<Matter, "text" | "lines"> {
+  /** The run has succeeded, but a machine is not shown as Ready and on. The fleet picture may be behind. */
+  readonly isDoubtful: boolean;
+}
+
+/** What a message says in the end. It says "back in service" only of machines that are Ready after a run that has succeeded. */
+export async function readEnding(matter: Matter, { operator, placeOf }: NotifySite): Promise<Ending> {
+  const names = matter.machines.filter((name) => placeOf(name));
+  const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
+  const { isOk, summary } = await readLastRun(matter, operator);
+  const isDoubtful = isOk && rows.some((row) => !row.asleep && (stateOf(row) !== "Ready" || row.powerState === "off"));
+  const isBack = isOk && rows.length > 0 && rows.every((row) => stateOf(row) === "Ready");
+  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isDoubtful };
   const text = summary ? `${summary.function} of ${summary.key} has ended: ${summary.reason}` : `No longer needs you: ${matter.text}`;
-  return { text: cut(text, 500), lines: statesOf(rows) };
+  return { text: cut(text, 500), lines: statesOf(rows), isDoubtful };
 }

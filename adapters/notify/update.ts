@@ -1,13 +1,15 @@
 import { activeSettings, type RunSummary } from "#events";
 import { withItems, withoutItems, withResponses } from "./advance.ts";
 import { digestId, writeDigest } from "./digest.ts";
-import { group, readItems } from "./grouping.ts";
-import type { Matter, Matters } from "./matter.ts";
-import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
+import { group, type Item, readItems, togetherMs } from "./grouping.ts";
+import { isWithin, type Matter, type Matters } from "./matter.ts";
+import { readEnding, readLastRun, readResponses, runsOf, workingText } from "./progress.ts";
 import type { NotifySite } from "./site.ts";
 
 /** A matter ends when nothing has happened for this long. The attention list needs some seconds to show what a run has left. */
 export const settleMs = 15_000;
+/** How long the end of a matter waits for the fleet picture to show what its run has done. */
+const doubtMs = 3 * 60_000;
 /** A matter that is over is kept at most this long for a service that does not take its last edit. */
 const keptMs = 24 * 3_600_000;
 
@@ -16,6 +18,17 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
   const { clock, picture } = site.runtime;
   /** Since when a matter has had neither entries nor runs. */
   const idleSince = new Map<string, number>();
+  const idleMs = ({ id }: Matter) => {
+    const since = idleSince.get(id) ?? clock.mono();
+    idleSince.set(id, since);
+    return clock.mono() - since;
+  };
+
+  /** A machine that boots quickly is back before its power is read again. Until then, the list says that it is off. */
+  async function isOutdated(matter: Matter, items: readonly Item[]): Promise<boolean> {
+    if (matter.state !== "working" || items.length === 0 || items.some(({ kind }) => kind !== "off")) return false;
+    return idleMs(matter) < doubtMs && (await readLastRun(matter, site.operator)).isOk;
+  }
 
   /** How a matter without entries goes on. */
   async function follow(matter: Matter, runs: readonly RunSummary[], now: number): Promise<(matter: Matter) => Matter> {
@@ -24,10 +37,12 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
       const followed = [...new Set([...matter.runs, ...runs.map(({ run }) => run)])];
       return (stored) => withoutItems({ ...stored, runs: followed }, { state: "working", text: workingText(runs), lines: [] }, now);
     }
-    const since = idleSince.get(matter.id) ?? clock.mono();
-    idleSince.set(matter.id, since);
-    if (clock.mono() - since < settleMs) return (stored) => withoutItems(stored, { state: "working", text: stored.text, lines: [] }, now);
-    const ending = await readEnding(matter, site);
+    if (idleMs(matter) < (matter.recurs ? togetherMs : settleMs)) {
+      const lines = matter.recurs ? ["This has stopped for now, but it has returned before."] : [];
+      return (stored) => withoutItems(stored, { state: "working", text: stored.text, lines }, now);
+    }
+    const { isDoubtful, ...ending } = await readEnding(matter, site);
+    if (isDoubtful && idleMs(matter) < doubtMs) return (stored) => stored;
     idleSince.delete(matter.id);
     return (stored) => withoutItems(stored, { state: "over", ...ending }, now);
   }
@@ -38,8 +53,9 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
     const indexed = [...(await picture.records<RunSummary>("runs"))];
     const runs = new Map(indexed.flatMap(([key, { value }]) => (key === value.run ? [[key, value]] : [])));
     const restrictions = activeSettings(await picture.records("settings"), now);
-    const current = all.filter(({ id, state }) => state !== "over" && id !== digestId);
-    for (const [matter, items] of group(await readItems(site, runs), current, now)) {
+    const problems = all.filter(({ id }) => id !== digestId);
+    for (const [matter, items] of group(await readItems(site, runs), problems, now)) {
+      if (await isOutdated(matter, items)) continue;
       const responses = await readResponses(matter, items, restrictions, site);
       if (items.length > 0) idleSince.delete(matter.id);
       const next =
@@ -53,8 +69,8 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
   };
 }
 
-/** A message may be on its way when its matter ends, so the record stays for some minutes even if none is known. */
+/** The record stays for some minutes in any case: a message may be on its way, and the problem may return. */
 function isDone({ sent, state, stateSince }: Matter, now: number): boolean {
-  const allKnow = Object.values(sent).every(({ over, replaces }) => over && !replaces);
-  return state === "over" && now - stateSince >= (allKnow ? 5 * 60_000 : keptMs);
+  const allKnow = Object.values(sent).every(({ over, replaces }) => over && replaces.length === 0);
+  return state === "over" && !isWithin(allKnow ? togetherMs : keptMs, stateSince, now);
 }

@@ -7,6 +7,8 @@ import { plainMessage } from "./wording.ts";
 
 /** Uptime Kuma expects a call each minute by default. */
 const everyMs = 45_000;
+/** A process that has stood still has had no chance to ask the store. So the watchdog must also have looked so often in vain. */
+const leastLooks = 4;
 
 /** What the watchdog knows of the notifier. */
 export interface Vitals {
@@ -21,7 +23,7 @@ export interface Vitals {
  * A store that stays away is also told directly, because the attention list is in that store.
  */
 export function startWatchdog(site: NotifySite, audience: Audience, vitals: Vitals, onHeartbeat: (why: string | undefined) => void): Stop {
-  const { clock, log } = site.runtime;
+  const { clock, log, store } = site.runtime;
   const recipients = audience.recipients.filter(({ person }) => site.policy.urgent.includes(person));
   const told = new Map<string, { readonly id: string; readonly reference: string }>();
 
@@ -37,24 +39,38 @@ export function startWatchdog(site: NotifySite, audience: Audience, vitals: Vita
     } else if (chat.repeatMs) await chat.edit(person, before.reference, plainMessage(before.id, "urgent", text), signal);
   };
 
+  const tellAll = (isBlind: boolean, signal: AbortSignal) =>
+    Promise.all(
+      recipients.map((one) =>
+        tell(one, isBlind, signal).catch((error: unknown) => log.note("warn", `cannot tell ${one.name}: ${explain(error)}`)),
+      ),
+    );
+
+  let last = { updatedAt: vitals.updatedAt, looks: 0 };
   const look = async (stop: AbortSignal) => {
-    const isBlind = clock.mono() - vitals.updatedAt >= patienceMs;
+    last = { updatedAt: vitals.updatedAt, looks: last.updatedAt === vitals.updatedAt ? last.looks + 1 : 0 };
+    const isBlind = clock.mono() - vitals.updatedAt >= patienceMs && last.looks >= leastLooks;
     if (!isBlind && told.size === 0 && !site.heartbeat) return;
     const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMs)]);
-    const telling = recipients.map((one) =>
-      tell(one, isBlind, signal).catch((error: unknown) => log.note("warn", `cannot tell ${one.name}: ${explain(error)}`)),
-    );
+    const telling = tellAll(isBlind, signal);
     const canTell = !isBlind && (recipients.length === 0 || !recipients.every(audience.isUnreachable));
     if (canTell) onHeartbeat(await site.heartbeat?.(signal).then(() => undefined, explain));
-    await Promise.all(telling);
+    await telling;
   };
-  return startPolling(clock, look, (tookMs) => Math.max(1000, everyMs - tookMs));
+  const stop = startPolling(clock, look, (tookMs) => Math.max(1000, everyMs - tookMs));
+  return async () => {
+    await stop();
+    // Another worker often leads when the store is back, and that one does not know these messages.
+    if (told.size > 0 && (await store.kv.list("messages").catch(() => undefined))) await tellAll(false, AbortSignal.timeout(requestMs));
+  };
 }
 
 /** Calls a push URL of Uptime Kuma or healthchecks.io. Errors leave out its path, which is the secret. */
 export const createHeartbeat = (url: Secret) => async (signal: AbortSignal) => {
   const fail = (why: string) =>
-    new LightsoutError("LO_HEARTBEAT", `${URL.parse(url.reveal())?.host || "Its address, which is not a URL,"} ${why}`, { hint: "Check notify.heartbeat" });
+    new LightsoutError("LO_HEARTBEAT", `${URL.parse(url.reveal())?.host || "Its address, which is not a URL,"} ${why}`, {
+      hint: "Check notify.heartbeat",
+    });
   const response = await fetch(url.reveal(), { signal, redirect: "manual" }).catch(({ cause, name }: Error) => {
     throw fail(`does not answer (${(cause as NodeJS.ErrnoException | undefined)?.code ?? name})`);
   });

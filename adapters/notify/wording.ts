@@ -1,5 +1,6 @@
 import { harmless, listed } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
+import { cut } from "../chat/text.ts";
 import type { MachineRow } from "../operator/port.ts";
 import type { Item } from "./grouping.ts";
 import type { Action, Matter } from "./matter.ts";
@@ -12,17 +13,22 @@ const mostShown = 5;
 /** What a message says about its items, and whether that is enough to approve their questions. */
 export function describe(items: readonly Item[], policy: NotifyPolicy): Pick<Matter, "text" | "lines"> & { readonly canApprove: boolean } {
   const questions = items.flatMap(({ question }) => question ?? []);
-  const sorted = items.toSorted((one, other) => Number(!one.question) - Number(!other.question));
   const wipes = questions.some((question) => question.wipes);
   const fits = questions.length <= mostShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
-  const canApprove = questions.length > 0 && fits && !wipes;
+  const sorted = items.toSorted((one, other) => Number(!one.question) - Number(!other.question));
+  // Questions must not hide what makes the phone ring, such as the storm that has caused them.
+  const hides = questions.length > mostShown || !items.some(({ question, severity }) => question && severity === "urgent");
+  const lead = questions.length > 0 && hides ? items.find(({ question, severity }) => !question && severity === "urgent") : undefined;
+  // A locked phone shows only the first line above its buttons.
+  const canApprove = questions.length > 0 && fits && !wipes && !lead;
 
-  const texts = sorted.slice(0, mostShown).map(({ what }) => cut(what, longestAsk));
-  if (items.length > mostShown) texts.push(`and ${items.length - mostShown} more`);
+  const shown = sorted.filter((item) => item !== lead).slice(0, mostShown);
+  const texts = [...(lead ? [cut(lead.what, 250)] : []), ...shown.map(({ what }) => cut(what, longestAsk))];
+  if (items.length > texts.length) texts.push(`and ${items.length - texts.length} more`);
   const isOne = items.length === 1 || questions.length === 1 || new Set(items.flatMap(({ machines }) => machines)).size === 1;
   const [text = "", ...lines] = isOne ? texts : [headingOf(items), ...texts];
   const [first] = sorted;
-  if (wipes) lines.unshift("This wipes disks, so it cannot be approved from a message.");
+  if (wipes) lines.splice(lead ? 1 : 0, 0, "This wipes disks, so it cannot be approved from a message.");
   if (isOne && first?.why) lines.push(cut(first.why, 250));
   const [until] = questions.map((question) => question.until).toSorted();
   if (until) lines.push(`No answer by ${policy.localTime(Date.parse(until))} means no.`);
@@ -88,9 +94,6 @@ export const statesOf = (rows: readonly MachineRow[]): string[] =>
 
 /** Names with the verb "to be", such as `gpu-1, gpu-2 are`. */
 export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? "is" : "are"}`;
-
-/** Shortens a text to at most `most` characters. */
-export const cut = (text: string, most: number): string => (text.length <= most ? text : `${text.slice(0, most - 1).toWellFormed()}…`);
 
 /** As much of these lines as a message holds. */
 export const fitted = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");

@@ -226,14 +226,16 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
   }));
 }
 
-/** Lost control planes that no other entry names. People must know even if the recovery needs nobody: etcd may not survive another loss. */
+/** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */
 export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): Found[] {
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(event.type) && site.placeOf(key)?.role === "control-plane");
   return recoveries.flatMap(({ key: machine, run }) => {
-    if (!site.incidents.has(machine) || [...others, ...site.told].some(({ machines }) => machines.includes(machine))) return [];
+    const severity = severityOf([machine], site);
+    const saysSo = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
+    if (!site.incidents.has(machine) || [...others, ...site.told].some(saysSo)) return [];
     return {
       id: `control-plane/${machine}`,
-      severity: severityOf([machine], site),
+      severity,
       what: `The control plane ${machine} is lost, and its recovery has begun`,
       machines: [machine],
       commands: [`lightsout show ${run}`],

@@ -1,5 +1,5 @@
 import type { RunSummary } from "../runs.ts";
-import { covers, type Hold } from "../settings.ts";
+import { byItself, covers, type Hold } from "../settings.ts";
 import type { AttentionEntry } from "./list.ts";
 import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
 
@@ -125,9 +125,12 @@ function ofPeople(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] 
     const why = runs.length === 0 ? {} : { why: `It keeps ${listed(runs.map(nameOf))} waiting` };
     return [{ id, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs }];
   };
+  // Nobody knows of a freeze that Lightsout has set itself, and it stops every recovery.
+  const isOwn = freeze?.by === byItself;
   return [
-    ...(freeze ? entriesFor("freeze", freeze, freezeMs) : []).map((found) => {
-      return { ...found, what: `${freeze?.by} has frozen everything: ${freeze?.reason}`, commands: ["lightsout unfreeze"] };
+    ...(freeze ? entriesFor("freeze", freeze, isOwn ? Number.NEGATIVE_INFINITY : freezeMs) : []).map((found) => {
+      const severity = isOwn ? "urgent" : found.severity;
+      return { ...found, severity, what: `${freeze?.by} has frozen everything: ${freeze?.reason}`, commands: ["lightsout unfreeze"] };
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;

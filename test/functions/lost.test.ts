@@ -355,7 +355,7 @@ test("if another node fails right after the power cut, everything is frozen and 
   expect(await rig.ended(run)).toBe("failed");
   expect(await lastOf(rig, run)).toContain("the wrong machine may have lost its power");
   expect(box.did.taint).toBe(0);
-  expect((await rig.runtime.settings.freeze())?.reason).toContain("gpu-02");
+  expect(await rig.runtime.settings.freeze()).toMatchObject({ by: "Lightsout", reason: expect.stringContaining("gpu-02") });
   expect((await rig.runtime.ledger.of("gpu-02")).quarantine?.reason).toContain("the wrong machine may have lost its power");
   expect(box.power()).toBe("off");
 });

@@ -25,6 +25,8 @@ interface Options {
   readonly notify?: Partial<Config["notify"]>;
   readonly config?: Partial<Config>;
   readonly pager?: Pick<Chat, "repeatMs">;
+  /** A real client, in place of the phones. */
+  readonly chat?: Chat;
 }
 
 /** The whole program over ten fake machines that have passed no drill, so that it asks. It is Thursday, 00:05 UTC. */
@@ -43,6 +45,21 @@ export async function startPeople(options: Options = {}) {
   world.api.watchMs = paces.close.lookMs.nodes;
   const phones = createPhones(clock, { kind: "chat", people: ["sam", "kim", "vic"] });
   const pager = createPhones(clock, { kind: "pager", people: ["oncall"], pages: true, ...options.pager });
+  /** Keeps the fake time from moving until work on a real socket is done. */
+  const inRealTime = async <Result>(work: Promise<Result>): Promise<Result> => {
+    let isDone = false;
+    void Promise.allSettled([work]).then(() => {
+      isDone = true;
+    });
+    while (!isDone) await clock.sleep(0);
+    return work;
+  };
+  const awaited = (chat: Chat): Chat => ({
+    ...chat,
+    send: (...given) => inRealTime(chat.send(...given)),
+    edit: (...given) => inRealTime(chat.edit(...given)),
+  });
+  const chats = options.chat ? [awaited(options.chat)] : [phones.chat, pager.chat];
   /** Calls of the store that fail for the bucket of messages. */
   const failing = new Set<"list" | "put">();
   const fail = (call: "list" | "put", bucket: string) =>
@@ -55,7 +72,7 @@ export async function startPeople(options: Options = {}) {
   const start = async () => {
     const started = await startProcess({
       ...{ name: `lightsout-${processes.length}`, config, store, time, pace: paces.close, ports: world.ports, wallOffsetMs: 0 },
-      ...{ log: { fact: () => undefined, note: () => undefined }, sabotage: { store: faulty }, chats: [phones.chat, pager.chat] },
+      ...{ log: { fact: () => undefined, note: () => undefined }, sabotage: { store: faulty }, chats },
     });
     processes.push(started);
     return started;
@@ -68,7 +85,21 @@ export async function startPeople(options: Options = {}) {
   await pass(5);
   const attention = createAttention(store, clock);
   return {
-    ...{ clock, store, world, config, phones, pager, process, failing, start, pass, attention, settings: createSettings(store) },
+    ...{
+      clock,
+      store,
+      world,
+      config,
+      phones,
+      pager,
+      process,
+      failing,
+      start,
+      pass,
+      inRealTime,
+      attention,
+      settings: createSettings(store),
+    },
     /** Puts an entry on the attention list, and waits a minute. */
     async raise(id: string, entry: Partial<NewEntry> = {}) {
       await attention.raise({ id, severity: "urgent", what: `There is ${id}`, machines: [], commands: [], ...entry });

@@ -6,6 +6,7 @@ import { createHeartbeat, startWatchdog } from "#adapters/notify/watchdog.ts";
 import { Secret } from "#adapters/values.ts";
 import { parseConfig } from "#config/load.ts";
 import { openChats } from "#config/people.ts";
+import { createMemoryStore } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
@@ -54,7 +55,12 @@ test("the heartbeat stops while the store is away or nobody can be reached", asy
   const clock = createFakeTime().clock();
   let [beats, unreachable] = [0, false];
   const heartbeat = async () => void beats++;
-  const site = { runtime: { clock, worker: () => "one" }, operator: {}, policy: { urgent: ["sam"] }, heartbeat } as unknown as NotifySite;
+  const site = {
+    runtime: { clock, store: createMemoryStore({ clock }), worker: () => "one" },
+    operator: {},
+    policy: { urgent: ["sam"] },
+    heartbeat,
+  } as unknown as NotifySite;
   const recipients = recipientsOf([createPhones(clock, { kind: "chat", people: ["sam"] }).chat]);
   onTestFinished(
     startWatchdog(site, { ...site, recipients, isUnreachable: () => unreachable }, { updatedAt: clock.mono() }, () => undefined),

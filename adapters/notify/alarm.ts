@@ -1,0 +1,62 @@
+import { type Item, mostMachines, togetherMs } from "./grouping.ts";
+import { isWithin, type Matter } from "./matter.ts";
+
+/** Something that people must hear of, unless they know it by its name or have expected it. */
+interface Problem {
+  readonly name: string;
+  readonly isUrgent: boolean;
+  /** Whoever knows one of these expects the problem. */
+  readonly follows: readonly string[];
+}
+
+/** Kinds of entries that follow when a person says to leave a machine alone. They tell that person nothing new. */
+const consequences = ["off", "cut", "lost", "hold", "freeze", "behind", "control-plane"];
+/** A problem that returns after so long is a new one. */
+const forgottenMs = 15 * 60_000;
+const mostKnown = 4000;
+
+/** What a person knows who has said to leave a machine alone. */
+export const leftAlone = (machine: string): string => `left alone ${machine}`;
+/** What a person knows who has approved a run on a machine. */
+export const approvedFor = (machine: string): string => `approved ${machine}`;
+
+/** The alarm that these items need, and what people know with it. */
+export function alarmFor(matter: Matter, items: readonly Item[], now: number): Pick<Matter, "alarm" | "known"> {
+  const before = new Map(Object.entries(matter.known).filter(([, goneAt]) => goneAt === null || isWithin(forgottenMs, goneAt, now)));
+  const problems = items.flatMap(problemsOf).slice(0, mostKnown);
+  const fresh = problems.filter(({ follows, name }) => ![name, ...follows].some((one) => before.has(one)));
+  const names = [...before].slice(-mostKnown).map(([name, goneAt]) => [name, goneAt ?? now]);
+  const known = Object.fromEntries([...names, ...problems.map(({ name }) => [name, null])]);
+
+  const { alarm, severity, state } = matter;
+  const nonces = items.flatMap(({ question }) => question?.nonce ?? []);
+  const beginsToAsk = nonces.length > 0 && nonces.every((nonce) => !before.has(nonce));
+  const isUnanswered = alarm.count > 0 && state === "open" && !alarm.answered;
+  const isEscalating = isUnanswered && severity === "urgent";
+  const isUrgent = fresh.some((problem) => problem.isUrgent);
+  // While the last alarm is unanswered, an edit is enough for what is less urgent, and at first for more of the same.
+  const isLess = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
+  const isSame = isUnanswered && isWithin(togetherMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
+  if (fresh.length === 0 || isLess || isSame) return { alarm, known };
+  const count = alarm.count + 1;
+  const first = isEscalating ? alarm.first : count;
+  return { known, alarm: { count, first, at: now, ...(alarm.answered && !isUrgent && { answered: true }) } };
+}
+
+/** That a problem is urgent counts as a second problem, so that one which gets worse is news. */
+function problemsOf({ id, kind, machines, question, severity }: Item): Problem[] {
+  const named = (isUrgent: boolean): Problem[] => {
+    const prefix = isUrgent ? "urgent " : "";
+    if (question || machines.length === 0) return [{ name: prefix + (question?.nonce ?? id), isUrgent, follows: [] }];
+    const many = `${prefix}many ${id}`;
+    if (machines.length > mostMachines) return [{ name: many, isUrgent, follows: [] }];
+    return machines.map((machine) => {
+      const follows = [many];
+      if (consequences.includes(kind)) follows.push(leftAlone(machine));
+      if (kind === "control-plane") follows.push(approvedFor(machine));
+      return { name: `${prefix}${kind} ${machine}`, isUrgent, follows };
+    });
+  };
+  // Whoever has left a machine alone while that could wait must still hear when it no longer can.
+  return severity === "urgent" ? [{ name: severity, isUrgent: true, follows: [] }, ...named(true), ...named(false)] : named(false);
+}
