@@ -2,6 +2,7 @@ import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { onDemand } from "./demand.ts";
 import { byTheWorld } from "./faults.ts";
 import { inMaintenance } from "./maintenance.ts";
+import { onPhones } from "./on-call.ts";
 import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
 import { machineNames } from "./process.ts";
@@ -32,7 +33,7 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance, ...onDemand };
+const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];
@@ -59,11 +60,27 @@ export function historyOf(seed: number, days: number, scales = seed % 4 === 3): 
   const processes = 1 + dice(3);
   const site = { seed, days, processes, machines: scales ? besidePool : sizeOf(seed), maintenance: seed % 4 === 0 || seed % 32 === 31 };
   const from = { ...everyDay, ...(site.maintenance && inMaintenance), ...(scales && onDemand) };
-  if (!scales) return { ...site, happenings: draw(dice, days, machineNames(site.machines), from) };
+  if (!scales) return withPhones({ ...site, happenings: draw(dice, days, machineNames(site.machines), from) });
   const capacity = { min: dice(2), drain: dice(3) === 0, ups: dice(3) === 0, ...(dice(3) === 0 && { node: "keep" as const }) };
   // Most things happen to the pool.
   const names = [...machineNames(site.machines), ...gpuMachines.flatMap(({ name }) => [name, name, name])];
   return { ...site, capacity, happenings: draw(dice, days, names, from) };
+}
+
+/** Tests name lower seeds, so those must stay as they are. */
+const firstWithPhones = 10_000;
+
+/** Gives one seed in four phones. What happens on them has its own dice, and follows soon after every second other happening. */
+function withPhones(history: History): History {
+  const { days, happenings, machines, seed } = history;
+  // A list of more machines pauses in real time, so its history could not be repeated.
+  if (seed < firstWithPhones || seed % 4 !== 2 || machines > 25) return history;
+  const dice = createDice(seed + 2_000_000);
+  const more = draw(dice, days, machineNames(1), onPhones).flatMap((one, index) => {
+    const before = happenings[2 * index];
+    return before ? { ...one, at: before.at + dice(20 * minutes) } : [];
+  });
+  return { ...history, phones: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {

@@ -5,6 +5,7 @@ import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts"
 import type { CapacityJudge } from "./capacity.ts";
 import type { Happening } from "./happenings.ts";
 import { isHandled, periodicInvariants } from "./invariants.ts";
+import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
 import type { Process } from "./process.ts";
 import { createWaitJudge } from "./waiting.ts";
@@ -16,6 +17,7 @@ const checksPerStoreRead = 5;
 interface Judging {
   readonly happenings: readonly Happening[];
   readonly capacity: CapacityJudge | undefined;
+  readonly messages: MessageJudge | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
   readonly world: FakeWorld;
@@ -26,7 +28,8 @@ interface Judging {
 }
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
-export async function keepJudging({ capacity, clock, happenings, observed, over, processes, store, world, wrong }: Judging): Promise<void> {
+export async function keepJudging(judging: Judging): Promise<void> {
+  const { capacity, clock, happenings, messages, observed, over, processes, store, world, wrong } = judging;
   const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
@@ -37,6 +40,7 @@ export async function keepJudging({ capacity, clock, happenings, observed, over,
   const down = new Map<string, Down>();
   const foundOff = new Map<string, number>();
   const unfollow = await store.log.follow("events", ">", 0, ({ data }) => {
+    messages?.event(data as unknown as StoredEvent);
     const { type, subject } = data as { type: string; subject: string };
     if (type !== "machine-found-off") return;
     const before = foundOff.get(subject);
@@ -54,6 +58,7 @@ export async function keepJudging({ capacity, clock, happenings, observed, over,
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
     const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
     capacity?.look(isCalm);
+    messages?.look(isCalm, processes.filter(({ state }) => state === "dead").length);
     const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
     if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
     for (const { bmc, facts, lastUp, name, up } of world.machines()) {
@@ -96,6 +101,7 @@ export async function keepJudging({ capacity, clock, happenings, observed, over,
       down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
     }
     for (const [name, judge] of Object.entries(capacity?.periodic ?? {})) wrong(name, judge(shown));
+    messages?.read(shown);
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
     for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));

@@ -13,7 +13,11 @@ export interface OnPhone {
 export type Phones = ReturnType<typeof createPhones>;
 
 /** A chat service in memory, for tests in fake time. */
-export function createPhones(clock: Clock, service: Pick<Chat, "kind" | "people" | "pages" | "repeatMs">) {
+export function createPhones(
+  clock: Clock,
+  service: Pick<Chat, "kind" | "people" | "pages" | "repeatMs">,
+  onShown?: (one: OnPhone) => void,
+) {
   const all: OnPhone[] = [];
   const inboxes: Inbox[] = [];
   /** Messages to these people fail. */
@@ -26,13 +30,17 @@ export function createPhones(clock: Clock, service: Pick<Chat, "kind" | "people"
     ...service,
     async send(person, message) {
       reach(person);
-      return String(all.push({ person, at: clock.now(), message, edits: 0 }) - 1);
+      const shown = { person, at: clock.now(), message, edits: 0 };
+      all.push(shown);
+      onShown?.(shown);
+      return String(all.length - 1);
     },
     async edit(person, reference, message) {
       reach(person);
       const shown = all[Number(reference)];
       if (!shown || deleted.has(shown)) return false;
       Object.assign(shown, { message, edits: shown.edits + 1 });
+      onShown?.(shown);
       return true;
     },
     listen(inbox) {
@@ -51,7 +59,7 @@ export function createPhones(clock: Clock, service: Pick<Chat, "kind" | "people"
     ...{ chat, all, unreachable, deleted, inbox },
     /** What a person's phone shows now, oldest first. */
     of: (person: string) => all.filter((one) => one.person === person).map(({ message }) => message),
-    press(who: string | Sender, message: Message | undefined, label: string) {
+    async press(who: string | Sender, message: Message | undefined, label: string) {
       const button = message?.buttons.find((one) => one.label === label);
       if (!button || button.does === "open") throw new Error(`no button ${label} in ${JSON.stringify(message)}`);
       return inbox().press(senderOf(who), button.nonce);

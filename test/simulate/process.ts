@@ -83,6 +83,7 @@ export interface Sabotage {
   readonly guards?: (guards: readonly Guard[]) => readonly Guard[];
   readonly functions?: (functions: readonly FunctionSpec[]) => readonly FunctionSpec[];
   readonly store?: (store: EventStore) => EventStore;
+  readonly chat?: (chat: Chat) => Chat;
 }
 
 /** One process of Lightsout. */
@@ -191,7 +192,7 @@ export async function startProcess(options: {
     const notifier = tellPeople(config, {
       runtime: worker.runtime,
       operator,
-      chats,
+      chats: chats.map((chat) => sabotage.chat?.(chat) ?? chat),
       inventory: ports.inventory,
       everyMs: pace.leases.heartbeatMs,
     });

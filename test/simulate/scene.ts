@@ -1,6 +1,7 @@
 import type { EventStore, RunSummary } from "#events";
 import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import type { Observed } from "./observed.ts";
+import type { OnCall } from "./on-call.ts";
 import type { Process } from "./process.ts";
 
 /** The parts of the simulation that happenings can read and change. */
@@ -9,6 +10,7 @@ export interface Scene {
   readonly store: EventStore;
   readonly clock: FakeClock;
   readonly observed: Observed;
+  readonly onCall: OnCall | undefined;
   /** All processes that were started, including dead ones. */
   readonly processes: readonly Process[];
   /** Starts another process, with a clock of its own. */

@@ -11,7 +11,9 @@ import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
 import { keepJudging } from "./judging.ts";
 import { prepareMaintenance } from "./maintenance.ts";
+import { createMessageJudge } from "./messages.ts";
 import { createObserved, type Observed } from "./observed.ts";
+import { createOnCall, withPeople } from "./on-call.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
@@ -30,6 +32,8 @@ export interface History {
   readonly maintenance?: boolean;
   /** The site also has a pool of GPU machines that scales, and a limit of watts. */
   readonly capacity?: Capacity;
+  /** Two people are told on their phones. */
+  readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
   readonly pace?: keyof typeof paces;
 }
@@ -108,6 +112,8 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   if (history.maintenance) await prepareMaintenance(world);
   if (history.capacity) preparePool(world);
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
+  const onCall = history.phones ? createOnCall(clock, story.tell) : undefined;
+  const messages = onCall && createMessageJudge(onCall, { world, observed }, wrong);
   const supplies = ups ? (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })) : [];
   const pace = paces[history.pace ?? "quick"];
   world.api.watchMs = pace.lookMs.nodes;
@@ -115,16 +121,19 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
 
   const processes: Process[] = [];
   let changes = 0;
+  const configNow = () => (onCall ? withPeople(configOf(history, changes)) : configOf(history, changes));
   const start = async (name: string) => {
     const process = await startProcess({
-      ...{ name, config: configOf(history, changes), store, time, pace, sabotage },
+      ...{ name, config: configNow(), store, time, pace, sabotage },
       ports: { ...world.ports, supplies },
+      chats: onCall ? [onCall.phones.chat] : [],
       // Each process gets a slightly different wall clock.
       wallOffsetMs: processes.length * 700,
       log: {
         fact(run, fact) {
           if (fact.is === "started") acceptedByRun(fact.event.id, run.run);
           observed.fact(run, fact);
+          messages?.fact(fact);
           story.fact(name, run, fact);
         },
         note: (level, message) => story.note(name, level, message),
@@ -174,11 +183,11 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   const scene: Scene = {
     retriesRequests: false,
-    ...{ world, store, clock, observed, processes },
+    ...{ world, store, clock, observed, onCall, processes },
     start: () => void start(`lightsout-${++started}`),
     reload(process) {
       changes += 1;
-      void process.reload(configOf(history, changes));
+      void process.reload(configNow());
     },
     later: (seconds, work) => void clock.sleep(seconds * 1000, over.signal).then(work, () => undefined),
     send(type, data, { id = `said-${++requests}`, external } = {}) {
@@ -193,6 +202,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const judging = keepJudging({
     happenings: history.happenings,
     capacity,
+    messages,
     clock,
     store,
     world,

@@ -1,0 +1,128 @@
+import type { Message } from "#adapters/chat/port.ts";
+import type { Fact } from "#events";
+import type { Shown } from "./attention.ts";
+import type { Site } from "./invariants.ts";
+import type { OnCall, Press, Version } from "./on-call.ts";
+import type { OnPhone } from "./phones.ts";
+
+/** The names of the invariants of messages. */
+export const promised = {
+  rings: "what is urgent has rung",
+  escalates: "what is urgent and unanswered reaches the next person",
+  buttons: "a button does only what its message showed, and no old one acts",
+  back: "a machine that is said to be back in service is",
+  ends: "every message ends",
+  bounded: "no phone rings without end",
+} as const;
+
+const minuteMs = 60_000;
+/** A ring or an answer counts for a problem that begins or returns within this time. It allows for a clock that jumps by ten minutes. */
+const countsMs = 30 * minuteMs;
+const mostRingsPerHour = 15;
+const answers = ["approval-decided", "hold-requested", "freeze-requested"];
+
+/** An event as the store has it. */
+export interface StoredEvent {
+  readonly type: string;
+  readonly source: string;
+  readonly data: { readonly nonce?: string; readonly approve?: boolean; readonly name?: string };
+}
+
+export type MessageJudge = ReturnType<typeof createMessageJudge>;
+
+/** Compares what phones show with the attention list and the world. Its time limits run only while messages can be delivered. */
+export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant: string, what: string | undefined) => void) {
+  const { observed } = site;
+  const questions = new Map<string | undefined, { readonly ask: string; readonly at: number }>();
+  const judgeUrgent = createUrgentJudge(onCall, wrong);
+  /** When each open message last had a cause. */
+  const neededAt = new Map<OnPhone, number>();
+  let [judged, deaths, calmSince, answeredAt] = [0, 0, 0, Number.NEGATIVE_INFINITY];
+  return {
+    fact(fact: Fact) {
+      if (fact.is === "asked") questions.set(fact.nonce, { ask: fact.ask, at: observed.now() });
+    },
+    event(event: StoredEvent) {
+      const { data, source, type } = event;
+      const isOfChat = source === "lightsout/chat";
+      if (answers.includes(type) && (isOfChat || source === "people")) answeredAt = observed.now();
+      if (!isOfChat) return;
+      observed.accepted(type, data, []);
+      const open = onCall.presses.filter(({ repliedAt = observed.now() }) => observed.now() - repliedAt < 1000);
+      if (!open.some((press) => allows(press, event, questions.get(data.nonce))))
+        wrong(promised.buttons, `${type} comes from chat, and nobody has pressed a button for it`);
+    },
+    /** Called each minute. */
+    look(isCalm: boolean, dead: number) {
+      const now = observed.now();
+      if (!isCalm || onCall.phones.unreachable.size > 0) calmSince = now;
+      for (const version of onCall.versions.slice(judged)) {
+        if (now - calmSince > 3 * minuteMs) wrong(promised.back, falselyBack(version, site));
+        if (!version.isFirst) continue;
+        wrong(promised.bounded, tooMany(version, onCall));
+        // A process that dies between sending and recording leaves a message that nobody knows.
+        if (dead === deaths) neededAt.set(version.of, now);
+      }
+      [judged, deaths] = [onCall.versions.length, dead];
+    },
+    /** Called whenever the store is read. */
+    read(shown: Shown) {
+      const now = observed.now();
+      const pressedAt = onCall.presses.findLast(({ does, wasOver }) => does === "acknowledge" && !wasOver)?.at ?? answeredAt;
+      judgeUrgent(shown, { now, calmSince, answeredAt: Math.max(answeredAt, pressedAt) });
+      for (const [one, at] of neededAt) {
+        if (one.message.over) neededAt.delete(one);
+        else if (hasCause(one.message, shown)) neededAt.set(one, now);
+        else if (now - Math.max(at, calmSince) > countsMs) wrong(promised.ends, `${one.person} still reads: ${one.message.text}`);
+      }
+    },
+  };
+}
+
+/** Follows each urgent machine, and each urgent entry without machines. */
+function createUrgentJudge({ versions }: OnCall, wrong: (invariant: string, what: string) => void) {
+  const urgent = new Map<string, { readonly firstAt: number; readonly unbrokenSince: number; readonly lastAt: number }>();
+  let lookedAt = 0;
+  return ({ attention }: Shown, { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>) => {
+    for (const { id, machines, what } of attention.filter(({ severity }) => severity === "urgent")) {
+      for (const key of machines.length === 0 ? [id] : machines) {
+        const last = urgent.get(key);
+        const firstAt = last && now - last.lastAt <= countsMs ? last.firstAt : now;
+        const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;
+        urgent.set(key, { firstAt, unbrokenSince, lastAt: now });
+        if (answeredAt > firstAt - countsMs) continue;
+        const rung = versions.filter((one) => one.isFirst && one.message.severity === "urgent" && one.at > firstAt - countsMs);
+        const told = rung.filter(({ of }) => key === id || versions.some((one) => one.of === of && one.message.machines.includes(key)));
+        const waited = now - Math.max(unbrokenSince, calmSince);
+        if (waited >= 5 * minuteMs && told.length === 0) wrong(promised.rings, `nobody was woken for: ${what}`);
+        if (waited > countsMs && !told.some(({ of }) => of.person === "kim")) wrong(promised.escalates, `kim was not woken for: ${what}`);
+      }
+    }
+    lookedAt = now;
+  };
+}
+
+function allows({ does, read, wasOver }: Press, { data, type }: StoredEvent, question?: { ask: string; at: number }): boolean {
+  const { lines, machines, text } = read.message;
+  if (type === "freeze-requested") return does === "freeze" && !wasOver;
+  if (type === "hold-requested") return does === "hold" && !wasOver && machines.includes(data.name ?? "");
+  if (!question || question.at > read.at) return false;
+  return data.approve ? does === "approve" && [text, ...lines].includes(question.ask.replaceAll("\n", " ")) : does === "refuse";
+}
+
+function falselyBack({ at, message }: Version, { world }: Site): string | undefined {
+  if (!message.text.endsWith("back in service.")) return undefined;
+  // Kubernetes needs about a minute to notice that a machine is gone again.
+  const down = message.machines.find((name) => at - world.machine(name).lastUp() > 2 * minuteMs);
+  return down && `${down} is down, and a message says: ${message.text}`;
+}
+
+function tooMany({ at, of: { person } }: Version, { versions }: OnCall): string | undefined {
+  const { length } = versions.filter((one) => one.isFirst && one.of.person === person && at - one.at < 60 * minuteMs);
+  return length > mostRingsPerHour ? `${person} has got ${length} messages within an hour` : undefined;
+}
+
+/** An entry without machines, and a run that asks for many, may belong to any message. */
+const hasCause = ({ machines }: Message, { attention, runs }: Shown): boolean =>
+  attention.some((entry) => entry.machines.length === 0 || entry.machines.some((name) => machines.includes(name))) ||
+  runs.some(({ key, status }) => status !== "finished" && (machines.includes(key) || !/-\d+$/.test(key)));
