@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { createKubeconfigFile } from "#adapters/cluster/kubeconfig-file.ts";
 import { createCni } from "#adapters/cni/mod.ts";
-import { checkOpen, createApp, createListeners, type Listeners } from "#adapters/http/mod.ts";
+import { checkOpen, createApp, createListeners, createSessions, type Listeners } from "#adapters/http/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
@@ -131,7 +131,9 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       tokens: () => tokenRows(config.http.tokens, tokenUses),
       attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
     });
-    const app = createApp(operator, { tokens: config.http.tokens, log, onUse: tokenUses.note, now: () => clock.now() });
+    const { tokens, url } = config.http;
+    const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
+    const app = createApp(operator, { tokens, url, sessions, log, onUse: tokenUses.note, now: () => clock.now() });
     const listen = options.listen ?? config.http.listen;
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));

@@ -28,6 +28,7 @@ import { recoverCommand } from "./commands/recover.ts";
 import { cancelCommand, resumeCommand, runsCommand, showCommand } from "./commands/runs.ts";
 import { scaleCommands } from "./commands/scale.ts";
 import { demoCommand, serveCommand } from "./commands/serve.ts";
+import { sessionsCommand } from "./commands/sessions.ts";
 import { shadowCommand } from "./commands/shadow.ts";
 import { snapshotCommands } from "./commands/snapshot.ts";
 import { tokenCommand } from "./commands/token.ts";
@@ -86,6 +87,7 @@ const commands = [
   shadowCommand,
   deadCommand,
   tokenCommand,
+  sessionsCommand,
   nkeyCommand,
   openapiCommand,
   completionCommands,

@@ -2,20 +2,20 @@ import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
 import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
-import { createAuthenticator, demand, guardLoopback, nobody, type Token, type Who } from "./auth.ts";
+import { type AccessOptions, createAccess } from "./access.ts";
+import { demand, guardLoopback } from "./auth.ts";
+import { cookieOf, streamWhile } from "./browser.ts";
 import { fields, readJson } from "./body.ts";
 import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
 import { ProblemError, problemResponse, statusOf } from "./problem.ts";
 import { readQuery } from "./query.ts";
-import type { RouteSpec } from "./route.ts";
+import type { Ask, RouteSpec } from "./route.ts";
 import { routes } from "./routes/mod.ts";
 import { createStreams } from "./stream.ts";
 
 /** Options of the API. */
-export interface AppOptions {
-  /** If empty, only loopback is served: root and the user that runs Lightsout may do everything, other users of this host may only read. */
-  readonly tokens: readonly Token[];
+export interface AppOptions extends AccessOptions {
   /** Default 256 KiB. */
   readonly bodyLimitBytes?: number;
   /** Default 30 000. */
@@ -68,25 +68,40 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");
   });
   const limits = { body: options.bodyLimitBytes ?? 256 * 1024, ms: options.requestTimeoutMs ?? 30_000 };
-  const whoIs = createAuthenticator(tokens, clock.now);
+  const access = createAccess(options, clock);
   for (const spec of routes) {
     app.on(spec.method, spec.path, async (c) => {
       // Authorisation comes first. The query and the body are read only after it.
-      const who = await admit(c, spec, whoIs);
-      if (tokens.length > 0 && spec.needs !== "nobody") options.onUse?.(who.name, peerOf(c));
+      const [cookie, from] = [cookieOf(c.req.raw, operator.site), peerOf(c)];
+      const note: Ask["note"] = ({ by, detail, what }) => log?.note("info", `${by}: ${what}: ${detail}`);
+      const who = await access.identify(c.req.raw, spec.needs, cookie, socketOf(c));
+      if (spec.needs !== "nobody") demand(who, spec.needs, `${spec.method} ${spec.path}`);
+      if (tokens.length > 0 && spec.needs !== "nobody" && who.session === undefined) options.onUse?.(who.name, from);
       const query = readQuery(spec, c.req.queries());
       const audit = (status: number) => {
-        if (spec.method !== "GET") log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
+        if (spec.method !== "GET" && spec.needs !== "nobody")
+          log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
       };
       const handled = async () => {
         const body = spec.body && fields(spec.body, await readJson(c.req.raw, limits.body));
         const { method, raw } = c.req;
-        return spec.handle({ ...shared, who, method, headers: raw.headers, param: (name) => c.req.param(name) ?? "", query, body });
+        return spec.handle({
+          ...shared,
+          ...{ access, cookie, from, note },
+          who,
+          method,
+          headers: raw.headers,
+          param: (name) => c.req.param(name) ?? "",
+          query,
+          body,
+        });
       };
       try {
         const reply = await within(clock, limits.ms, handled(), (late) => void late.body?.cancel());
         audit(reply.status);
-        return reply;
+        if (!spec.stream || who.session === undefined) return reply;
+        const isValid = async () => (await access.sessions.find(cookie.secret ?? "")) !== undefined;
+        return streamWhile(reply, isValid, clock, options.heartbeatMs ?? 5000);
       } catch (thrown) {
         audit(statusOf(thrown));
         // Hono passes only Error objects to onError.
@@ -112,20 +127,6 @@ const socketOf = (c: Context) => ((c.env ?? {}) as { readonly incoming?: Incomin
 /** The client's address. Behind a proxy this is the proxy's address, because anybody can forge the headers that name the client. */
 function peerOf(c: Context): string {
   return socketOf(c)?.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
-}
-
-async function admit(c: Context, spec: RouteSpec, whoIs: ReturnType<typeof createAuthenticator>): Promise<Who> {
-  const identify = () => whoIs(c.req.header("authorization") ?? null, socketOf(c));
-  if (spec.needs === "nobody") {
-    try {
-      return await identify();
-    } catch {
-      return nobody;
-    }
-  }
-  const who = await identify();
-  demand(who, spec.needs, `${spec.method} ${spec.path}`);
-  return who;
 }
 
 function notAllowed(c: Context, path: string): Response {

@@ -23,12 +23,15 @@ export interface Who {
   readonly expires?: number | undefined;
   /** Set for another user of this host, if no tokens are configured. */
   readonly uid?: number;
+  /** The id of the session, if the caller is a browser that has logged in. */
+  readonly session?: string;
 }
 
 /** A caller without a valid token, if tokens are configured. */
 export const nobody: Who = { name: "nobody", role: "viewer" };
 
-const local: Who = { name: "local", role: "admin" };
+/** Root, or the user that runs Lightsout. */
+export const local: Who = { name: "local", role: "admin" };
 
 const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
 const how = "Send the header: Authorization: Bearer <token>";
@@ -78,20 +81,21 @@ export function demand(who: Who, needed: Role, what: string): void {
   if (rank[who.role] >= rank[needed]) return;
   const token = `Use a token whose role in http.tokens is ${needed}${needed === "admin" ? "" : " or higher"}`;
   const user = "Do it as root or as the user that runs Lightsout, or create a token: lightsout token";
-  const asker = who.uid === undefined ? `the token ${who.name}` : who.name;
+  const asker = (who.uid ?? who.session) === undefined ? `the token ${who.name}` : who.name;
   throw new ProblemError(
     403,
     "LO_HTTP_FORBIDDEN",
     `${what} needs the role ${needed}; ${asker} is ${who.role === "viewer" ? "a" : "an"} ${who.role}`,
     {
-      hint: who.uid === undefined ? token : user,
+      hint: who.session === undefined ? (who.uid === undefined ? token : user) : `Ask somebody who is an ${needed}`,
     },
   );
 }
 
 const invalid = ', error="invalid_token"';
 
-const unauthorized = (detail: string, extra: string, { code = "LO_HTTP_UNAUTHORIZED", hint = how } = {}) =>
+/** A 401. `extra` is appended to its `WWW-Authenticate`. */
+export const unauthorized = (detail: string, extra: string, { code = "LO_HTTP_UNAUTHORIZED", hint = how } = {}) =>
   new ProblemError(401, code, detail, {
     hint,
     headers: { "www-authenticate": `Bearer realm="lightsout"${extra}` },

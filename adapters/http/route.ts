@@ -1,7 +1,9 @@
 import type { z } from "zod";
 import { type Clock, createPause, type EventDefinition } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
+import type { Access } from "./access.ts";
 import type { Who } from "./auth.ts";
+import type { Cookie } from "./browser.ts";
 import type { Trouble } from "./openapi/troubles.ts";
 import type { Streams } from "./stream.ts";
 
@@ -9,6 +11,12 @@ import type { Streams } from "./stream.ts";
 export interface Ask<Query = unknown, Body = unknown> {
   readonly operator: OperatorApi;
   readonly who: Who;
+  /** The client's address; behind a proxy, the proxy's. */
+  readonly from: string;
+  readonly cookie: Cookie;
+  readonly access: Access;
+  /** Adds to the audit log what sends no event of its own, such as a login. */
+  note(noted: { by: string; what: string; detail: string }): void;
   readonly method: string;
   readonly headers: Headers;
   /** A part of the path, decoded. */

@@ -6,11 +6,13 @@ import { Failure } from "../failure.ts";
 import { findSite, type Login, type Logins, readLogins, targetOf, writeLogins } from "../logins.ts";
 import type { Shell } from "../shell.ts";
 import { table } from "../text.ts";
+import { printLink } from "./sessions.ts";
 
 interface Given {
   readonly tokenFile?: string;
   readonly fingerprint?: string;
   readonly name?: string;
+  readonly browser?: true;
 }
 
 interface Whoami {
@@ -30,8 +32,10 @@ export function loginCommands(program: Command, shell: Shell): void {
     .option("--token-file <file>", "the file that holds the token; - for the standard input")
     .option("--fingerprint <sha256:...>", "the fingerprint that its certificate must have; the server prints it when it starts")
     .option("--name <name>", "your own name for it (default: the name of the site)")
+    .option("--browser", "print a one-time link and a QR code that log a browser in")
     .action(
       shell.action(async (wanted: string | undefined, given: Given) => {
+        if (given.browser) return printLink(shell, shell.client).then(() => "ok" as const);
         const logins = readLogins(env);
         const [, known] = Object.entries(logins.sites).find(([name]) => name === wanted) ?? [];
         const url = checkUrl(known?.url ?? withScheme(wanted ?? targetOf(env, shell.globals).url));

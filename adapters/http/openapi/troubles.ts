@@ -36,6 +36,10 @@ export const troubles = {
   bmc: { 409: ["LO_UNSUPPORTED"], 502: ["LO_BMC_*"], 504: ["LO_BMC_TIMEOUT"] },
   /** It asks the storage for snapshots. */
   snapshots: { 409: ["LO_NOT_CONFIGURED"], 502: ["LO_SNAPSHOT"] },
+  /** It logs a browser in. */
+  login: { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], 507: ["LO_STORE_FULL"] },
+  /** It makes a one-time link. */
+  link: { 403: ["LO_HTTP_FORBIDDEN"], 404: ["LO_UNKNOWN_PERSON"], 507: ["LO_STORE_FULL"] },
   /** It opens a stream. */
   stream: { 400: ["LO_HTTP_LAST_EVENT_ID"], 503: ["LO_HTTP_STREAMS"] },
 } as const satisfies Record<string, Codes>;

@@ -12,6 +12,7 @@ import { machineRoutes } from "./machines.ts";
 import { netbootRoutes } from "./netboot.ts";
 import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
+import { sessionRoutes } from "./session.ts";
 import { snapshotRoutes } from "./snapshots.ts";
 import { tokenRoutes } from "./tokens.ts";
 import { shadowRoutes, trustRoutes } from "./trust.ts";
@@ -34,6 +35,7 @@ export const routes: readonly Route[] = [
   ...freezeRoutes,
   ...trustRoutes,
   ...tokenRoutes,
+  ...sessionRoutes,
   ...shadowRoutes,
   ...deadRoutes,
   ...healthRoutes,

@@ -4,7 +4,8 @@ import { answer, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
 import { moment } from "../schema/run.ts";
 
-const role = z.enum(["viewer", "operator", "admin"]);
+/** What a caller may do. */
+export const role = z.enum(["viewer", "operator", "admin"]);
 
 const tokenRow = component<TokenRow>()(
   "Token",

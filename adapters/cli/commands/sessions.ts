@@ -1,0 +1,50 @@
+import type { Command } from "commander";
+import type { Link } from "#adapters/http/routes/session.ts";
+import type { SessionRow } from "#adapters/http/sessions.ts";
+import { type Client, segment } from "../client.ts";
+import { Failure } from "../failure.ts";
+import type { Shell } from "../shell.ts";
+import { table } from "../text.ts";
+
+/** `login --browser`: prints a one-time link and its QR code. */
+export async function printLink(shell: Shell, client: Client): Promise<void> {
+  const { code, expires, name, role, url = client.url } = await client.post<Link>("/v1/links");
+  const link = `${url}/#login=${code}`;
+  const { renderUnicodeCompact } = await import("uqr");
+  shell.show({ link, name, role, expires }, () => [
+    ...renderUnicodeCompact(link, { border: 2 }).split("\n"),
+    link,
+    `It logs one browser in as ${name} (${role}). Open it within 10 minutes, and show it to nobody else.`,
+  ]);
+}
+
+/** `sessions`: lists the browsers that are logged in, or logs them out. */
+export function sessionsCommand(program: Command, shell: Shell): void {
+  const sessions = program.command("sessions").description("browsers that are logged in");
+  sessions
+    .command("list", { isDefault: true })
+    .description("list your browsers and unopened links; for an admin, everybody's")
+    .action(
+      shell.action(async () => {
+        const answer = await shell.client.get<{ sessions: SessionRow[] }>("/v1/sessions");
+        const rows = answer.sessions.map((one) => [one.id, one.name, one.role, one.since, one.expires, one.client || "an unopened link"]);
+        shell.show(answer, () =>
+          rows.length === 0 ? ["No browser is logged in"] : table(["ID", "NAME", "ROLE", "SINCE", "EXPIRES", "FROM"], rows),
+        );
+        return "ok";
+      }),
+    );
+  sessions
+    .command("revoke")
+    .description("log one browser out, or all of a person")
+    .argument("<which>", "the id of a session, or a name")
+    .action(
+      shell.action(async (which: string) => {
+        const answer = await shell.client.remove<{ sessions: SessionRow[] }>(`/v1/sessions/${segment(which)}`);
+        if (answer.sessions.length === 0)
+          throw new Failure("failed", `No session that you may end has the id or name ${which}`, { hint: "See: lightsout sessions" });
+        shell.show(answer, () => answer.sessions.map(({ id, is, name }) => `Ended the ${is} ${id} of ${name}`));
+        return "ok";
+      }),
+    );
+}

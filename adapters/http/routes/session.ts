@@ -1,0 +1,159 @@
+import { z } from "zod";
+import { forEachConcurrently, harmless } from "#events";
+import { local, unauthorized, type Who } from "../auth.ts";
+import { ProblemError } from "../problem.ts";
+import { type Ask, answer, type Route, route } from "../route.ts";
+import { component } from "../schema/component.ts";
+import { moment } from "../schema/run.ts";
+import type { Holder, Opened, SessionRow } from "../sessions.ts";
+import { role } from "./tokens.ts";
+
+const text = z.string().min(1).max(1000);
+const caller = z.strictObject({ name: z.string(), role });
+const credentials = z.union([z.strictObject({ code: text }), z.strictObject({ token: text })]);
+const link = caller.extend({
+  code: z.string().describe("logs one browser in, at `<url>/#login=<code>`"),
+  url: z.string().optional().describe("`http.url`, if it is configured"),
+  expires: moment,
+});
+const sessionRow = component<SessionRow>()(
+  "Session",
+  caller
+    .extend({ id: z.string(), is: z.enum(["session", "link"]), since: moment, expires: moment, client: z.string() })
+    .describe("a browser that is logged in, or a link that nobody has opened"),
+);
+const sessionList = z.strictObject({ sessions: z.array(sessionRow) });
+
+/** A one-time link, as the API returns it. */
+export type Link = z.output<typeof link>;
+
+/** How browsers log in and out. No token, not even an admin's, gets a link in another name: its holder could approve their own orders. */
+export const sessionRoutes: readonly Route[] = [
+  route({
+    id: "logIn",
+    tag: "access",
+    method: "POST",
+    path: "/v1/session",
+    needs: "nobody",
+    summary: "logs a browser in with the code of a link or with a token, and sets its cookie",
+    body: credentials,
+    answers: { 200: caller },
+    troubles: ["login"],
+    async handle(ask) {
+      const { secret, who } = await logIn(ask);
+      ask.note({ by: who.name, what: "login", detail: `session ${who.session}, with a ${"code" in ask.body ? "link" : "token"}` });
+      if (ask.who.session !== undefined) await ask.access.sessions.revoke(ask.who.session);
+      return Response.json({ name: who.name, role: who.role }, { headers: { "set-cookie": ask.cookie.header(secret) } });
+    },
+  }),
+  route({
+    id: "showSession",
+    tag: "access",
+    method: "GET",
+    path: "/v1/session",
+    needs: "viewer",
+    summary: "who is logged in",
+    answers: { 200: caller },
+    handle: async ({ who }) => answer({ name: who.name, role: who.role }),
+  }),
+  route({
+    id: "logOut",
+    tag: "access",
+    method: "DELETE",
+    path: "/v1/session",
+    needs: "nobody",
+    summary: "ends the session of this browser, if it has one",
+    answers: { 200: z.strictObject({}) },
+    async handle({ access: { sessions }, cookie, note }) {
+      // Read again: while the store is away, the logout must fail.
+      const who = cookie.secret === undefined ? undefined : await sessions.find(cookie.secret);
+      if (who?.session !== undefined) {
+        await sessions.revoke(who.session);
+        note({ by: who.name, what: "logout", detail: `session ${who.session}` });
+      }
+      return Response.json({}, { headers: { "set-cookie": cookie.header() } });
+    },
+  }),
+  route({
+    id: "createLink",
+    tag: "access",
+    method: "POST",
+    path: "/v1/links",
+    needs: "viewer",
+    summary: "makes a one-time link that logs a browser in as the caller's token",
+    answers: { 200: link },
+    troubles: ["link"],
+    async handle(ask) {
+      const { who } = ask;
+      if (who.session === undefined && who.uid === undefined) return answerLink(ask, holderOf(who), who.name);
+      // With a link, a stolen session could outlive its revocation.
+      throw new ProblemError(403, "LO_HTTP_FORBIDDEN", `${who.uid === undefined ? "A browser's session" : who.name} may not make links`, {
+        hint: "Run `lightsout login --browser` with a token, or as root or the user that runs Lightsout",
+      });
+    },
+  }),
+  route({
+    id: "createPersonLink",
+    tag: "access",
+    method: "POST",
+    path: "/v1/people/:name/links",
+    needs: "nobody",
+    summary: "makes a one-time link for a person, if the caller proves that it can read Lightsout's own files",
+    body: z.strictObject({ proof: text.describe("`lightsout login --browser --as` makes it") }),
+    answers: { 200: link },
+    troubles: ["link"],
+    async handle(ask) {
+      const name = ask.param("name");
+      if (ask.access.isFromHost(name, ask.body.proof)) return answerLink(ask, { kind: "person", name }, local.name);
+      throw new ProblemError(403, "LO_HTTP_FORBIDDEN", "Only root and the user that runs Lightsout may make a link in a person's name", {
+        hint: "On its host, run: lightsout login --browser --as <person>",
+      });
+    },
+  }),
+  route({
+    id: "listSessions",
+    tag: "access",
+    method: "GET",
+    path: "/v1/sessions",
+    needs: "viewer",
+    summary: "the caller's sessions and unopened links; for an admin, everybody's",
+    answers: { 200: sessionList },
+    handle: async (ask) => answer({ sessions: await visible(ask) }),
+  }),
+  route({
+    id: "revokeSessions",
+    tag: "access",
+    method: "DELETE",
+    path: "/v1/sessions/:which",
+    needs: "viewer",
+    summary: "ends one of those by its id, or all of a name, and returns what has ended",
+    answers: { 200: sessionList },
+    async handle(ask) {
+      const ended = (await visible(ask)).filter(({ id, name }) => [id, name].includes(ask.param("which")));
+      await forEachConcurrently(ended, 10, async ({ id, is, name }) => {
+        await ask.access.sessions.revoke(id);
+        ask.note({ by: ask.who.name, what: "session-revoked", detail: `${is} ${id} of ${name}` });
+      });
+      return answer({ sessions: ended });
+    },
+  }),
+];
+
+const holderOf = (who: Who): Holder => ({ kind: who === local ? "local" : "token", name: who.name });
+
+const visible = async ({ access, who }: Ask) =>
+  (await access.sessions.list()).filter(({ name }) => who.role === "admin" || name === who.name);
+
+async function logIn({ access, body, from, headers }: Ask<unknown, z.output<typeof credentials>>): Promise<Opened> {
+  const client = harmless(`${from} ${headers.get("user-agent") ?? ""}`.trim().slice(0, 200));
+  if ("token" in body) return access.sessions.open(holderOf(await access.whoHasToken(body.token)), client);
+  const opened = await access.sessions.redeem(body.code, client);
+  if (opened) return opened;
+  throw unauthorized("This link has been used, or is too old", "", { hint: "Make a new one: lightsout login --browser" });
+}
+
+async function answerLink({ access: { sessions, url }, note }: Ask, holder: Holder, by: string): Promise<Response> {
+  const made = await sessions.link(holder);
+  note({ by, what: "link-made", detail: `for ${holder.name}` });
+  return answer({ name: holder.name, ...made, url });
+}

@@ -1,0 +1,147 @@
+import { randomBytes } from "node:crypto";
+import { type Clock, canonical, createRecords, type EventStore, forEachConcurrently, LightsoutError } from "#events";
+import type { Role } from "../operator/port.ts";
+import { local, type Token, type Who } from "./auth.ts";
+import { within } from "./deadline.ts";
+import { tokenDigest } from "./token.ts";
+
+/** Whom a link or a session is for: a token, somebody in `people`, or the user of this host while there are no tokens. */
+export interface Holder {
+  readonly kind: "token" | "person" | "local";
+  readonly name: string;
+}
+
+/** A browser that is logged in, or a link that nobody has opened. Times are ISO 8601. */
+export interface SessionRow {
+  readonly id: string;
+  readonly is: "session" | "link";
+  readonly name: string;
+  readonly role: Role;
+  readonly since: string;
+  readonly expires: string;
+  /** The address and the `User-Agent` at the login. Empty for a link. */
+  readonly client: string;
+}
+
+/** A new session. Only its cookie holds the secret. */
+export interface Opened {
+  readonly secret: string;
+  readonly who: Who;
+}
+
+/** The logins of browsers, which all workers share. */
+export interface Sessions {
+  /** Makes a code that logs one browser in, within ten minutes. The caller must know that only the holder gets it. */
+  link(holder: Holder): Promise<{ readonly code: string; readonly role: Role; readonly expires: string }>;
+  /** Exchanges a code for a session; `undefined` if it is unknown, used or too old. */
+  redeem(code: string, client: string): Promise<Opened | undefined>;
+  open(holder: Holder, client: string): Promise<Opened>;
+  /** Whose session this is, with the role that is configured now. Throws `LO_STORE_AWAY` if the store does not say. */
+  find(secret: string): Promise<Who | undefined>;
+  /** Oldest first. */
+  list(): Promise<SessionRow[]>;
+  revoke(id: string): Promise<void>;
+  /** Deletes what is no longer valid, so that it stays invalid if a name returns to the configuration. */
+  sweep(): Promise<void>;
+}
+
+/** The store, and who may log in. */
+export interface SessionOptions {
+  readonly store: Pick<EventStore, "kv" | "signer">;
+  readonly clock: Clock;
+  readonly tokens: readonly Token[];
+  readonly people: Readonly<Record<string, { readonly role: Role }>>;
+}
+
+/** What the store keeps, under the beginning of `digest`. */
+type Kept = Pick<SessionRow, "is" | "name" | "since" | "expires" | "client"> & {
+  readonly digest: string;
+  /** Changes when the holder's token is replaced. */
+  readonly credential: string;
+  readonly signature?: string;
+};
+
+/** How long each is valid. */
+export const lifetimeMs = { link: 10 * 60_000, session: 90 * 86_400_000 } as const;
+/** A holder's oldest sessions and links end beyond this number, so that nobody can fill the store. */
+const mostEach = 100;
+const patienceMs = 5000;
+
+const idOf = (digest: string) => digest.slice(0, 16);
+
+/** Creates the sessions of one configuration. The store gets no secret and no role. */
+export function createSessions({ clock, people, store: { kv, signer }, tokens }: SessionOptions): Sessions {
+  const records = createRecords<Kept>(kv, "sessions");
+  const holders = [
+    ...tokens.map(({ sha256, ...who }) => ({ kind: "token", credential: tokenDigest(`${who.name} ${sha256}`), who })),
+    ...Object.entries(people).map(([name, { role }]) => ({ kind: "person", credential: `person ${name}`, who: { name, role } })),
+    ...(tokens.length === 0 ? [{ kind: "local", credential: "local", who: local }] : []),
+  ];
+  const byCredential = new Map<string, Who>(holders.map(({ credential, who }) => [credential, who]));
+  const revoke = async (id: string) => void (await records.change(id, () => null));
+
+  function configured({ kind, name }: Holder) {
+    const found = holders.find((one) => one.kind === kind && one.who.name === name);
+    if (found) return found;
+    throw new LightsoutError("LO_UNKNOWN_PERSON", `Nobody in people is called ${name}`, { hint: "Add the person to lightsout.yaml" });
+  }
+
+  function whoHas({ signature, ...kept }: Kept): (Who & { readonly expires: number }) | undefined {
+    const who = byCredential.get(kept.credential);
+    // Other programs may be able to write into the store.
+    if (!who || (signer && !signer.verify(canonical(kept), signature))) return undefined;
+    const expires = Math.min(Date.parse(kept.expires), who.expires ?? Number.POSITIVE_INFINITY);
+    return clock.now() < expires ? { ...who, expires, session: idOf(kept.digest) } : undefined;
+  }
+
+  const all = async () => (await records.all()).sort((one, other) => one.revision - other.revision);
+  const remove = (ended: readonly { key: string }[]) => forEachConcurrently(ended, 10, ({ key }) => revoke(key));
+
+  async function create(is: Kept["is"], credential: string, who: Who, client: string) {
+    const now = clock.now();
+    const own = (await all()).filter(({ value }) => value?.credential === credential && value.is === is);
+    await remove(own.filter(({ value }, index) => index <= own.length - mostEach || Date.parse(value.expires) <= now));
+    const secret = randomBytes(24).toString("base64url");
+    const [since, expires] = [new Date(now).toISOString(), new Date(now + lifetimeMs[is]).toISOString()];
+    const kept = { is, name: who.name, credential, digest: tokenDigest(secret), since, expires, client };
+    await records.change(idOf(kept.digest), () => ({ ...kept, ...(signer && { signature: signer.sign(canonical(kept)) }) }));
+    return { secret, expires, who: { ...who, session: idOf(kept.digest) } };
+  }
+
+  async function read(is: Kept["is"], secret: string) {
+    const digest = tokenDigest(secret);
+    const found = await within(clock, patienceMs, records.get(idOf(digest)), () => undefined).catch((cause: unknown) => {
+      const hint = "Nobody is logged out. Try again when the store is back";
+      throw new LightsoutError("LO_STORE_AWAY", "The login cannot be checked, because the store does not answer", { hint, cause });
+    });
+    const who = found?.value?.digest === digest && found.value.is === is ? whoHas(found.value) : undefined;
+    return found && who && { ...found, who };
+  }
+
+  return {
+    async link(holder) {
+      const { credential, who } = configured(holder);
+      const { expires, secret } = await create("link", credential, who, "");
+      return { code: secret, role: who.role, expires };
+    },
+    async redeem(code, client) {
+      const link = await read("link", code);
+      if (!link || !(await kv.delete("sessions", idOf(link.value.digest), link.revision))) return undefined;
+      return create("session", link.value.credential, link.who, client);
+    },
+    async open(holder, client) {
+      const { credential, who } = configured(holder);
+      return create("session", credential, who, client);
+    },
+    find: async (secret) => (await read("session", secret))?.who,
+    list: async () =>
+      (await all()).flatMap(({ key: id, value }) => {
+        const who = value && whoHas(value);
+        if (!who) return [];
+        const { client, is, name, since } = value;
+        return { id, is, name, role: who.role, since, expires: new Date(who.expires).toISOString(), client };
+      }),
+    revoke,
+    sweep: async () => remove((await all()).filter(({ value }) => !value || !whoHas(value))),
+  };
+}
