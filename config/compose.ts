@@ -11,6 +11,7 @@ import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
+import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { checkAttestation } from "./attested.ts";
@@ -18,6 +19,7 @@ import { openCluster } from "./cluster.ts";
 import { createDeclared } from "./declared.ts";
 import { writableByOthers } from "./file-access.ts";
 import { limited, loadFunctions } from "./functions.ts";
+import { isFromHost } from "./host-proof.ts";
 import { ingressName, openNatsIngress } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { openNetboot } from "./netboot.ts";
@@ -58,6 +60,7 @@ export interface Lightsout {
 export interface SharedResources {
   readonly store: EventStore;
   readonly listeners: Listeners;
+  readonly tally: Tally;
   /** Why the newest configuration cannot be used. `undefined` if it is in use. */
   refused(): RefusedConfig | undefined;
 }
@@ -100,9 +103,10 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store) }));
     const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
     const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log });
+    const tally = options.shared?.tally ?? createTally();
     const drills = options.drills ?? false;
     const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
-      ...{ store, clock, log, inventory, functions, drills, prepare: earlyLogin(powers) },
+      ...{ store, clock, log: tally.over(log), inventory, functions, drills, prepare: earlyLogin(powers) },
       world: {
         configs,
         power: powers,
@@ -122,7 +126,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const refused = options.shared?.refused ?? (() => undefined);
     const tokenUses = opened(createTokenUses(store, systemClock, log));
     const operator = createOperatorApi({
-      ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills },
+      ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
       ...createDeclared({ config, ports, arms, refused }),
       stopFile: stopped,
       clusterHealth: cluster.health,
@@ -133,7 +137,8 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     });
     const { tokens, url } = config.http;
     const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
-    const app = createApp(operator, { tokens, url, sessions, log, onUse: tokenUses.note, now: () => clock.now() });
+    const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
+    const app = createApp(operator, { ...access, log, onUse: tokenUses.note, now: () => clock.now() });
     const listen = options.listen ?? config.http.listen;
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
@@ -160,6 +165,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       const { serveAutoscaler } = await import("./autoscaler.ts");
       await serveAutoscaler(config.autoscaler, { runtime: worker.runtime, ports, operator, listeners, started });
     }
+    await sessions.sweep().catch((error) => log.note("warn", `sessions that have ended stay in the store: ${String(error)}`));
     const close = () => closeAll(stops, log);
     return {
       worker,

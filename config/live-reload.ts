@@ -11,6 +11,7 @@ import {
   systemClock,
   tookAway,
 } from "#events";
+import { createTally } from "#functions/operator/tally.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { type ComposeOptions, compose, type Lightsout, type SharedResources } from "./compose.ts";
 import type { InventoryFile } from "./inventory-file.ts";
@@ -66,7 +67,7 @@ export async function startServing(
     );
   }
   let refused: RefusedConfig | undefined;
-  const shared: SharedResources = { store, listeners: createListeners(), refused: () => refused };
+  const shared: SharedResources = { store, listeners: createListeners(), tally: createTally(), refused: () => refused };
   const open = (config: Config) => compose(config, { ...options, shared });
   const keep = ({ written }: InventoryFile) =>
     keepInventory(store, written).catch((error) =>

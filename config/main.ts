@@ -55,6 +55,10 @@ const cli = createCli({
     const { doctor } = await import("./doctor/doctor.ts");
     return doctor({ ...asked, env: process.env, listen: process.env.LIGHTSOUT_LISTEN });
   },
+  async personLink(asked) {
+    const { personLink } = await import("./person-link.ts");
+    return personLink(asked, process.env);
+  },
   async init(asked) {
     const { init } = await import("./init/init.ts");
     return init(asked, process.env);

@@ -163,9 +163,14 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       const problem = scale && scalerProblem(scale, rest.autoscaler);
       if (problem) report(["pools", name, "scale", ...problem.path], problem.message, problem.fix);
     }
-    for (const kind of unmeetable(rest.approvals, rest.http.tokens)) {
-      const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
-      report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);
+    const alone = unmeetable(rest.approvals, rest.http.tokens, rest.people);
+    for (const kind of alone) {
+      const fix = "Give a second person the role operator or admin in people or http.tokens, or write anybody";
+      report(["approvals", kind], "Nobody else could approve: fewer than two people may", fix);
+    }
+    if (alone.length === 0 && rest.http.tokens.length === 0 && Object.values(rest.approvals).includes("somebody-else")) {
+      const fix = "Add a token to http.tokens, so that everybody must log in";
+      report(["approvals"], "Without tokens, one person could order as local and approve under their own name", fix);
     }
     for (const { pool, index } of elsewhere ? [] : unknownPools(rest.coldStart, used)) {
       const near = nearest(pool, used, 1)[0];

@@ -27,6 +27,8 @@ export interface Bus {
   position(): Promise<number>;
   /** Reads a stored record. Returns the reason if the record is unusable. */
   read(record: LogRecord): StoredEvent | { readonly unusable: string };
+  /** The event as it was stored, even if its type is no longer known; `undefined` if this site has not written it. */
+  envelope(record: LogRecord): CloudEvent<unknown> | undefined;
 }
 
 export interface EventAbout {
@@ -49,10 +51,16 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
   const { log, signer } = store;
   const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
 
-  const read = (record: LogRecord): StoredEvent | { unusable: string } => {
+  const verified = (record: LogRecord): { event: CloudEvent<unknown> } | { unusable: string } => {
     const { lssignature, ...event } = (record.data ?? {}) as unknown as Signed;
     if (typeof event.type !== "string") return { unusable: "not an event envelope" };
     if (signer && !signer.verify(signedText(record.subject, event), lssignature)) return { unusable: describeUnsigned(event) };
+    return { event };
+  };
+  const read = (record: LogRecord): StoredEvent | { unusable: string } => {
+    const found = verified(record);
+    if ("unusable" in found) return found;
+    const { event } = found;
     const definition = known.get(event.type);
     if (!definition) return { unusable: `unknown event type "${event.type}"` };
     const data = upcast(definition, event);
@@ -63,6 +71,10 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
   return {
     known,
     read,
+    envelope(record) {
+      const found = verified(record);
+      return "event" in found ? found.event : undefined;
+    },
     async publish(definition, data, about) {
       const parsed = definition.schema.safeParse(data);
       if (!parsed.success) throw invalidEvent(definition.type, parsed.error.issues);

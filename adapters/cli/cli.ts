@@ -5,6 +5,7 @@ import { createClient } from "./client.ts";
 import { approveCommand, questionsCommand } from "./commands/approve.ts";
 import { attentionCommand } from "./commands/attention.ts";
 import { attestCommand } from "./commands/attest.ts";
+import { auditCommand } from "./commands/audit.ts";
 import { capacityCommand } from "./commands/capacity.ts";
 import { clusterCommands } from "./commands/cluster.ts";
 import { completionCommands } from "./commands/completion.ts";
@@ -86,6 +87,7 @@ const commands = [
   whyCommand,
   shadowCommand,
   deadCommand,
+  auditCommand,
   tokenCommand,
   sessionsCommand,
   nkeyCommand,

@@ -19,7 +19,12 @@ export const segment = (text: string): string => encodeURIComponent(text.toWellF
  * @param options.token the token, which is never printed
  * @param options.fingerprint the fingerprint of the server's key, if the server is trusted by that and not by a certificate authority
  */
-export function createClient(options: { url: string; token?: string | undefined; fingerprint?: string | undefined }): Client {
+export function createClient(options: {
+  url: string;
+  token?: string | undefined;
+  fingerprint?: string | undefined;
+  fetch?: typeof fetch;
+}): Client {
   const base = checkUrl(options.url);
   const auth = options.token === undefined ? {} : { authorization: `Bearer ${checkToken(options.token)}` };
 
@@ -27,7 +32,7 @@ export function createClient(options: { url: string; token?: string | undefined;
   let pinned: Promise<typeof fetch> | undefined;
   const fetchToUse = (): Promise<typeof fetch> | typeof fetch => {
     const { fingerprint } = options;
-    if (fingerprint === undefined) return fetch;
+    if (fingerprint === undefined) return options.fetch ?? fetch;
     pinned ??= import("#adapters/http/pinned.ts").then(({ createPinnedFetch }) => createPinnedFetch(fingerprint));
     return pinned;
   };

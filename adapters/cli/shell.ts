@@ -1,3 +1,4 @@
+import type { Link } from "#adapters/http/routes/session.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
@@ -14,6 +15,8 @@ export interface CliHooks {
   doctor(options: { readonly config: string; readonly machines: readonly string[] }): Promise<readonly Check[]>;
   /** Creates a first configuration from what BMCs report. */
   init(asked: InitAsked): Promise<InitMade>;
+  /** Gets a one-time link for a person from the Lightsout that runs on this host. */
+  personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
   /** Prints a line to the standard output, as `createPrinter` does. */
   out(line: string): void;
   /** Prints a line to the standard error, as `createPrinter` does. */

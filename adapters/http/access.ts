@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
 import { type Clock, createMemoryStore } from "#events";
-import { createAuthenticator, nobody, type Token, unauthorized, type Who } from "./auth.ts";
+import type { OperatorApi, Role } from "../operator/port.ts";
+import { createAuthenticator, demand, hasRole, nobody, type Token, unauthorized, type Who } from "./auth.ts";
 import { type Cookie, demandOwnPage } from "./browser.ts";
-import type { Role } from "../operator/port.ts";
 import { createSessions, type Sessions } from "./sessions.ts";
 
 /** Who may use the API. */
@@ -14,22 +14,27 @@ export interface AccessOptions {
   /** Where people open the dashboard, if a proxy or a name stands in front of the server. */
   readonly url?: string | undefined;
   /** Whether root or the user that runs Lightsout has made this proof for this person. Default: never. */
-  readonly isFromHost?: (person: string, proof: string) => boolean;
+  readonly isFromHost?: (person: string, proof: string) => Promise<boolean>;
 }
 
 /** Identifies callers. */
 export interface Access extends Required<Omit<AccessOptions, "tokens">> {
-  /** By the token, else by the cookie, else as a user of this host. Throws for an unknown caller, unless the route needs `nobody`. */
-  identify(request: Request, needs: Role | "nobody", cookie: Cookie, socket: Socket | undefined): Promise<Who>;
+  /** Identifies by the token, else by the cookie, else as a user of this host. Throws unless the caller may use the route. */
+  admit(request: Request, route: { path: string; needs: Role | "nobody" }, cookie: Cookie, socket: Socket | undefined): Promise<Who>;
   /** Throws unless this is a valid token. */
   whoHasToken(token: string): Promise<Who>;
 }
 
+/** The client's address. Behind a proxy this is the proxy's address, because anybody can forge the headers that name the client. */
+export const addressOf = (socket: Socket | undefined): string => socket?.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
+
 /** Creates the access of one configuration. */
-export function createAccess(options: AccessOptions, clock: Clock): Access {
-  const { isFromHost = () => false, tokens, url } = options;
+export function createAccess(options: AccessOptions, clock: Clock, operator: Pick<OperatorApi, "note">): Access {
+  const { isFromHost = async () => false, tokens, url } = options;
   const sessions = options.sessions ?? createSessions({ store: createMemoryStore({ clock }), clock, tokens, people: {} });
-  const whoIs = createAuthenticator(tokens, clock.now);
+  const refused = (by: string, detail: string, socket: Socket | undefined) =>
+    operator.note({ by, what: "refused", detail, from: addressOf(socket) });
+  const whoIs = createAuthenticator(tokens, clock.now, (name, socket) => refused(name, "the token has expired", socket));
 
   async function bySession(secret: string, socket: Socket | undefined): Promise<Who> {
     const who = await sessions.find(secret);
@@ -39,14 +44,18 @@ export function createAccess(options: AccessOptions, clock: Clock): Access {
 
   return {
     ...{ sessions, url, isFromHost },
-    async identify(request, needs, { secret }, socket) {
+    async admit(request, { needs, path }, { secret }, socket) {
       const authorization = request.headers.get("authorization");
       // A proxy's own login can make the browser send another scheme, such as Basic.
       const hasToken = /^bearer /i.test(authorization ?? "");
       const isBrowser = !hasToken && (secret !== undefined || (needs === "nobody" && request.headers.has("origin")));
       if (isBrowser && !["GET", "HEAD"].includes(request.method)) demandOwnPage(request, url);
-      const who = hasToken || secret === undefined ? whoIs(authorization, socket) : bySession(secret, socket);
-      return needs === "nobody" ? who.catch(() => nobody) : who;
+      const found = hasToken || secret === undefined ? whoIs(authorization, socket) : bySession(secret, socket);
+      if (needs === "nobody") return found.catch(() => nobody);
+      const who = await found;
+      if (!hasRole(who, needs)) refused(who.name, `${request.method} ${new URL(request.url).pathname} needs the role ${needs}`, socket);
+      demand(who, needs, `${request.method} ${path}`);
+      return who;
     },
     async whoHasToken(token) {
       if (tokens.length > 0) return whoIs(`Bearer ${token}`);

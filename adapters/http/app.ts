@@ -2,10 +2,10 @@ import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
 import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
-import { type AccessOptions, createAccess } from "./access.ts";
-import { demand, guardLoopback } from "./auth.ts";
-import { cookieOf, streamWhile } from "./browser.ts";
+import { type AccessOptions, addressOf, createAccess } from "./access.ts";
+import { guardLoopback } from "./auth.ts";
 import { fields, readJson } from "./body.ts";
+import { cookieOf, streamWhile } from "./browser.ts";
 import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
 import { ProblemError, problemResponse, statusOf } from "./problem.ts";
@@ -68,14 +68,13 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");
   });
   const limits = { body: options.bodyLimitBytes ?? 256 * 1024, ms: options.requestTimeoutMs ?? 30_000 };
-  const access = createAccess(options, clock);
+  const access = createAccess(options, clock, operator);
   for (const spec of routes) {
     app.on(spec.method, spec.path, async (c) => {
       // Authorisation comes first. The query and the body are read only after it.
-      const [cookie, from] = [cookieOf(c.req.raw, operator.site), peerOf(c)];
-      const note: Ask["note"] = ({ by, detail, what }) => log?.note("info", `${by}: ${what}: ${detail}`);
-      const who = await access.identify(c.req.raw, spec.needs, cookie, socketOf(c));
-      if (spec.needs !== "nobody") demand(who, spec.needs, `${spec.method} ${spec.path}`);
+      const [cookie, from] = [cookieOf(c.req.raw, operator.site), addressOf(socketOf(c))];
+      const note: Ask["note"] = (noted) => operator.note({ ...noted, from });
+      const who = await access.admit(c.req.raw, spec, cookie, socketOf(c));
       if (tokens.length > 0 && spec.needs !== "nobody" && who.session === undefined) options.onUse?.(who.name, from);
       const query = readQuery(spec, c.req.queries());
       const audit = (status: number) => {
@@ -123,11 +122,6 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
 
 /** The socket of a request, if it arrived over one. */
 const socketOf = (c: Context) => ((c.env ?? {}) as { readonly incoming?: IncomingMessage }).incoming?.socket;
-
-/** The client's address. Behind a proxy this is the proxy's address, because anybody can forge the headers that name the client. */
-function peerOf(c: Context): string {
-  return socketOf(c)?.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
-}
 
 function notAllowed(c: Context, path: string): Response {
   const methods = routes.filter((spec) => spec.path === path).map((spec) => spec.method);

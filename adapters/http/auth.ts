@@ -45,6 +45,7 @@ const how = "Send the header: Authorization: Bearer <token>";
 export function createAuthenticator(
   tokens: readonly Token[],
   now: () => number,
+  onExpired?: (token: string, socket: Socket | undefined) => void,
 ): (authorization: string | null, socket?: Socket | undefined) => Promise<Who> {
   const known = tokens.map(({ sha256, ...who }) => ({ who, digest: Buffer.from(sha256, "hex") }));
   const userOf = createUserLookup();
@@ -72,13 +73,17 @@ export function createAuthenticator(
     // Only the holder of the token gets this message.
     const ended = new Date(expires).toISOString();
     const hint = "Create a new one with `lightsout token`, and ask an admin to add its sha256 to http.tokens";
+    onExpired?.(name, socket);
     throw unauthorized(`The token ${name} expired at ${ended}`, invalid, { code: "LO_HTTP_EXPIRED", hint });
   };
 }
 
+/** Whether the caller's role is `needed` or higher. */
+export const hasRole = (who: Who, needed: Role): boolean => rank[who.role] >= rank[needed];
+
 /** Throws `LO_HTTP_FORBIDDEN` unless the caller's role is `needed` or higher. */
 export function demand(who: Who, needed: Role, what: string): void {
-  if (rank[who.role] >= rank[needed]) return;
+  if (hasRole(who, needed)) return;
   const token = `Use a token whose role in http.tokens is ${needed}${needed === "admin" ? "" : " or higher"}`;
   const user = "Do it as root or as the user that runs Lightsout, or create a token: lightsout token";
   const asker = (who.uid ?? who.session) === undefined ? `the token ${who.name}` : who.name;

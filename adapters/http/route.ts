@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import { type Clock, createPause, type EventDefinition } from "#events";
-import type { OperatorApi, Role } from "../operator/port.ts";
+import type { Note, OperatorApi, Role } from "../operator/port.ts";
 import type { Access } from "./access.ts";
 import type { Who } from "./auth.ts";
 import type { Cookie } from "./browser.ts";
@@ -16,7 +16,7 @@ export interface Ask<Query = unknown, Body = unknown> {
   readonly cookie: Cookie;
   readonly access: Access;
   /** Adds to the audit log what sends no event of its own, such as a login. */
-  note(noted: { by: string; what: string; detail: string }): void;
+  note(note: Note): void;
   readonly method: string;
   readonly headers: Headers;
   /** A part of the path, decoded. */
@@ -58,6 +58,8 @@ export interface RouteSpec {
   readonly answers: Readonly<Record<number, z.ZodType>>;
   /** The responses are streams of server-sent events, and `answers` describes each event's data. */
   readonly stream?: true;
+  /** The media type of the responses, if it is not JSON. */
+  readonly media?: string;
   /** Errors that this route can return, in addition to those that any request can get. */
   readonly troubles?: readonly Trouble[];
 }

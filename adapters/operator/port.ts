@@ -1,9 +1,13 @@
 import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, StoreHealth, Verdict } from "#events";
+import type { AuditFilter, AuditPage, Note } from "./audit.ts";
 import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
+import type { Figures, Summary } from "./figures.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
 
+export type * from "./audit.ts";
 export type * from "./capacity.ts";
+export type * from "./figures.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
 
@@ -67,6 +71,13 @@ export interface OperatorApi {
   readonly netboot: NetbootApi;
   /** Who may use the API, and when each token was last used. */
   tokens(): Promise<readonly TokenRow[]>;
+  /** Who did what, and what Lightsout did by itself. */
+  audit(filter: AuditFilter): Promise<AuditPage>;
+  /** Adds to the audit log. Neither waits nor throws. */
+  note(note: Note): void;
+  /** What monitors measure, from the fleet picture. It answers while the store is away, as `summary` does. */
+  figures(): Promise<Figures>;
+  summary(): Promise<Summary>;
   /** Kept etcd snapshots, newest first. */
   snapshots(): Promise<readonly Snapshot[]>;
   health(): Promise<Health>;

@@ -3,6 +3,7 @@ import {
   approvalDecided,
   type Entry,
   type EventDefinition,
+  explain,
   type Incoming,
   inventoryAccepted,
   LightsoutError,
@@ -27,9 +28,17 @@ export async function submitEvent(
   requireRole: (role: Role, what: string) => void,
 ): Promise<Accepted> {
   const what = Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
-  requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
-  await conditions.get(event.type)?.(operator, event.data, event.actor);
-  return operator.accept(event);
+  let hasRole = false;
+  try {
+    requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
+    hasRole = true;
+    await conditions.get(event.type)?.(operator, event.data, event.actor);
+    return await operator.accept(event);
+  } catch (error) {
+    if (!hasRole || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
+      operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });
+    throw error;
+  }
 }
 
 /** A check before an event is sent. It refuses the request at once, where the runtime would accept the event and then ignore it. */

@@ -128,10 +128,10 @@ export async function checkServer(
     return found.result === "ok" ? [] : [{ ...found, result: "warning" as const }];
   });
   const good = tokens.filter(({ expires = Number.POSITIVE_INFINITY }) => expires > now());
-  const alone = unmeetable(config.approvals, good).map((kind) =>
+  const alone = unmeetable(config.approvals, good, config.people).map((kind) =>
     failure(
       "access",
-      `approvals.${kind} requires the approval of a second person, but fewer than two valid tokens may approve`,
+      `approvals.${kind} requires the approval of a second person, but fewer than two people or valid tokens may approve`,
       "Renew or add a second token",
     ),
   );

@@ -89,8 +89,13 @@ export type Policies = { readonly [Key in Exclude<keyof typeof policies, "cni" |
 export const unknownPools = ({ pools }: Policies["coldStart"], known: ReadonlySet<string>) =>
   pools.flatMap((pool, index) => (known.has(pool) ? [] : [{ pool, index }]));
 
-/** The kinds of approval that need a second person although fewer than two of these tokens may approve. */
-export function unmeetable(approvals: Approvals, tokens: readonly { readonly role: Role }[]): readonly ApprovalKind[] {
-  const deciders = tokens.filter(({ role }) => role !== "viewer").length;
+/** The kinds of approval that need a second person although fewer than two may approve. A token and a person of one name count once. */
+export function unmeetable(
+  approvals: Approvals,
+  tokens: readonly { readonly name: string; readonly role: Role }[],
+  people: Readonly<Record<string, { readonly role: Role }>>,
+): readonly ApprovalKind[] {
+  const all = [...tokens, ...Object.entries(people).map(([name, { role }]) => ({ name, role }))];
+  const deciders = new Set(all.flatMap(({ name, role }) => (role === "viewer" ? [] : name))).size;
   return (["wipes", "fleet"] as const).filter((kind) => approvals[kind] === "somebody-else" && deciders < 2);
 }

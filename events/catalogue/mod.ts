@@ -1,4 +1,5 @@
 export { approvalDecided, approvalRequested } from "./approval.ts";
+export { auditNoted } from "./audit.ts";
 export { batteryBackRequested, batteryOffRequested } from "./battery.ts";
 export {
   bootstrapRequested,

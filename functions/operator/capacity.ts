@@ -1,5 +1,5 @@
 import type { CapacityRow, CapacityView, CauseRow, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
-import { LightsoutError, listed, type RuntimeContext } from "#events";
+import { type EventStore, LightsoutError, listed, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { mostOf } from "../rules/watts.ts";
 import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../scaling/fleet.ts";
@@ -13,7 +13,7 @@ const iso = (at: number) => new Date(at).toISOString();
 const timeOf = (at: number | undefined) => (at !== undefined && Number.isFinite(at) ? iso(at) : undefined);
 
 /** The sum of what is known; `undefined` if nothing is. */
-const sum = (values: readonly (number | undefined)[]) =>
+export const sum = (values: readonly (number | undefined)[]) =>
   values.reduce((total, value) => (value === undefined ? total : (total ?? 0) + value), undefined);
 
 const saving = (wattHours: number | undefined, price: number | undefined): Saving | undefined =>
@@ -58,19 +58,24 @@ export async function viewCapacity({ picture }: RuntimeContext, ports: Ports, on
       most: sum(on.map(({ machine, watts }) => mostOf(machine.watts, watts?.most))),
       unmeasured: on.filter(({ watts }) => watts?.now === undefined).length,
     },
-    saved: saving(
-      sum(members.flatMap((one) => [one.learned.savedWh, savingOf(one.learned, one.watts?.standby, offUntil(one, now))])),
-      price,
-    ),
-    ups: (await upsSeen(ports.supplies, await picture.read())).map(({ name, on, reading, why }) => ({
-      ...{ name, on, why },
-      ...{ charge: reading?.charge, runtimeMs: reading?.runtimeMs, watts: reading?.watts },
-    })),
+    saved: savedBy(members, now, price),
+    ups: await upsRows(ports, await picture.read()),
   };
 }
 
-/** The last reading of a sleeper may be from before its shutdown. */
-const drawOf = ({ power, state, watts }: Member) => (state === "asleep" && power?.state !== "on" ? watts?.standby : watts?.now);
+/** What all sleeps of these machines have saved. */
+export const savedBy = (members: readonly Member[], now: number, price: number | undefined): Saving | undefined =>
+  saving(sum(members.flatMap((one) => [one.learned.savedWh, savingOf(one.learned, one.watts?.standby, offUntil(one, now))])), price);
+
+/** Each UPS as it was last seen. */
+export const upsRows = async ({ supplies }: Ports, store: EventStore): Promise<CapacityView["ups"]> =>
+  (await upsSeen(supplies, store)).map(({ name, on, reading, why }) => ({
+    ...{ name, on, why },
+    ...{ charge: reading?.charge, runtimeMs: reading?.runtimeMs, watts: reading?.watts },
+  }));
+
+/** What a machine draws. The last reading of a sleeper may be from before its shutdown. */
+export const drawOf = ({ power, state, watts }: Member) => (state === "asleep" && power?.state !== "on" ? watts?.standby : watts?.now);
 
 /** A sleeper saves nothing from the moment in which it is on. */
 const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && power.since ? Date.parse(power.since) : now);

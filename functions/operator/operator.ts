@@ -20,12 +20,15 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import type { StormLimits } from "../guards/mod.ts";
+import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
 import { createDeadLetters } from "./dead-letters.ts";
+import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, listMachines, type MachineListOptions } from "./machines.ts";
 import { scorecard } from "./shadow.ts";
+import type { Tally } from "./tally.ts";
 import { explainMachine } from "./why.ts";
 
 /** What `createOperatorApi` needs: a worker with its store, the ports, and values that only the configuration knows. */
@@ -43,6 +46,7 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
   readonly pinOf: MachineListOptions["pinOf"];
   readonly drills: boolean;
+  readonly tally?: Tally;
 }
 
 /**
@@ -72,7 +76,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     site: runtime.site,
     version,
     events: [...runtime.bus.known.values()],
-    accept: (incoming) => worker.accept({ ...incoming, ingress }),
+    accept: (incoming) => worker.accept({ ingress, ...incoming }),
     runs: runs.newest,
     async run(id) {
       const summary = await find(id);
@@ -101,7 +105,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     why: (machine) => explainMachine(machine, { ...sources, drills, frozen, arms: options.arms }),
     plan: (incoming) => planned(incoming),
     attested: options.attested,
-    identify: identifyOver(runtime, ports),
+    identify: identifyOver(runtime, ports, ingress),
     ...createDeadLetters(runtime),
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
@@ -109,6 +113,9 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     whyPod: (pod) => explainPod(pod, ports),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
+    audit: (filter) => readAudit(runtime, filter),
+    note: createNotes(runtime, ingress),
+    ...createFigures({ ...options, ...sources }),
     configs,
     netboot: options.netboot,
     snapshots: options.snapshots,
@@ -161,9 +168,14 @@ const identifyOver =
   (
     { bus, site }: Pick<RuntimeContext, "bus" | "site">,
     { inventory, power }: Pick<Ports, "inventory" | "power">,
+    ingress: string,
   ): OperatorApi["identify"] =>
   async (name, seconds, by) => {
     const machine = inventory.machine(name).name;
     await power.of(machine).identify(seconds, AbortSignal.timeout(patienceMs));
-    await bus.publish(machineIdentified, { machine, seconds, by }, { id: randomUUID(), source: `lightsout/${site}/http`, actor: by });
+    await bus.publish(
+      machineIdentified,
+      { machine, seconds, by },
+      { id: randomUUID(), source: `lightsout/${site}/http`, actor: by, ingress },
+    );
   };

@@ -399,10 +399,14 @@ machines:
       const tokens = roles.map((role, index) => `{name: t${index}, role: ${role}, sha256: ${`${index}a`.repeat(32)}}`);
       return `http: {tokens: [${tokens.join(", ")}]}\napprovals: {wipes: somebody-else}`;
     };
-    const refused = expect.stringMatching(/^2:\d+ approvals.wipes: Nobody else could approve: fewer than two tokens may → Give a second/);
+    const refused = expect.stringMatching(/^2:\d+ approvals.wipes: Nobody else could approve: fewer than two people may → Give a second/);
     expect(problems(site())).toEqual([refused]);
     expect(problems(site("admin", "viewer"))).toEqual([refused]);
     expect(problems(site("admin", "operator"))).toEqual([]);
+    expect(problems(`${site("admin")}\npeople: {t0: {role: admin}}`)).toEqual([refused]);
+    const two = "\npeople: {sam: {role: admin}, kim: {role: operator}}";
+    expect(problems(site("viewer") + two)).toEqual([]);
+    expect(problems(site() + two).join()).toContain("one person could order as local");
     expect(problems("approvals: {fleet: nobody}").join()).toContain("is not anybody or somebody-else");
   });
 

@@ -7,6 +7,7 @@ import { doctor } from "#config/doctor/doctor.ts";
 import { init } from "#config/init/init.ts";
 import { startLab } from "#config/lab.ts";
 import { parseConfig } from "#config/load.ts";
+import { personLink } from "#config/person-link.ts";
 import { jsonSchema } from "#config/schema/json.ts";
 import { words } from "./transcript.ts";
 
@@ -130,6 +131,7 @@ describe("every lightsout command in the pages is understood by a running Lights
         terminal: undefined,
         serve: async () => undefined,
         demo: async () => 0,
+        personLink: (asked) => personLink({ ...asked, config: join(folder, "lightsout.yaml") }, env),
         schema: async () => jsonSchema(),
         doctor: () => doctor({ config: join(folder, "lightsout.yaml"), env, osAddress: lab.rack.osAddress }),
         // The addresses in the pages do not exist, so a BMC of the lab replaces them.

@@ -6,13 +6,15 @@ import { Failure } from "../failure.ts";
 import { findSite, type Login, type Logins, readLogins, targetOf, writeLogins } from "../logins.ts";
 import type { Shell } from "../shell.ts";
 import { table } from "../text.ts";
-import { printLink } from "./sessions.ts";
+import { ownLink, printLink } from "./sessions.ts";
 
 interface Given {
   readonly tokenFile?: string;
   readonly fingerprint?: string;
   readonly name?: string;
   readonly browser?: true;
+  readonly as?: string;
+  readonly config: string;
 }
 
 interface Whoami {
@@ -33,15 +35,19 @@ export function loginCommands(program: Command, shell: Shell): void {
     .option("--fingerprint <sha256:...>", "the fingerprint that its certificate must have; the server prints it when it starts")
     .option("--name <name>", "your own name for it (default: the name of the site)")
     .option("--browser", "print a one-time link and a QR code that log a browser in")
+    .option("--as <person>", "with --browser: for somebody in people; only for root and Lightsout's user, on its host")
+    .option("--config <file>", "with --as: the configuration", "lightsout.yaml")
     .action(
       shell.action(async (wanted: string | undefined, given: Given) => {
-        if (given.browser) return printLink(shell, shell.client).then(() => "ok" as const);
+        if (given.as !== undefined) return logInPerson(shell, given.as, given, wanted);
+        if (given.browser && (wanted ?? given.tokenFile) === undefined) return printLink(shell, await ownLink(shell.client));
         const logins = readLogins(env);
         const [, known] = Object.entries(logins.sites).find(([name]) => name === wanted) ?? [];
         const url = checkUrl(known?.url ?? withScheme(wanted ?? targetOf(env, shell.globals).url));
         const before = Object.values(logins.sites).find((login) => login.url === url);
         const fingerprint = await trustedKey(shell, url, given.fingerprint, before?.fingerprint);
         const { token, who } = await authenticate(shell, { url, fingerprint }, given.tokenFile);
+        if (given.browser) return printLink(shell, await ownLink(createClient({ url, token, fingerprint })));
         const name = given.name ?? who.site;
         await writeLogins(env, withLogin(logins, name, { url, ...(fingerprint && { fingerprint }), ...(token && { token }) }));
         const until = who.expires === undefined ? "" : `, until ${who.expires}`;
@@ -91,6 +97,15 @@ export function loginCommands(program: Command, shell: Shell): void {
         return "ok";
       }),
     );
+}
+
+async function logInPerson(shell: Shell, person: string, { browser, config }: Given, url: string | undefined): Promise<"ok"> {
+  const { globals, hooks } = shell;
+  if (browser && hooks.personLink && (url ?? globals.url ?? globals.site) === undefined)
+    return printLink(shell, await hooks.personLink({ config, person }));
+  throw new Failure("usage", "--as needs --browser, and works only on the host of Lightsout", {
+    hint: `There, run: lightsout login --browser --as ${person}`,
+  });
 }
 
 /** Adds a login and makes it the current one. It replaces an earlier login to the same URL, even under another name. */

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { isLoopback } from "#adapters/http/loopback.ts";
 import type { Link } from "#adapters/http/routes/session.ts";
 import type { SessionRow } from "#adapters/http/sessions.ts";
 import { type Client, segment } from "../client.ts";
@@ -6,16 +7,28 @@ import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 import { table } from "../text.ts";
 
-/** `login --browser`: prints a one-time link and its QR code. */
-export async function printLink(shell: Shell, client: Client): Promise<void> {
-  const { code, expires, name, role, url = client.url } = await client.post<Link>("/v1/links");
+/** Gets a one-time link in the name of the client's token. */
+export async function ownLink(client: Client): Promise<Link> {
+  try {
+    return { url: client.url, ...(await client.post<Link>("/v1/links")) };
+  } catch (error) {
+    if (!(error instanceof Failure) || error.exit === "failed") throw error;
+    const hint = `${error.hint}. Without a token, on the host of Lightsout: lightsout login --browser --as <person>`;
+    throw new Failure(error.exit, error.message, { code: error.code, hint });
+  }
+}
+
+/** Prints a one-time link and its QR code. */
+export async function printLink(shell: Shell, { code, expires, name, role, url }: Link): Promise<"ok"> {
   const link = `${url}/#login=${code}`;
   const { renderUnicodeCompact } = await import("uqr");
   shell.show({ link, name, role, expires }, () => [
     ...renderUnicodeCompact(link, { border: 2 }).split("\n"),
     link,
     `It logs one browser in as ${name} (${role}). Open it within 10 minutes, and show it to nobody else.`,
+    ...(isLoopback(new URL(link).hostname) ? ["Only this computer can open it. For a phone, see http.listen and http.url."] : []),
   ]);
+  return "ok";
 }
 
 /** `sessions`: lists the browsers that are logged in, or logs them out. */

@@ -7,7 +7,8 @@ const description = `What operators and their programs can read from Lightsout a
 
 JSON in, JSON out. \`x-role\` is the lowest role that an operation needs: \`viewer\` reads; \`operator\` also runs, holds and approves;
 \`admin\` also changes trust and sees who has a token; each includes the one before, and \`nobody\` needs no token. Where no tokens are
-configured only loopback is served, and there only root and the user that runs Lightsout may change anything.
+configured only loopback is served, and there only root and the user that runs Lightsout may change anything. A browser sends
+the cookie of \`POST /v1/session\` instead of a token.
 
 Every error is \`application/problem+json\` (RFC 9457) with \`status\`, a stable \`code\`, \`detail\` and, where there is one, \`hint\`: the
 next thing to do. A path that is not here is answered with 404 \`LO_HTTP_PATH\`, a method that a path does not have with 405

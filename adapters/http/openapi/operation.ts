@@ -24,7 +24,9 @@ export function operationOf(spec: RouteSpec, events: readonly EventDefinition[],
   const several = Object.keys(answers).length > 1;
   const good = Object.entries(answers).map(([status, schema]) => {
     const shape = schemas.output(schema, `${name}Answer${several ? status : ""}`);
-    const content = stream ? { "text/event-stream": { schema: eventOf(shape) } } : { "application/json": { schema: shape } };
+    const content = stream
+      ? { "text/event-stream": { schema: eventOf(shape) } }
+      : { [spec.media ?? "application/json"]: { schema: shape } };
     return [status, { description: meaning(status), content }] as const;
   });
   const bad = Object.entries(codesOf([always, ...needed(spec), ...(spec.troubles ?? []).map((trouble) => troubles[trouble])]))

@@ -9,6 +9,7 @@ import { healthRoutes, openapiRoutes } from "./health.ts";
 import { holdRoutes } from "./holds.ts";
 import { identifyRoutes } from "./identify.ts";
 import { machineRoutes } from "./machines.ts";
+import { monitoringRoutes } from "./monitoring.ts";
 import { netbootRoutes } from "./netboot.ts";
 import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
@@ -39,5 +40,6 @@ export const routes: readonly Route[] = [
   ...shadowRoutes,
   ...deadRoutes,
   ...healthRoutes,
+  ...monitoringRoutes,
   ...openapiRoutes,
 ];

@@ -25,9 +25,11 @@ export const netbootRoutes: readonly Route[] = [
     body: z.strictObject({ reason: z.string().optional() }),
     answers: { 200: z.strictObject({ arm: armRow.nullable() }) },
     troubles: ["machine"],
-    async handle({ body, operator, param, who }) {
+    async handle({ body, note, operator, param, who }) {
       const { reason = "no reason given" } = body;
-      return answer({ arm: (await operator.netboot.disarm(param("name"), `${who.name}: ${reason}`)) ?? null });
+      const arm = await operator.netboot.disarm(param("name"), `${who.name}: ${reason}`);
+      if (arm) note({ by: who.name, what: "disarm", machine: arm.machine, detail: reason });
+      return answer({ arm: arm ?? null });
     },
   }),
   route({

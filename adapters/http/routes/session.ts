@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { forEachConcurrently, harmless } from "#events";
-import { local, unauthorized, type Who } from "../auth.ts";
+import { local, nobody, unauthorized, type Who } from "../auth.ts";
 import { ProblemError } from "../problem.ts";
 import { type Ask, answer, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
@@ -87,6 +87,7 @@ export const sessionRoutes: readonly Route[] = [
       const { who } = ask;
       if (who.session === undefined && who.uid === undefined) return answerLink(ask, holderOf(who), who.name);
       // With a link, a stolen session could outlive its revocation.
+      ask.note({ by: who.name, what: "refused", detail: "a link without a token" });
       throw new ProblemError(403, "LO_HTTP_FORBIDDEN", `${who.uid === undefined ? "A browser's session" : who.name} may not make links`, {
         hint: "Run `lightsout login --browser` with a token, or as root or the user that runs Lightsout",
       });
@@ -98,15 +99,16 @@ export const sessionRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/people/:name/links",
     needs: "nobody",
-    summary: "makes a one-time link for a person, if the caller proves that it can read Lightsout's own files",
+    summary: "makes a one-time link for a person, if the caller proves by a file that it is root or Lightsout's user",
     body: z.strictObject({ proof: text.describe("`lightsout login --browser --as` makes it") }),
     answers: { 200: link },
     troubles: ["link"],
     async handle(ask) {
       const name = ask.param("name");
-      if (ask.access.isFromHost(name, ask.body.proof)) return answerLink(ask, { kind: "person", name }, local.name);
+      if (await ask.access.isFromHost(name, ask.body.proof)) return answerLink(ask, { kind: "person", name }, local.name);
+      if (ask.who !== nobody) ask.note({ by: ask.who.name, what: "refused", detail: `a link for ${name}` });
       throw new ProblemError(403, "LO_HTTP_FORBIDDEN", "Only root and the user that runs Lightsout may make a link in a person's name", {
-        hint: "On its host, run: lightsout login --browser --as <person>",
+        hint: "On its host, and with the service's STATE_DIRECTORY, run: lightsout login --browser --as <person>",
       });
     },
   }),

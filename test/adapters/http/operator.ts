@@ -113,6 +113,10 @@ export function createFakeOperator(): FakeOperator {
       known(machine);
       return state.held ?? { own: [], others: ["held by me (pool gpu): disks"] };
     },
+    audit: async () => ({ entries: [] }),
+    note: () => undefined,
+    figures: async () => ({ upToDate: true }),
+    summary: async () => ({ site: "lab", status: "All well", ok: true, machines: 1 }),
     tokens: async () => [{ name: "me", role: "admin", lastUse: { at: "2026-01-01T00:00:00Z", from: "10.0.0.7" } }],
     async run(id) {
       const alike = [...runs.keys()].filter((run) => run.startsWith(id));

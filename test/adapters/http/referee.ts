@@ -105,7 +105,7 @@ export function createReferee(document: object): Referee {
       const schema = documented.content[type]?.schema;
       if (!schema) return `${where} is ${type}, which is not documented`;
       if (method === "HEAD" || type === "text/event-stream") return undefined;
-      const wrong = wrongWith(schema, JSON.parse(text));
+      const wrong = wrongWith(schema, type.startsWith("text/plain") ? text : JSON.parse(text));
       return wrong === undefined ? undefined : `${where}: ${wrong}`;
     },
   };

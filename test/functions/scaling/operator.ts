@@ -1,4 +1,5 @@
 import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
+import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { guardsOf } from "../rig.ts";
 import type { Site } from "./site.ts";
 
@@ -6,6 +7,8 @@ import type { Site } from "./site.ts";
 export function operatorOf({ ports, worker }: Site) {
   const options: Partial<OperatorOptions> = {
     ...{ worker, ports, ingress: "test", version: "0", drills: false, stopFile: () => undefined, pinOf: async () => undefined },
+    clusterHealth: () => ({ ok: true, detail: "" }),
+    configs: createFakeOperator().configs,
     guardsOver: (look) => guardsOf(look.runtime, { ports: { ...ports, ...look.ports } }),
   };
   return createOperatorApi(options as OperatorOptions);

@@ -1,0 +1,113 @@
+import { Counter, Gauge, Registry } from "prom-client";
+import { createPause } from "#events";
+import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
+import type { OperatorApi, UpsRow } from "../operator/port.ts";
+
+type Value = number | boolean | undefined;
+type Labels = Readonly<Record<string, string>>;
+type Sample = readonly [value: Value, labels?: Labels];
+/** A name that ends in `_total` is a counter. */
+type Metric = readonly [name: string, help: string, samples: readonly Sample[]];
+
+const seconds = (ms: number | undefined) => ms && ms / 1000;
+const joulesPerKWh = 3_600_000;
+
+function* ofWorker({ clusterUp, counts, fleet, upToDate }: Figures, about: Labels): Generator<Metric> {
+  const { system, user } = process.cpuUsage();
+  const counted = (rows: readonly { count: number }[] = []) => rows.map(({ count, ...labels }): Sample => [count, labels]);
+  yield ["lightsout_build_info", "The version and the site of this worker.", [[1, about]]];
+  yield ["lightsout_store_up", "Whether this worker can use the store.", [[fleet !== undefined]]];
+  yield ["lightsout_cluster_up", "Whether the Kubernetes API answers this worker.", [[clusterUp]]];
+  yield ["lightsout_config_up_to_date", "Whether this worker uses the newest lightsout.yaml.", [[upToDate]]];
+  yield ["lightsout_runs_finished_total", "Runs that this worker has finished.", counted(counts?.runs)];
+  yield ["lightsout_acts_total", "Acts whose intent this worker has written.", counted(counts?.acts)];
+  yield ["process_cpu_seconds_total", "Processor time of this process.", [[(user + system) / 1e6]]];
+  yield ["process_resident_memory_bytes", "Memory of this process.", [[process.memoryUsage.rss()]]];
+  yield ["process_start_time_seconds", "When this process started.", [[seconds(performance.timeOrigin)]]];
+}
+
+/** One sample for each value of a label, also where the count is 0. */
+function countBy<Label extends string>(
+  items: readonly Record<Label, string>[],
+  label: Label,
+  values: readonly string[],
+  more: Labels = {},
+) {
+  const groups = Map.groupBy(items, (item): string => item[label]);
+  return values.map((value): Sample => [groups.get(value)?.length ?? 0, { ...more, [label]: value }]);
+}
+
+function* ofSite({ attention, frozen, holds, machines, readAt, runs }: FleetFigures): Generator<Metric> {
+  const isBlind = machines.some(({ state }) => state === "unknown");
+  const states = machineStates.filter((state) => !isBlind || (state !== "ready" && state !== "not-ready"));
+  const pools = [...Map.groupBy(machines, ({ pool }) => pool)].flatMap(([pool, all]) => countBy(all, "state", states, { pool }));
+  const causes = attention.map(({ id }) => ({ cause: id.split("/")[0] ?? id }));
+  yield ["lightsout_machines", "Machines in each state.", pools];
+  yield ["lightsout_runs", "Runs that have not finished.", countBy(runs, "status", ["queued", "running", "waiting", "asking", "parked"])];
+  yield ["lightsout_attention", "What needs a person, by severity.", countBy(attention, "severity", ["urgent", "normal", "news"])];
+  const present = [...new Set(causes.map(({ cause }) => cause))];
+  yield ["lightsout_attention_causes", "What needs a person, by cause.", countBy(causes, "cause", present)];
+  yield ["lightsout_frozen", "Whether a freeze or a STOP file stops all acts.", [[frozen]]];
+  yield ["lightsout_holds", "Holds in force.", [[holds]]];
+  yield ["lightsout_power_read_timestamp_seconds", "All BMCs were asked since then.", readAt ? [[seconds(Date.parse(readAt))]] : []];
+}
+
+function* ofEnergy({ machines, saved, ups, watts }: FleetFigures): Generator<Metric> {
+  const each = (read: (one: UpsRow) => Value) =>
+    ups.flatMap((one): Sample[] => (one.on === "unknown" ? [] : [[read(one), { ups: one.name }]]));
+  const unmeasured = machines.filter((one) => one.watts === undefined && one.isOn !== false).length;
+  yield ["lightsout_power_watts", "What the measured machines draw together.", [[watts.now]]];
+  yield ["lightsout_power_unmeasured_machines", "Machines that may be on, and whose draw is unknown.", [[unmeasured]]];
+  yield ["lightsout_power_limit_watts", "The configured watts.limit.", [[watts.limit]]];
+  yield ["lightsout_energy_price", "The configured watts.price, for one kWh.", [[watts.price]]];
+  yield ["lightsout_sleep_saved_joules", "What the present machines have saved by sleep.", [[saved && saved.kWh * joulesPerKWh]]];
+  yield ["lightsout_ups_on_battery", "Whether the UPS is on battery.", each(({ on }) => on === "battery")];
+  yield ["lightsout_ups_charge_ratio", "The charge of its battery.", each(({ charge }) => charge && charge / 100)];
+  yield ["lightsout_ups_runtime_seconds", "How long its battery lasts.", each(({ runtimeMs }) => seconds(runtimeMs))];
+  yield ["lightsout_ups_watts", "What the UPS delivers.", each((one) => one.watts)];
+}
+
+function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
+  const each = (read: (one: MachineFigures) => Value) =>
+    machines.map((one): Sample => [read(one), { machine: one.machine, pool: one.pool }]);
+  const states = machines.map(({ machine, pool, state }): Sample => [1, { machine, pool, state }]);
+  yield ["lightsout_machine_state", "1 for the state in which the machine is.", states];
+  yield ["lightsout_machine_power_on", "Whether its BMC says that it is on.", each(({ isOn }) => isOn)];
+  yield ["lightsout_machine_bmc_up", "Whether its BMC answers.", each(({ bmcUp }) => bmcUp)];
+  yield ["lightsout_machine_watts", "What it draws.", each(({ watts }) => watts)];
+  yield ["lightsout_machine_quarantined", "1 while it is in quarantine.", each(({ quarantined }) => quarantined || undefined)];
+  yield ["lightsout_machine_wake_due_timestamp_seconds", "When its wake has taken two boots.", each(({ wakeDue }) => seconds(wakeDue))];
+}
+
+function* metricsOf(figures: Figures, about: Labels): Generator<Metric> {
+  yield* ofWorker(figures, about);
+  if (!figures.fleet) return;
+  yield* ofSite(figures.fleet);
+  yield* ofEnergy(figures.fleet);
+  yield* ofMachines(figures.fleet.machines);
+}
+
+function encode([name, help, samples]: Metric): Promise<string> {
+  const registry = new Registry();
+  const options = { name, help, labelNames: Object.keys(samples[0]?.[1] ?? {}), registers: [registry] };
+  const metric = name.endsWith("_total") ? new Counter(options) : new Gauge(options);
+  for (const [value, labels = {}] of samples) metric.inc(labels, Number(value));
+  return registry.metrics();
+}
+
+/** How many samples are encoded at a time. Thousands at once would delay acts. */
+const perPart = 500;
+
+/** The figures in Prometheus's text format, in parts. What is unknown is left out. */
+export async function* exposition(figures: Figures, { site, version }: Pick<OperatorApi, "site" | "version">): AsyncGenerator<Buffer> {
+  const pause = createPause();
+  for (const [name, help, samples] of metricsOf(figures, { site, version })) {
+    const known = samples.filter(([value]) => value !== undefined);
+    for (let at = 0; at < known.length; at += perPart) {
+      const text = await encode([name, help, known.slice(at, at + perPart)]);
+      // HELP and TYPE may stand only once.
+      yield Buffer.from(at === 0 ? text : text.replace(/^(#.*\n)+/, ""));
+      await pause();
+    }
+  }
+}

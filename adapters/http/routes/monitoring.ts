@@ -1,0 +1,79 @@
+import { z } from "zod";
+import { type AuditEntry, auditKinds } from "../../operator/audit.ts";
+import { summaryNumbers } from "../../operator/figures.ts";
+import { answer, answerList, type Route, route } from "../route.ts";
+import { component } from "../schema/component.ts";
+import { moment } from "../schema/run.ts";
+
+const media = "text/plain; version=0.0.4; charset=utf-8";
+const name = z.string().min(1).optional();
+const time = z.iso.datetime({ offset: true }).optional();
+
+const auditEntry = component<AuditEntry>()(
+  "AuditEntry",
+  z
+    .strictObject({
+      seq: z.int(),
+      at: moment,
+      kind: z.enum(auditKinds),
+      who: z.string(),
+      door: z.string().optional(),
+      what: z.string(),
+      machine: z.string().optional(),
+      data: z.record(z.string(), z.unknown()),
+    })
+    .describe("who did what, and through which interface"),
+);
+
+/** Metrics, the summary and the audit log. None of them asks a device. */
+export const monitoringRoutes: readonly Route[] = [
+  route({
+    id: "metrics",
+    tag: "health",
+    method: "GET",
+    path: "/metrics",
+    needs: "viewer",
+    summary: "metrics for Prometheus; it answers while the store is away",
+    media,
+    answers: { 200: z.string() },
+    async handle({ operator }) {
+      const { exposition } = await import("../metrics.ts");
+      return new Response(ReadableStream.from(exposition(await operator.figures(), operator)), { headers: { "content-type": media } });
+    },
+  }),
+  route({
+    id: "summary",
+    tag: "health",
+    method: "GET",
+    path: "/v1/summary",
+    needs: "viewer",
+    summary: "the site in one flat object, for a widget; what is unknown is absent",
+    answers: {
+      200: z.strictObject({
+        ...{ site: z.string(), status: z.string(), ok: z.boolean(), machines: z.int(), frozen: z.boolean().optional() },
+        ...Object.fromEntries(summaryNumbers.map((key) => [key, z.number().optional()])),
+      }),
+    },
+    handle: async ({ operator }) => answer(await operator.summary()),
+  }),
+  route({
+    id: "readAudit",
+    tag: "access",
+    method: "GET",
+    path: "/v1/audit",
+    needs: "admin",
+    summary: "who did what in the last 30 days, the newest first",
+    notes: "A page can be short or empty although more follow. Go on until there is no `next`.",
+    query: z.strictObject({
+      ...{ who: name, door: name, kind: z.enum(auditKinds).optional(), what: name, machine: name, since: time, until: time },
+      limit: z.int().min(1).max(1000).default(100),
+      before: z.int().min(1).optional().describe("only those with a lower `seq`"),
+      after: z.int().min(0).optional().describe("only those with a higher `seq`"),
+    }),
+    answers: { 200: z.strictObject({ entries: z.array(auditEntry), next: z.int().optional().describe("`before` of the next page") }) },
+    async handle({ operator, query }) {
+      const { entries, next } = await operator.audit(query);
+      return answerList("entries", entries, { next });
+    },
+  }),
+];

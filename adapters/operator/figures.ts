@@ -1,0 +1,66 @@
+import type { AttentionEntry, RunSummary } from "#events";
+import type { Saving, UpsRow } from "./capacity.ts";
+
+// What is unknown is absent, never 0.
+
+/** `off`: a person or a battery wants it off. `unknown`: it should be on, and the cluster does not answer. */
+export const machineStates = ["ready", "not-ready", "lost", "asleep", "waking", "off", "unknown"] as const;
+
+/** What was last seen of a machine. */
+export interface MachineFigures {
+  readonly machine: string;
+  readonly pool: string;
+  readonly state: (typeof machineStates)[number];
+  readonly quarantined: boolean;
+  readonly isOn?: boolean | undefined;
+  readonly bmcUp?: boolean | undefined;
+  readonly watts?: number | undefined;
+  /** While it wakes: when twice its usual boot time is over, in milliseconds since the epoch. */
+  readonly wakeDue?: number | undefined;
+}
+
+/** What all workers of a site report alike. */
+export interface FleetFigures {
+  readonly machines: readonly MachineFigures[];
+  /** Those that have not finished. */
+  readonly runs: readonly RunSummary[];
+  /** Urgent entries first. */
+  readonly attention: readonly AttentionEntry[];
+  readonly frozen: boolean;
+  readonly holds: number;
+  /** All BMCs were read since then, ISO 8601. */
+  readonly readAt?: string | undefined;
+  readonly watts: { readonly [Key in "now" | "limit" | "price"]?: number | undefined };
+  readonly saved?: Saving | undefined;
+  readonly ups: readonly UpsRow[];
+}
+
+/** What this process has done since its start. */
+export interface Counts {
+  readonly runs: readonly { readonly function: string; readonly status: string; readonly count: number }[];
+  readonly acts: readonly { readonly verb: string; readonly count: number }[];
+}
+
+/** What monitors measure. */
+export interface Figures {
+  readonly clusterUp?: boolean | undefined;
+  /** Whether the newest `lightsout.yaml` is in force. */
+  readonly upToDate: boolean;
+  readonly counts?: Counts | undefined;
+  /** Absent while the store does not work. */
+  readonly fleet?: FleetFigures | undefined;
+}
+
+/** The numbers of a `Summary`. */
+export const summaryNumbers = ["ready", "lost", "asleep", "off", "attention", "asking", "runs", "watts", "savedKWh", "savedMoney"] as const;
+
+/** The site in one flat object, for a small widget. */
+export type Summary = { readonly [Key in (typeof summaryNumbers)[number]]?: number | undefined } & {
+  readonly site: string;
+  /** One sentence: what matters most now. */
+  readonly status: string;
+  /** Whether `status` is "All well". */
+  readonly ok: boolean;
+  readonly machines: number;
+  readonly frozen?: boolean | undefined;
+};

@@ -1,0 +1,21 @@
+import { createClient, segment } from "#adapters/cli/client.ts";
+import type { Link } from "#adapters/http/routes/session.ts";
+import { LightsoutError } from "#events";
+import { findRunning, listenOf } from "./doctor/server.ts";
+import { withProof } from "./host-proof.ts";
+import { loadConfig } from "./load.ts";
+import type { Environment } from "./secret.ts";
+
+/** `lightsout login --browser --as`: asks the Lightsout of this host for a one-time link in a person's name. */
+export async function personLink({ config: file, person }: { config: string; person: string }, env: Environment): Promise<Link> {
+  const { config } = loadConfig(file, { env });
+  const at = listenOf(config, env.LIGHTSOUT_LISTEN);
+  const running = await findRunning(config, at, undefined);
+  if (!running) {
+    throw new LightsoutError("LO_LOGIN_SERVER", `The Lightsout of ${file} does not answer at ${at.host}:${at.port}`, {
+      hint: "Run this on its host, as root or as its user, with the same STATE_DIRECTORY; `lightsout doctor` says more",
+    });
+  }
+  const ask = (proof: string) => createClient(running).post<Link>(`/v1/people/${segment(person)}/links`, { proof });
+  return { url: running.url, ...(await withProof(config, person, ask)) };
+}

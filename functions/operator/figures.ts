@@ -1,0 +1,101 @@
+import type { Figures, FleetFigures, Health, MachineFigures, OperatorApi, Summary } from "#adapters/operator/port.ts";
+import { activeSettings, createAttention, createIncidents, createRuns, explain, readSince } from "#events";
+import { cached } from "../guards/cached.ts";
+import type { Member } from "../scaling/fleet.ts";
+import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
+import type { FleetSources } from "./fleet-view.ts";
+import type { Tally } from "./tally.ts";
+
+interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
+  readonly stopFile: () => string | undefined;
+  readonly clusterHealth: () => Health["cluster"];
+  readonly tally?: Tally;
+}
+
+/** Measures the site from the fleet picture, at most once a second however many ask. */
+export function createFigures(sources: Sources): Pick<OperatorApi, "figures" | "summary"> {
+  const { ports, runtime } = sources;
+  const figures = cached(runtime.clock, async (): Promise<Figures> => {
+    const fleet = await measureFleet(sources).catch((error) => void runtime.log.note("warn", `no figures of the fleet: ${explain(error)}`));
+    return {
+      fleet,
+      clusterUp: sources.clusterHealth().ok && ports.cluster.seen()?.reachable,
+      upToDate: sources.configs.refused() === undefined,
+      counts: sources.tally?.read(runtime.specs),
+    };
+  });
+  return {
+    figures,
+    summary: async () => ({ site: runtime.site, machines: ports.inventory.machines().length, ...summaryOf(await figures()) }),
+  };
+}
+
+async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<FleetFigures | undefined> {
+  const { clock, picture } = runtime;
+  // The picture would go on answering from memory, and a worker that is cut off would contradict the others.
+  if (!(await runtime.store.health()).ok) return undefined;
+  const store = await picture.read();
+  const { members, now } = await ports.capacity.fleet();
+  const { freeze, holds } = activeSettings(await picture.records("settings"), now);
+  const lost = new Set((await createIncidents(store).all()).flatMap(({ machine, state }) => (state === "open" ? machine : [])));
+  const seen = ports.cluster.seen();
+  const ready = seen?.reachable ? new Set(seen.nodes.map((node) => node.ready === "true" && node.machine)) : undefined;
+  const all = [...members.values()];
+  const machines = all.map((one) => figuresOf(one, stateOf(one, lost.has(one.name), ready?.has(one.name))));
+  const { limit, price } = ports.policy.watts;
+  return {
+    machines,
+    runs: await createRuns(store).open(),
+    attention: await createAttention(store, clock).all(),
+    frozen: (stopFile() ?? freeze) !== undefined,
+    holds: holds.length,
+    readAt: await readSince(store),
+    watts: { now: sum(machines.map(({ watts }) => watts)), limit, price },
+    saved: savedBy(all, now, price),
+    ups: await upsRows(ports, store),
+  };
+}
+
+function stateOf({ entry, state }: Member, isLost: boolean, isReady: boolean | undefined): MachineFigures["state"] {
+  if (state === "asleep" || state === "waking") return state;
+  if (entry.want === "off") return "off";
+  if (isLost) return "lost";
+  if (isReady === undefined) return "unknown";
+  return isReady ? "ready" : "not-ready";
+}
+
+function figuresOf(member: Member, state: MachineFigures["state"]): MachineFigures {
+  const { bootMs, entry, machine, power, run } = member;
+  const bmcUp = machine.bmc && power ? !power.silent : undefined;
+  return {
+    machine: machine.name,
+    pool: machine.pool,
+    state,
+    quarantined: entry.quarantine !== undefined,
+    bmcUp,
+    isOn: bmcUp && power?.state ? power.state === "on" : undefined,
+    watts: bmcUp === false ? undefined : drawOf(member),
+    wakeDue: state === "waking" && run ? Date.parse(run.startedAt) + 2 * bootMs : undefined,
+  };
+}
+
+function summaryOf({ clusterUp, fleet }: Figures): Omit<Summary, "machines" | "site"> {
+  if (!fleet) return { ok: false, status: "Lightsout cannot use its store" };
+  const { frozen, machines, runs, saved, watts } = fleet;
+  const byState = Map.groupBy(machines, ({ state }) => state);
+  const count = (state: MachineFigures["state"]) => byState.get(state)?.length ?? 0;
+  const attention = fleet.attention.filter(({ severity }) => severity !== "news");
+  const away = count("lost") + count("not-ready");
+  const trouble = [
+    attention[0]?.what,
+    clusterUp === false && "The cluster does not answer",
+    frozen && "Everything is frozen",
+    away > 0 && `Not ready: ${away} of ${machines.length} machines`,
+  ].find((text) => typeof text === "string");
+  return {
+    ...{ ok: trouble === undefined, status: trouble ?? "All well", frozen },
+    ...{ ready: byState.has("unknown") ? undefined : count("ready"), lost: count("lost"), asleep: count("asleep"), off: count("off") },
+    ...{ attention: attention.length, asking: runs.filter(({ status }) => status === "asking").length, runs: runs.length },
+    ...{ watts: watts.now, savedKWh: saved?.kWh, savedMoney: saved?.money },
+  };
+}
