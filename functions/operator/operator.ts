@@ -32,7 +32,7 @@ import type { Tally } from "./tally.ts";
 import { explainMachine } from "./why.ts";
 
 /** What `createOperatorApi` needs: a worker with its store, the ports, and values that only the configuration knows. */
-export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot" | "snapshots" | "tokens" | "attested"> {
+export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot" | "snapshots" | "tokens" | "attested" | "testMessages"> {
   readonly version: string;
   /** The name of the entry point that events record, such as `http@rack-a`. */
   readonly ingress: string;
@@ -106,6 +106,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     plan: (incoming) => planned(incoming),
     attested: options.attested,
     identify: identifyOver(runtime, ports, ingress),
+    testMessages: options.testMessages,
     ...createDeadLetters(runtime),
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),

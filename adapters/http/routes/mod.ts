@@ -11,6 +11,7 @@ import { identifyRoutes } from "./identify.ts";
 import { machineRoutes } from "./machines.ts";
 import { monitoringRoutes } from "./monitoring.ts";
 import { netbootRoutes } from "./netboot.ts";
+import { notifyRoutes } from "./notify.ts";
 import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
 import { sessionRoutes } from "./session.ts";
@@ -24,6 +25,7 @@ export const routes: readonly Route[] = [
   ...runRoutes,
   ...attentionRoutes,
   ...questionRoutes,
+  ...notifyRoutes,
   ...machineRoutes,
   ...capacityRoutes,
   ...recoverRoutes,
