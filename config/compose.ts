@@ -62,7 +62,8 @@ export interface Lightsout {
 export interface SharedResources {
   readonly store: EventStore;
   readonly listeners: Listeners;
-  readonly tally: Tally;
+  /** Default: the counters begin at zero. */
+  readonly tally?: Tally;
   /** Why the newest configuration cannot be used. `undefined` if it is in use. */
   refused(): RefusedConfig | undefined;
 }

@@ -103,7 +103,7 @@ test.skipIf(!prometheus || !alertmanager)(
         http: { listen: "127.0.0.1:0", tokens, tls: { selfSigned: join(folder, "api.pem") } },
         pools: { gpu: { scale: { min: 0, idle: "12h" } } },
         watts: { limit: 2800, price: 0.27 },
-        ups: { eaton: { server: `127.0.0.1:${nut.port}`, off: [{ pools: ["gpu"], after: "2m" }] } },
+        ups: { eaton: { server: "127.0.0.1", port: nut.port, off: [{ pools: ["gpu"], after: "2m" }] } },
       },
     });
     onTestFinished(close);

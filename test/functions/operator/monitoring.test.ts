@@ -32,8 +32,8 @@ test("metrics and the summary leave out what is unknown, and answer while the st
     `lightsout_machine_watts{machine="${awake}",pool="workers"} 180`,
   ]);
 
-  site.world.machine(awake).faults.bmcDead = true;
-  site.world.api.down = true;
+  site.world.machine(awake).bmc.silent = true;
+  site.world.api.reachable = false;
   await site.clock.sleep(5 * minutes);
   const blind = await metrics();
   expect(blind).toContain(`lightsout_machine_bmc_up{machine="${awake}",pool="workers"} 0`);
