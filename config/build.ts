@@ -1,10 +1,17 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { readPage } from "#adapters/dashboard/assets.ts";
 
 // Runs before `npm pack` and writes to dist/ what the package runs, because Node refuses TypeScript files below node_modules.
 rmSync("dist", { recursive: true, force: true });
 execFileSync("tsc", ["--project", "tsconfig.build.json"], { stdio: "inherit" });
 for (const read of ["config/lightsout.schema.json", "deploy/kubernetes"]) cpSync(read, `dist/${read}`, { recursive: true });
+for (const [name, bytes] of await readPage()) {
+  const file = `dist/adapters/dashboard/page/${name}`;
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, bytes);
+}
 
 // Compiled files still import `#config/load.ts`. Node looks that up in the nearest package.json, and this one names the JavaScript.
 const { imports, type, version } = JSON.parse(readFileSync("package.json", "utf8")) as Readonly<Record<string, unknown>>;

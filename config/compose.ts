@@ -17,6 +17,7 @@ import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { checkAttestation } from "./attested.ts";
 import { openCluster } from "./cluster.ts";
+import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
 import { writableByOthers } from "./file-access.ts";
 import { limited, loadFunctions } from "./functions.ts";
@@ -143,7 +144,8 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const { tokens, url } = config.http;
     const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
     const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
-    const app = createApp(operator, { ...access, log, onUse: tokenUses.note, now: () => clock.now() });
+    const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
+    const app = createApp(operator, { pages, ...access, log, onUse: tokenUses.note, now: () => clock.now() });
     const listen = options.listen ?? config.http.listen;
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));

@@ -74,6 +74,8 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   const lab = await startLab({
     log,
     ...phone?.lab,
+    // With a price, watts are measured, and the dashboard shows them.
+    ...(stopping && { more: { watts: { price: 0.3 } } }),
     ...(story === "bootstrap" && { machines: blank }),
     ...(story === "scale" && scalingRack),
     ...(store !== undefined && { store }),
@@ -95,6 +97,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     if (!stopping) return await play();
     if (existsSync("lightsout.yaml")) say("The lightsout.yaml here is not used. To serve it: lightsout serve");
     printAddress(lab.lightsout, out);
+    out(`Watch it in your browser: ${lab.lightsout.url}/`);
     const played = play().then(() => {
       for (const line of next(story)) out(line);
     });

@@ -44,6 +44,7 @@ function run(name: string, command: string, args: readonly string[]): boolean {
 const checks = [
   ["format, lint and import directions", "biome", ["check", "--error-on-warnings", "."]],
   ["types", "tsc", []],
+  ["types of the dashboard", "tsc", ["--project", "adapters/dashboard/page"]],
   ["unused code", "knip", []],
 ] as const;
 const statics = named.length > 0 ? [] : checks.map(([name, command, args]) => run(name, command, args));

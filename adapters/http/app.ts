@@ -10,12 +10,13 @@ import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
 import { ProblemError, problemResponse, statusOf } from "./problem.ts";
 import { readQuery } from "./query.ts";
-import type { Ask, RouteSpec } from "./route.ts";
+import type { Ask, PageRoute, RouteSpec } from "./route.ts";
 import { routes } from "./routes/mod.ts";
 import { createStreams } from "./stream.ts";
 
 /** Options of the API. */
 export interface AppOptions extends AccessOptions {
+  readonly pages?: readonly PageRoute[];
   /** Default 256 KiB. */
   readonly bodyLimitBytes?: number;
   /** Default 30 000. */
@@ -69,7 +70,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   });
   const limits = { body: options.bodyLimitBytes ?? 256 * 1024, ms: options.requestTimeoutMs ?? 30_000 };
   const access = createAccess(options, clock, operator);
-  for (const spec of routes) {
+  for (const spec of [...routes, ...(options.pages ?? [])]) {
     app.on(spec.method, spec.path, async (c) => {
       // Authorisation comes first. The query and the body are read only after it.
       const [cookie, from] = [cookieOf(c.req.raw, operator.site), addressOf(socketOf(c))];

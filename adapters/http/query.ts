@@ -6,7 +6,7 @@ import type { RouteSpec } from "./route.ts";
 /**
  * Parses the query with the route's schema. Throws `LO_HTTP_QUERY` for an unknown name, a name that is given twice, and an invalid value.
  */
-export function readQuery({ path, query }: RouteSpec, given: Readonly<Record<string, readonly string[]>>): unknown {
+export function readQuery({ path, query }: Pick<RouteSpec, "path" | "query">, given: Readonly<Record<string, readonly string[]>>): unknown {
   const names = Object.keys(query?.shape ?? {});
   const hint = names.length > 0 ? `It has: ${names.join(", ")}` : "It has none";
   for (const [name, values] of Object.entries(given)) {

@@ -69,6 +69,9 @@ export interface Route extends RouteSpec {
   handle(ask: Ask): Promise<Response>;
 }
 
+/** A route of the dashboard. It changes with the page, so the OpenAPI document leaves it out. */
+export type PageRoute = Omit<Route, "id" | "tag" | "summary" | "answers">;
+
 /** Declares a route. The types of the handler's query and body follow from the schemas. */
 export function route<Query extends z.ZodObject = z.ZodObject, Body extends z.ZodType = z.ZodType>(
   spec: RouteSpec & { readonly query?: Query; readonly body?: Body; handle(ask: Ask<z.output<Query>, z.output<Body>>): Promise<Response> },

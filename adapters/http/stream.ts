@@ -4,7 +4,10 @@ import { ProblemError } from "./problem.ts";
 /** How a run's journal can be followed. */
 type Follow = (onEntry: (entry: Entry, seq: number) => void) => Promise<Stop>;
 
-/** Streams journals as server-sent events. */
+/** Writes server-sent events until it is stopped, or calls `end`. */
+type Source = (write: (event: string) => void, end: () => void) => Promise<Stop>;
+
+/** Streams server-sent events. */
 export interface Streams {
   /**
    * A live journal as `text/event-stream`, starting after position `after`. The stream ends after the `finished` entry, or when the
@@ -13,6 +16,8 @@ export interface Streams {
    * @param expires when the token expires, in milliseconds since the epoch
    */
   open(follow: Follow, after: number, expires?: number): Promise<Response>;
+  /** Like `open`, for events of any kind. */
+  send(source: Source, expires?: number): Promise<Response>;
   /** Ends all streams, because the server stops. */
   end(): void;
 }
@@ -25,11 +30,12 @@ const mostBuffered = 1024 * 1024;
  */
 export function createStreams(options: { clock: Clock; heartbeatMs: number }): Streams {
   const open = new Set<AbortController>();
-  return {
+  const streams: Streams = {
     end() {
       for (const stream of open) stream.abort();
     },
-    async open(follow, after, expires = Number.POSITIVE_INFINITY) {
+    open: (follow, after, expires) => streams.send(journalAfter(follow, after), expires),
+    async send(source, expires = Number.POSITIVE_INFINITY) {
       if (open.size >= most) {
         throw new ProblemError(503, "LO_HTTP_STREAMS", `${most} streams are open already`, { hint: "Close some, and try again" });
       }
@@ -38,10 +44,7 @@ export function createStreams(options: { clock: Clock; heartbeatMs: number }): S
       over.signal.addEventListener("abort", () => open.delete(over), { once: true });
       const { body, pipe } = createPipe(over);
       try {
-        const stop = await follow((entry, seq) => {
-          if (seq > after) pipe(`id: ${seq}\nevent: ${entry.is}\ndata: ${JSON.stringify(entry)}\n\n`);
-          if (entry.is === "finished") over.abort();
-        });
+        const stop = await source(pipe, () => over.abort());
         if (over.signal.aborted) void stop();
         else over.signal.addEventListener("abort", () => void stop(), { once: true });
       } catch (error) {
@@ -59,11 +62,20 @@ export function createStreams(options: { clock: Clock; heartbeatMs: number }): S
         },
       );
       return new Response(body, {
-        headers: { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" },
+        headers: { "content-type": "text/event-stream", "cache-control": "no-store, no-transform", "x-accel-buffering": "no" },
       });
     },
   };
+  return streams;
 }
+
+const journalAfter =
+  (follow: Follow, after: number): Source =>
+  (write, end) =>
+    follow((entry, seq) => {
+      if (seq > after) write(`id: ${seq}\nevent: ${entry.is}\ndata: ${JSON.stringify(entry)}\n\n`);
+      if (entry.is === "finished") end();
+    });
 
 /** A text stream that closes when `over` aborts. It aborts `over` when the reader disconnects or reads too slowly. */
 function createPipe(over: AbortController): { body: ReadableStream<Uint8Array>; pipe: (text: string) => void } {

@@ -10,6 +10,7 @@ export type * from "./capacity.ts";
 export type * from "./figures.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
+export type * from "./screen.ts";
 
 /** What the HTTP API, and the CLI on top of it, can read and request. The composition root builds it from the worker and the ports. */
 export interface OperatorApi {

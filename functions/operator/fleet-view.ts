@@ -111,7 +111,8 @@ export async function viewFleet(
   };
 }
 
-function byMachine(nodes: readonly NodeView[]): ReadonlyMap<string, NodeView> {
+/** The Nodes by the name of their machine. */
+export function byMachine(nodes: readonly NodeView[]): ReadonlyMap<string, NodeView> {
   const found = new Map<string, NodeView>();
   for (const node of nodes) if (node.machine !== undefined) found.set(node.machine, node);
   return found;

@@ -1,0 +1,50 @@
+import { signal } from "@preact/signals";
+import { useEffect, useState } from "preact/hooks";
+import type { Role } from "../../operator/port.ts";
+
+/** Who is logged in: `null` for nobody, `undefined` until that is known. */
+export const me = signal<{ readonly name: string; readonly role: Role } | null>();
+
+/** A request. Its path is relative, so that the page also works below a path of a proxy. */
+export type Call = readonly [method: "GET" | "POST" | "DELETE", path: string, body?: object];
+
+/**
+ * Sends a request. Throws an error whose message is for the person.
+ *
+ * @param id requests with the same id count once
+ */
+export async function call<Answer>([method, path, body]: Call, id?: string): Promise<Answer> {
+  const headers = { "content-type": "application/json", ...(id && { "idempotency-key": id }) };
+  const writing = method === "GET" ? {} : { method, headers, body: JSON.stringify(body ?? {}) };
+  const response = await fetch(path, { ...writing, signal: AbortSignal.timeout(35_000) }).catch(() => {
+    throw new Error(`Lightsout does not answer.${id ? " The order may have arrived. If you send it again here, it counts once." : ""}`);
+  });
+  if (response.ok) return response.json();
+  if (response.status === 401) me.value = null;
+  const { detail = `The server answers ${response.status}`, hint } = await response.json().catch(() => ({}));
+  throw new Error(hint ? `${detail}. ${hint}` : detail);
+}
+
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+/** Builds a path, and encodes each value in it. */
+export const path = (parts: TemplateStringsArray, ...values: readonly string[]): string =>
+  String.raw(parts, ...values.map(encodeURIComponent));
+
+/** Reads an address, and again when `version` changes. One request runs at a time, and the last answer stays meanwhile. */
+export function useRead<Answer>(address: string | undefined, version = ""): { readonly data?: Answer; readonly error?: string } {
+  const [last, setLast] = useState<{ address?: string; version?: string; data?: Answer; error?: string }>({});
+  const isDue = last.address !== address || last.version !== version;
+  useEffect(() => {
+    if (address === undefined || !isDue) return;
+    let wanted = true;
+    call<Answer>(["GET", address]).then(
+      (data) => wanted && setLast({ address, version, data }),
+      (error) => wanted && setLast({ ...(last.address === address && last), address, version, error: messageOf(error) }),
+    );
+    return () => {
+      wanted = false;
+    };
+  }, [address, isDue, last]);
+  return last.address === address ? last : {};
+}

@@ -1,0 +1,56 @@
+import { computed, effect, signal } from "@preact/signals";
+import { h, render } from "preact";
+import { useErrorBoundary } from "preact/hooks";
+import type { Board } from "../../operator/port.ts";
+import { me, messageOf } from "./api.ts";
+import { onKey } from "./keys.ts";
+import { board, follow } from "./live.ts";
+import { dialog } from "./parts/dialog.ts";
+import { html, say, type View } from "./parts/marks.ts";
+import { shell } from "./parts/shell.ts";
+import { route } from "./route.ts";
+import { Capacity } from "./views/capacity.ts";
+import { Fleet } from "./views/fleet.ts";
+import { Login, logInByLink } from "./views/login.ts";
+import { Machine } from "./views/machine.ts";
+import { Now } from "./views/now.ts";
+import { Run } from "./views/run.ts";
+import { Runs } from "./views/runs.ts";
+
+function Content({ board }: { board: Board }): View {
+  const { id, view } = route.value;
+  const [error] = useErrorBoundary(reportError);
+  if (error)
+    return say("fault", "This view cannot be shown.", `${messageOf(error)}. The command lightsout attention shows what needs you.`);
+  if (view === "") return h(Now, { board });
+  if (view === "machines") return id ? h(Machine, { board, name: id }) : h(Fleet, { board });
+  if (view === "runs") return id ? h(Run, { board, id }) : h(Runs, { board });
+  if (view === "capacity") return h(Capacity, { board });
+  return say("unknown", "There is no such page.", html`<a class="to" href="#/">Go to Now</a>`);
+}
+
+function App(): View {
+  const { id, view } = route.value;
+  return me.value === null ? h(Login, {}) : shell(board.value && h(Content, { board: board.value, key: `${view}/${id}` }));
+}
+
+const visible = signal(!document.hidden);
+// A browser opens only six connections to one server, so a hidden tab gives its stream up.
+const follows = computed(() => visible.value && me.value !== null);
+
+document.addEventListener("visibilitychange", () => {
+  visible.value = !document.hidden;
+});
+addEventListener("keydown", onKey);
+addEventListener("hashchange", logInByLink);
+
+await logInByLink();
+effect(() => (follows.value ? follow() : undefined));
+effect(() => {
+  if (me.value === null) [board.value, dialog.value] = [undefined, undefined];
+});
+effect(() => {
+  const { questions = [], site } = board.value ?? {};
+  document.title = `${questions.length > 0 ? `(${questions.length}) ` : ""}Lightsout ${site ?? ""}`;
+});
+render(h(App, {}), document.body);

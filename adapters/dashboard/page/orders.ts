@@ -1,0 +1,170 @@
+import type { Hold, Objection, RunLine } from "../../operator/port.ts";
+import { type Call, path } from "./api.ts";
+
+/** One input of an order. `name` is its key in the request. */
+export interface Field {
+  readonly name: string;
+  readonly label: string;
+  readonly type?: "checkbox" | "number";
+  readonly hint?: string;
+  readonly choices?: readonly string[];
+  readonly required?: true;
+}
+
+export type Values = Readonly<Record<string, unknown>>;
+
+/** Something that a person can order for a target, which is usually a machine. */
+export interface Order {
+  readonly label: string;
+  readonly explains: string;
+  readonly fields: readonly Field[];
+  /** It starts a run, so its plan is shown first. */
+  readonly planned?: true;
+  /** Which of the guards' objections apply to it. */
+  readonly against?: Objection["against"][number];
+  /** The person must type the machine's name. */
+  readonly wipes?: true;
+  /** @param asOf the time of what the person saw, so that a newer hold or freeze is not lifted */
+  request(target: string, values: Values, asOf: string): Call;
+}
+
+const reason: Field = { name: "reason", label: "Reason", hint: "Others will read this" };
+const mustSayWhy: Field = { ...reason, required: true };
+const confirm: Field = { name: "confirm", label: "The machine’s name again", hint: "Only if a guard demands it" };
+const lasts = (otherwise: string): Field => ({ name: "for", label: "For how long", hint: `Such as 30m or 2h. Empty: ${otherwise}` });
+const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
+const hard = flag("hard", "Cut the power, without a shutdown");
+const atOnce = flag("now", "Do not wait for the end of quiet hours");
+const version: Field = { name: "version", label: "Version", hint: "Such as v1.13.9. Empty: the declared one" };
+
+const event = (type: string, data: object): Call => ["POST", "v1/events", { type, data }];
+const order = (label: string, explains: string, fields: Field[], request: Order["request"]): Order => ({
+  label,
+  explains,
+  fields,
+  request,
+});
+const run = (label: string, explains: string, type: string, against: Order["against"], ...fields: Field[]): Order => ({
+  ...order(label, explains, [reason, ...fields], (machine, values) => event(type, { machine, ...values })),
+  ...(against && { against }),
+  planned: true,
+});
+
+export const hold = (scope: Hold["scope"]): Order =>
+  order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
+    "POST",
+    "v1/holds",
+    { scope, name, ...values },
+  ]);
+
+export const release = (scope: Hold["scope"]): Order =>
+  order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
+    event("hold-released", { scope, name, asOf }),
+  );
+
+const trust = (scope: "machine" | "pool"): Order => {
+  const level: Field = { name: "trust", label: "Trust", choices: ["observe", "ask", "auto"] };
+  const explains = "Whether Lightsout only observes, asks first, or acts by itself.";
+  return order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }]);
+};
+
+const at =
+  (method: Call[0], address: string): Order["request"] =>
+  (target, values) => [method, address.replace("*", encodeURIComponent(target)), values];
+
+/** What can be ordered for a machine. */
+export const orders = {
+  recover: run("Recover", "Fences it and brings it back, also in a storm.", "recovery-requested", undefined, confirm),
+  cycle: run("Switch off and on", "Ends what runs on it.", "power-cycle", "off", hard, confirm),
+  off: run("Switch off", "It stays off until a person switches it on.", "power-off-requested", "off", hard, confirm),
+  on: run("Switch on", "Brings it into service.", "power-on-requested", "on", confirm),
+  wake: run("Wake", "It sleeps again when it is idle.", "wake-requested", "on", lasts("until it is idle")),
+  sleep: run("Put to sleep", "Whoever needs it may wake it.", "sleep-requested", "off", flag("drain", "Evict its pods first")),
+  keep: order("Keep awake", "It does not go to sleep by itself.", [lasts("1h")], (machine, values) =>
+    event("scale-up-requested", { machine, ...values }),
+  ),
+  hold: hold("machine"),
+  release: release("machine"),
+  identify: order(
+    "Identify",
+    "Blinks its light. Changes nothing.",
+    [lasts("30s"), flag("off", "Stop blinking")],
+    at("POST", "v1/machines/*/identify"),
+  ),
+  drill: run("Drill", "Switches it off and on, and measures that.", "drill-requested", "off", atOnce, confirm),
+  upgrade: run(
+    "Upgrade",
+    "Installs another Talos.",
+    "upgrade-requested",
+    "off",
+    version,
+    flag("cold", "Restart through the firmware"),
+    atOnce,
+    confirm,
+  ),
+  rebuild: { ...run("Rebuild", "Wipes it and installs it as declared.", "rebuild-requested", "off", confirm), wipes: true },
+  install: { ...run("Install", "Writes Talos to the disk of a new machine.", "install-requested", "on", confirm), wipes: true },
+  retire: order("Retire", "Lightsout neither switches nor recovers it.", [reason, confirm], (machine, values) =>
+    event("node-retired", { machine, ...values, reason: values.reason ? `retired: ${values.reason}` : "retired" }),
+  ),
+  attest: order(
+    "State that it is off",
+    "Check first: its volumes may then move.",
+    [mustSayWhy, lasts("4h")],
+    at("POST", "v1/machines/*/attestation"),
+  ),
+  withdraw: order("Withdraw “it is off”", "Only its BMC can then prove that.", [mustSayWhy], at("DELETE", "v1/machines/*/attestation")),
+  disarm: order("Disarm", "It may no longer boot from the network.", [reason], at("DELETE", "v1/arms/*")),
+  trust: trust("machine"),
+} as const satisfies Record<string, Order>;
+
+const least: Field = { name: "to", label: "At least so many machines", type: "number", hint: "0 ends your request", required: true };
+
+/** What can be ordered for a pool. */
+export const poolOrders = {
+  keep: order("Keep awake", "Replaces your earlier request for this pool.", [least, lasts("1h")], (pool, values) =>
+    event("scale-up-requested", { pool, ...values }),
+  ),
+  upgrade: {
+    ...order("Upgrade", "One machine at a time, canaries first, until one fails.", [reason, version, atOnce], (pool, values) =>
+      event("rollout-requested", { pool, ...values }),
+    ),
+    planned: true,
+  },
+  trust: trust("pool"),
+} as const satisfies Record<string, Order>;
+
+export const retry = order("Try again", "This cause may wake machines again.", [], (cause) => event("scale-up-requested", { cause }));
+
+export const freeze = order(
+  "Freeze everything",
+  "Lightsout switches nothing until somebody unfreezes it. Runs wait where they are, and machines keep running. " +
+    "If this does not work, a file called STOP beside lightsout.yaml does the same.",
+  [mustSayWhy],
+  at("POST", "v1/freeze"),
+);
+
+export const unfreeze = order("Unfreeze", "The runs that wait go on at once.", [reason], (_, values, asOf) =>
+  event("freeze-released", { ...values, asOf }),
+);
+
+const halfInstalled: Field = { ...confirm, hint: "Only if it would be left half installed" };
+
+export const stop = ({ function: name, id }: RunLine): Order =>
+  order(
+    "Stop at the next step",
+    `Ends this run of ${name}. An act that has begun is finished first. A machine that it has switched off stays off.`,
+    [reason, halfInstalled],
+    at("POST", path`v1/runs/${id}/cancel`),
+  );
+
+/** The three answers to a run that is parked at this step. */
+export function resumptions(id: string, step: string): Order[] {
+  const answer = (word: string, label: string, explains: string, ...fields: Field[]) =>
+    order(label, explains, fields, (_, values) => ["POST", path`v1/runs/${id}/resume`, { step, word, ...values }]);
+  return [
+    answer("happened", "It happened", `You have seen that “${step}” took effect. The run goes on.`),
+    answer("did-not-happen", "It did not happen", `You have seen that “${step}” had no effect. The run may try it again.`),
+    answer("abandon", "Give the run up", "The run ends, and leaves the machine as it is.", halfInstalled),
+  ];
+}

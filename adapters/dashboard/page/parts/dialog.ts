@@ -1,0 +1,19 @@
+import { signal } from "@preact/signals";
+import { html, type View } from "./marks.ts";
+
+export const dialog = signal<View>();
+
+const show = (element: HTMLDialogElement | null) => queueMicrotask(() => element?.isConnected && element.showModal());
+
+/** Closes the dialog. The browser then returns the focus to where it was. */
+export function closeDialog(): void {
+  document.querySelector("dialog")?.close();
+  dialog.value = undefined;
+}
+
+export function openDialog(title: string, body: View): void {
+  dialog.value = html`<dialog key=${title} ref=${show} aria-labelledby="dialog-title" onCancel=${closeDialog}>
+    <div class="spread"><h2 id="dialog-title">${title}</h2><button class="btn-text" onClick=${closeDialog}>Close</button></div>
+    ${body}
+  </dialog>`;
+}

@@ -1,0 +1,85 @@
+import type { AttentionEntry } from "#events";
+import type { RunLine } from "../../../operator/port.ts";
+import { orders, stop } from "../orders.ts";
+import { route, setQuery, toMachine, toRun } from "../route.ts";
+import { predicate, progress, span, when } from "../words.ts";
+import { html, type Mark, mark, section, type View } from "./marks.ts";
+import { orderButton } from "./order.ts";
+
+/** One thing that has happened or will happen. */
+export interface Line {
+  readonly key: string;
+  readonly at?: number;
+  readonly is: Mark;
+  readonly subject?: string | undefined;
+  readonly what: string;
+  readonly to?: string | undefined;
+  readonly below?: View;
+  readonly more?: string | undefined;
+  readonly action?: View;
+}
+
+function line({ action, at, below, is, key, more, subject, to, what }: Line): View {
+  const text = html`<b>${subject}</b> ${what}`;
+  return html`<li key=${key}>
+    ${at !== undefined && html`<time>${when(at)}</time>`}${mark(is)}
+    <div class="what">${to ? html`<a href=${to} data-row>${text}</a>` : text}${below && html`<div class="small quiet">${below}</div>`}</div>
+    <span class="more small faint">${more}</span><span class="undo">${action}</span>
+  </li>`;
+}
+
+/** A list with a heading; nothing if it is empty. */
+export const lines = (title: string, items: readonly Line[], aside?: View): View =>
+  items.length > 0 && section(title, html`<ul class="lines">${items.map(line)}</ul>`, aside);
+
+const marksOfSuccess: Readonly<Record<string, Mark>> = { sleep: "asleep", wake: "wake", "power-off": "off" };
+
+export function markOfRun({ function: name, open, status }: RunLine): Mark {
+  if (open) return status === "asking" || status === "parked" ? "ask" : "work";
+  if (status === "ok") return marksOfSuccess[name] ?? "check";
+  return status === "failed" ? "fault" : "refuse";
+}
+
+export function runLine(run: RunLine): Line {
+  const { id, key, open, reason, startedAt, status, undo, updatedAt } = run;
+  return {
+    key: id,
+    at: open ? startedAt : updatedAt,
+    is: markOfRun(run),
+    subject: key,
+    what: predicate(run),
+    to: toRun(id),
+    below: status === "ok" ? reason : progress(run),
+    more: open ? undefined : `took ${span(updatedAt - startedAt)}`,
+    action: open ? orderButton(stop(run), [key], "btn-text", "Stop") : undo && orderButton(orders[undo], [key]),
+  };
+}
+
+export const markOfEntry = ({ run, severity }: AttentionEntry): Mark => (run ? "ask" : severity === "news" ? "look" : "fault");
+
+export function attentionLine(entry: AttentionEntry): Line {
+  const { commands, id, machines, run, since, what, why } = entry;
+  const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
+  const to = run ? toRun(run) : toMachines;
+  const below = html`${why}${commands.map((command) => html`<code>${command}</code>`)}`;
+  return {
+    key: id,
+    at: Date.parse(since),
+    is: markOfEntry(entry),
+    what,
+    to,
+    below,
+    action: to && html`<a class="to small" href=${to}>Show</a>`,
+  };
+}
+
+export function filterBox(label: string, hint: string): View {
+  const read = ({ target }: { target: HTMLInputElement }) => setQuery({ q: target.value });
+  return html`<label class="filter">
+    ${mark("find")}<input data-filter aria-label=${label} placeholder=${hint} value=${route.value.query.get("q") ?? ""} onInput=${read} /><kbd>/</kbd>
+  </label>`;
+}
+
+export const clearFilter = html`<button class="btn-text" data-clear onClick=${() => setQuery({ q: "", state: "", about: "" })}>Clear</button>`;
+
+export const noMatch = (text: string): View => html`<p class="empty">Nothing matches${text && ` “${text}”`}. ${clearFilter}</p>`;

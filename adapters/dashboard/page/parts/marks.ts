@@ -1,0 +1,105 @@
+import htm from "htm";
+import { type ComponentChildren, h } from "preact";
+import type { Lamp, Tile } from "../../../operator/port.ts";
+import { capital, joined } from "../words.ts";
+
+/** Markup. Components are created with `h` instead, because only then are their properties checked. */
+export const html = htm.bind(h);
+export type View = ComponentChildren;
+
+const circle = (radius: number, x = 8, y = 8) => `M${x - radius} ${y}a${radius} ${radius} 0 1 0 0-.01z`;
+const clockFace = { line: `${circle(6.2)}M8 4.7V8l2.2 1.5` };
+
+/** Paths on 16 by 16 units: `fill` is filled, `cut` is cut out of it, and `line` is drawn. */
+const shapes = {
+  ask: { fill: circle(8), cut: "M5.9 6.2a2.15 2.15 0 1 1 3.4 1.75C8.5 8.5 8 8.9 8 9.7M8 12.1v.01" },
+  lost: { fill: "M4 1h8q3 0 3 3v8q0 3-3 3H4q-3 0-3-3V4q0-3 3-3", cut: "m5.2 5.2 5.6 5.6m0-5.6-5.6 5.6" },
+  fault: { fill: "M6.7 1.8a1.5 1.5 0 0 1 2.6 0l6 10.4a1.5 1.5 0 0 1-1.3 2.3H2a1.5 1.5 0 0 1-1.3-2.3z", cut: "M8 5.8v3.2m0 2.7v.01" },
+  held: { fill: "M4 7h8q1 0 1 1v5.5q0 1-1 1H4q-1 0-1-1V8q0-1 1-1", line: "M4.8 7.5V5a3.2 3.2 0 0 1 6.4 0v2.5" },
+  asleep: { fill: "M6.3 1.7a6.5 6.5 0 1 0 8 8A5.8 5.8 0 0 1 6.3 1.7z" },
+  wake: { fill: circle(3.4), line: "M8 1v1.4m0 11.2V15M1 8h1.4m11.2 0H15M3 3l1 1m8 8 1 1m0-10-1 1m-8 8-1 1" },
+  off: { line: "M5 3.8a5.6 5.6 0 1 0 6 0M8 1.6V8" },
+  ready: { fill: "M5 3h6q2 0 2 2v6q0 2-2 2H5q-2 0-2-2V5q0-2 2-2" },
+  unknown: { line: "M4 8h8" },
+  check: { line: "m3 8.5 3.3 3.3L13 4.8" },
+  wait: clockFace,
+  work: clockFace,
+  act: { fill: "M4.5 2.9c0-.8.9-1.3 1.6-.8l7 5.1c.5.4.5 1.2 0 1.6l-7 5.1c-.7.5-1.6 0-1.6-.8z" },
+  look: { line: circle(3.6) },
+  refuse: { line: `${circle(6.2)}M3.8 3.8l8.4 8.4` },
+  freeze: { line: "M5.2 1.5h5.6l3.7 3.7v5.6l-3.7 3.7H5.2l-3.7-3.7V5.2zM6.3 5.7v4.6m3.4-4.6v4.6" },
+  now: { fill: "M1 3h2.2v10H1zm4 0h2.2v10H5zm4 0h2.2v10H9zm4 8h2.2v2H13z" },
+  machines: { line: "M2 2.8h12v4H2zm0 6.4h12v4H2zM4.5 4.8h.01m-.01 6.4h.01" },
+  find: { line: `${circle(4.5, 7, 7)}M10.5 10.5 14 14` },
+  runs: { line: "M2 4h5m-1 4h6m-2 4h4" },
+};
+
+export type Mark = keyof typeof shapes;
+
+export const paths = (name: Mark): View => Object.entries(shapes[name]).map(([kind, d]) => html`<path class=${kind} d=${d} />`);
+
+/** A mark in its colour. Give a label unless words beside it say the same. */
+export const mark = (name: Mark, label?: string): View =>
+  html`<svg class="i m-${name}" viewBox="0 0 16 16" role="img" aria-label=${label} aria-hidden=${!label}>${paths(name)}</svg>`;
+
+export const lampNames = ["Reachable", "Powered", "Ready", "In use"] as const;
+export const lampWords = { on: "yes", off: "no", bad: "no, and it should be", unknown: "cannot be told", work: "on its way" } as const;
+const bars = { on: "0v11", off: "9v2", bad: "0v7m0 1.5V11", unknown: "4.5v2", work: "0v3m0 1v3m0 1v3" };
+
+export function lamps(states: readonly Lamp[], spoken = true): View {
+  const label = states.map((state, at) => `${lampNames[at]}: ${lampWords[state]}`).join("; ");
+  return html`<svg class="lamps" viewBox="0 0 ${states.length * 6 - 3} 11" role="img" aria-label=${label} aria-hidden=${!spoken}>
+    ${states.map((state, at) => html`<path class="l-${state}" d="M${at * 6 + 1.5} ${bars[state]}" />`)}
+  </svg>`;
+}
+
+export const lampLegend = html`<span class="row legend">${lamps(["on", "on", "on", "on"], false)}reachable, powered, Ready, in use</span>`;
+
+export const gpuText = ({ missing, of, used }: NonNullable<Tile["gpus"]>): string =>
+  joined([used === undefined ? `${of} GPUs` : `${used} of ${of} GPUs in use`, missing && `${missing} missing`]);
+
+export function gpus({ gpus: found, lamps: [, powered] }: Tile): View {
+  if (!found) return undefined;
+  const { missing, of, used } = found;
+  const stateOf = (at: number) => {
+    if (at >= of - missing) return "fault";
+    if (used === undefined) return powered === "off" ? "off" : "unknown";
+    return at < used ? "used" : "free";
+  };
+  // A GPU that is shared in time counts as many.
+  const many = Math.min(of, 16);
+  const states = Array.from({ length: many }, (_, at) => stateOf((at * of) / many));
+  return html`<span class="gpus" role="img" aria-label=${gpuText(found)}>
+    ${states.map((state) => html`<span class="gpu gpu-${state}">${state === "fault" && mark("fault")}</span>`)}
+  </span>`;
+}
+
+/** The sentence on top of a view. `elementtiming` lets a browser report when it was painted. */
+export const say = (is: Mark, sentence: string, more?: View, buttons?: View): View =>
+  html`<div class="say ${sentence.length > 80 ? "long" : ""}">
+    ${mark(is)}
+    <div><h1 aria-live="polite" elementtiming="sentence">${sentence}</h1><p class="quiet">${more}</p></div>
+    ${buttons && html`<div class="btns">${buttons}</div>`}
+  </div>`;
+
+export const section = (title: string, body: View, aside?: View): View =>
+  html`<section key=${title}><div class="spread"><h2>${title}</h2><span class="small faint">${aside}</span></div>${body}</section>`;
+
+export const problem = (text: string | undefined): View => text && html`<p class="problem" role="alert">${mark("fault")}${text}</p>`;
+
+const isPlain = (value: unknown) => typeof value !== "object" || value === null;
+export const isEmpty = (value: unknown): boolean => (isPlain(value) ? (value ?? "") === "" : Object.keys(value as object).length === 0);
+
+/** Shows all of a JSON value as text, lists and named fields. A site's own function may put anything into a plan. */
+export function tree(value: unknown): View {
+  if (isEmpty(value)) return "none";
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (isPlain(value)) return String(value);
+  if (Array.isArray(value)) {
+    const areNames = value.every((item) => isPlain(item) && !String(item).includes(" "));
+    return areNames ? value.join(", ") : html`<ol class="tree">${value.map((item) => html`<li>${tree(item)}</li>`)}</ol>`;
+  }
+  const nameOf = (key: string) => (/^[a-z]+([A-Z][a-z]+)*$/.test(key) ? capital(key.replace(/[A-Z]/g, " $&").toLowerCase()) : key);
+  const fields = Object.entries(value as object).filter(([, item]) => item !== undefined);
+  return html`<dl class="tree">${fields.map(([key, item]) => html`<div><dt>${nameOf(key)}</dt><dd>${tree(item)}</dd></div>`)}</dl>`;
+}

@@ -1,0 +1,88 @@
+import { h } from "preact";
+import { useState } from "preact/hooks";
+import { messageOf } from "../api.ts";
+import { isLive, mayAct, now } from "../live.ts";
+import { type Field, freeze, type Order, type Values } from "../orders.ts";
+import { toRun } from "../route.ts";
+import { notice, send, sendToEach, series } from "../sending.ts";
+import { count, joined, some } from "../words.ts";
+import { closeDialog, openDialog } from "./dialog.ts";
+import { html, problem, type View } from "./marks.ts";
+import { preview, usePlans } from "./preview.ts";
+
+const nameOf = (targets: readonly string[]) => (targets.length === 1 ? targets[0] : count(targets.length, "machine"));
+
+/** Opens the dialog of an order. Its targets are fixed from now on, whatever happens to the list behind it. */
+export function openOrder(order: Order, targets: readonly string[] = [""]): void {
+  const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
+  openDialog(joined([order.label, nameOf(targets)], ": "), h(OrderForm, { order, targets, id, asOf: new Date(now.value).toISOString() }));
+}
+
+/** A button that opens an order's dialog; nothing for a viewer. */
+export const orderButton = (order: Order, targets: readonly string[], look = "btn-text", label = order.label): View =>
+  mayAct.value && html`<button class=${look} disabled=${!isLive.value} onClick=${() => openOrder(order, targets)}>${label}</button>`;
+
+function input({ choices, hint, label, name, required, type }: Field, index: number): View {
+  if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;
+  if (choices)
+    return html`<label>${label}<select name=${name}>${choices.map((choice) => html`<option>${choice}</option>`)}</select></label>`;
+  return html`<label>${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" /></label>`;
+}
+
+function valuesOf(form: HTMLFormElement, fields: readonly Field[]): Values {
+  const data = new FormData(form);
+  const filled = fields.flatMap(({ name, type }) => {
+    const text = String(data.get(name) ?? "").trim();
+    return text === "" ? [] : [[name, type === "checkbox" || (type === "number" ? Number(text) : text)]];
+  });
+  return Object.fromEntries(filled);
+}
+
+function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readonly string[]; id: string; asOf: string }): View {
+  const [{ typed, ...values }, setValues] = useState<Values>({});
+  const [state, setState] = useState<{ busy?: true; error?: string }>({});
+  const many = targets.length > 1;
+  const proof = order.wipes && nameOf(targets);
+  const fields = [
+    ...(proof ? [{ name: "typed", label: `This wipes disks. Type “${proof}”` }] : []),
+    ...order.fields.filter(({ name }) => !many || name !== "confirm"),
+  ];
+  const toPlan = order.planned ? targets : [];
+  const plans = usePlans(toPlan, (target) => order.request(target, values, asOf), JSON.stringify({ ...values, reason: undefined }));
+  const going = targets.filter((target) => !many || plans.get(target)?.is !== "refuse");
+  const blocked = many && series.value ? "This page is still sending another order to several machines." : undefined;
+  const isComplete = plans.size === toPlan.length && going.length > 0 && typed === proof;
+  const isReady = isComplete && !state.busy && !blocked && (isLive.value || order === freeze);
+
+  const submit = async (event: Event & { currentTarget: HTMLFormElement }) => {
+    event.preventDefault();
+    const given = valuesOf(event.currentTarget, order.fields);
+    const requestOf = (target: string) => order.request(target, given, asOf);
+    setState({ busy: true });
+    try {
+      if (many) void sendToEach(order.label, going, requestOf, id);
+      else await sendOne(order, going[0] ?? "", requestOf, id);
+      closeDialog();
+    } catch (error) {
+      setState({ error: messageOf(error) });
+    }
+  };
+  const read = ({ currentTarget }: { currentTarget: HTMLFormElement }) => setValues(valuesOf(currentTarget, fields));
+
+  return html`<form onSubmit=${submit} onInput=${read} autocomplete="off">
+    <p class="quiet">${order.explains} ${many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12))}</p>
+    ${fields.map(input)}
+    ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
+    ${problem(state.error ?? blocked)}
+    <div class="btns">
+      <button class="btn-ink btn-big" disabled=${!isReady}>${order.label}${many && `: ${going.length} of ${targets.length}`}</button>
+      <button class="btn-big" type="button" onClick=${closeDialog}>Cancel</button>
+    </div>
+  </form>`;
+}
+
+async function sendOne(order: Order, target: string, requestOf: Parameters<typeof sendToEach>[2], id: string): Promise<void> {
+  const { run, warning } = await send(requestOf(target), id);
+  if (order.planned && run) location.hash = toRun(run);
+  else notice.value = warning ?? (target && `${order.label}: accepted for ${target}.`);
+}

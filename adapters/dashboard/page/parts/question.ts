@@ -1,0 +1,122 @@
+import { h } from "preact";
+import { useEffect, useRef, useState } from "preact/hooks";
+import type { Evidence, QuestionCard, RunStory } from "../../../operator/port.ts";
+import { call, me, messageOf, path, useRead } from "../api.ts";
+import { beat, isLive, mayAct } from "../live.ts";
+import { orders } from "../orders.ts";
+import { toRun } from "../route.ts";
+import { age, capital, clock, span, when } from "../words.ts";
+import { html, isEmpty, mark, problem, say, section, tree, type View } from "./marks.ts";
+import { orderButton } from "./order.ts";
+
+/** The question that a view shows. */
+export interface Shown {
+  readonly card: QuestionCard;
+  readonly isOpen: boolean;
+  readonly others: readonly QuestionCard[];
+  next(): void;
+}
+
+/** Keeps one question in its place, also after somebody else has answered it. Another takes that place only when the person asks for it. */
+export function useQuestion(questions: readonly QuestionCard[]): Shown | undefined {
+  const kept = useRef<QuestionCard>(undefined);
+  const [, redraw] = useState({});
+  const open = questions.find(({ id }) => id === (kept.current ?? questions[0])?.id);
+  const card = open ?? kept.current;
+  kept.current = card;
+  const next = () => {
+    kept.current = undefined;
+    redraw({});
+  };
+  const isLast = card !== undefined && questions.length === 0;
+  useEffect(() => {
+    const timer = isLast ? setTimeout(next, 8000) : undefined;
+    return () => clearTimeout(timer);
+  }, [isLast]);
+  return card && { card, next, isOpen: open !== undefined, others: questions.filter((one) => one !== open) };
+}
+
+/** The question as the sentence of a view. What follows its question mark goes below it, unless the box says the same. */
+export function sayQuestion({ card: { ask, because }, isOpen }: Shown, more = "", buttons?: View): View {
+  const end = ask.indexOf("? ") + 1 || ask.length;
+  const rest = ask.slice(end).trim();
+  return say(isOpen ? "ask" : "check", ask.slice(0, end), `${rest.toLowerCase() === because?.toLowerCase() ? "" : rest} ${more}`, buttons);
+}
+
+export function evidenceList(evidence: readonly Evidence[]): View {
+  const row = ({ at, says, source }: Evidence) =>
+    html`<div><dt>${source}</dt><dd>${says}</dd><dd class="small faint">${age(at)} ago</dd></div>`;
+  return html`<dl class="evidence">${evidence.map(row)}</dl>`;
+}
+
+/** The box with a question's plan, its evidence and its buttons. */
+export function questionBox(shown: Shown): View {
+  const { because, details, evidence, id, steps, usualMs } = shown.card;
+  const list = steps.map(
+    ({ is, what }) => html`<li class="marked is-${is}">${mark(is, is === "act" ? "changes something" : "only looks")}${what}</li>`,
+  );
+  const why = html`${evidenceList(evidence)}${because && html`<p class="because"><b>Why you are asked:</b> ${because}</p>`}`;
+  return html`<section class="ask" key=${id} aria-label="The question">
+    ${steps.length > 0 && html`<div class="plan">${section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`)}</div>`}
+    ${(evidence.length > 0 || because) && html`<div class="why">${section("What Lightsout knows", why)}</div>`}
+    ${!isEmpty(details) && html`<div class="whole">${section("Exactly what you approve", tree(details))}</div>`}
+    ${shown.isOpen ? h(Answer, shown.card) : h(Answered, shown)}
+  </section>`;
+}
+
+/** A tap that was meant for what was there before must not answer a question that has just appeared. */
+const armMs = 1000;
+
+function Answer({ digest, except, from, id, machine, mustType, run, step, until }: QuestionCard): View {
+  const [state, setState] = useState<{ waits?: true; error?: string }>({ waits: true });
+  const [typed, setTyped] = useState<string>();
+  const [note, setNote] = useState<string>();
+  useEffect(() => {
+    const timer = setTimeout(() => setState({}), armMs);
+    return () => clearTimeout(timer);
+  }, []);
+  if (!mayAct.value)
+    return html`<div class="answer"><p class="quiet">You may only look. Who can answer: ${from}, until ${when(until)}.</p></div>`;
+
+  const isOwn = except === me.value?.name;
+  const mayRefuse = isLive.value && !state.waits;
+  const mayApprove = mayRefuse && !isOwn && typed === mustType;
+  const decide = (approve: boolean) => {
+    setState({ waits: true });
+    const decision = { step, nonce: id, digest, approve, ...(note && { note }) };
+    call(["POST", path`v1/runs/${run}/decide`, decision]).catch((error) => setState({ error: messageOf(error) }));
+  };
+  const terms = isOwn
+    ? "You ordered this, so another person must approve it."
+    : `Counts for this plan only, until ${when(until)}. No answer means no.`;
+  return html`<div class="answer">
+    ${mustType && textField(`This wipes disks. Type “${mustType}”`, setTyped)}
+    ${note !== undefined && textField("Note, kept with your answer", setNote)}
+    ${problem(state.error)}
+    <button class="btn-lamp btn-big" data-answer aria-disabled=${!mayApprove} onClick=${() => mayApprove && decide(true)}>Approve</button>
+    <button class="btn-big" aria-disabled=${!mayRefuse} onClick=${() => mayRefuse && decide(false)}>Refuse</button>
+    <p class="small quiet">${isLive.value ? terms : html`Your answer cannot reach it now. On its host: <code>lightsout approve ${run}</code>`}</p>
+    <span class="hands">
+      ${note === undefined && html`<button class="btn-text" onClick=${() => setNote("")}>Add a note</button>`}
+      ${machine && orderButton(orders.hold, [machine], "btn-text", "I look after it myself")}
+    </span>
+  </div>`;
+}
+
+function textField(label: string, onText: (text: string) => void): View {
+  const read = ({ target }: { target: HTMLInputElement }) => onText(target.value.trim());
+  return html`<label>${label}<input data-answer autocapitalize="none" autocomplete="off" onInput=${read} /></label>`;
+}
+
+function Answered({ card, next, others }: Shown): View {
+  const { data } = useRead<RunStory>(path`screen/runs/${card.run}`, `${beat.value}`);
+  const { approved, at = 0, who } = data?.decisions.find((one) => one.digest === card.digest && one.at >= card.at) ?? {};
+  const [, lapsed] = /^nobody: (.*)/.exec(who ?? "nobody: this question is closed") ?? [];
+  const text = lapsed
+    ? capital(lapsed)
+    : `${who === me.value?.name ? "You" : who} ${approved ? "approved" : "refused"} this at ${clock(at)}`;
+  return html`<div class="answer answered">
+    <p role="status"><b>${text}.</b> <a class="to" href=${toRun(card.run)}>Show the run</a></p>
+    ${others.length > 0 && html`<button data-answer onClick=${next}>Show the next question</button>`}
+  </div>`;
+}

@@ -1,0 +1,83 @@
+import { h } from "preact";
+import { me } from "../api.ts";
+import { openFind, openKeys } from "../keys.ts";
+import { board, mayAct, now, silentMs, stale } from "../live.ts";
+import { freeze, unfreeze } from "../orders.ts";
+import { route, toRun, views } from "../route.ts";
+import { notice, series } from "../sending.ts";
+import { logOut } from "../views/login.ts";
+import { clock, span, when } from "../words.ts";
+import { dialog } from "./dialog.ts";
+import { html, lamps, type Mark, mark, type View } from "./marks.ts";
+import { openOrder, orderButton } from "./order.ts";
+
+/** What surrounds every view. On a phone, the navigation and Freeze are at the bottom. */
+export function shell(content: View): View {
+  const { frozen, questions = [], site } = board.value ?? {};
+  const asks = questions.length > 0 && html`<span class="n">${questions.length}<span class="hide"> to answer</span></span>`;
+  const links = views.map(
+    ({ mark: is, name, view }) => html`<a href="#/${view}" aria-current=${view === route.value.view ? "page" : undefined}>
+    ${mark(is)}${name}${view === "" && asks}
+  </a>`,
+  );
+  const freezing = (label: string) =>
+    mayAct.value &&
+    html`<button data-freeze disabled=${Boolean(frozen)} onClick=${() => openOrder(freeze)}>${mark("freeze")}${frozen ? "Frozen" : label}</button>`;
+  return html`<header>
+      <div class="top">
+        <a class="brand" href="#/">${lamps(["on", "on", "on", "off"], false)}Lightsout <span>${site}</span></a>
+        <nav aria-label="Views">${links}</nav>
+        <button class="find" aria-label="Find a machine or run" onClick=${openFind}>${mark("find")}<span>Find a machine or run</span><kbd>/</kbd></button>
+        ${freezing("Freeze everything")}
+      </div>
+      <p class="hide" aria-live="assertive">${questions[0]?.ask}</p>
+    </header>
+    ${h(Banners, {})}
+    <main tabindex="-1">${content}</main>
+    ${me.value && footer(me.value)}
+    <nav class="tabs" aria-label="Views">${links}${freezing("Freeze")}</nav>
+    ${dialog.value}`;
+}
+
+const footer = ({ name, role }: { name: string; role: string }) =>
+  html`<footer class="small faint">
+    ${name}, ${role}<button class="btn-text" onClick=${openKeys}>Keys</button>
+    ${name !== "local" && html`<button class="btn-text" onClick=${logOut}>Log out</button>`}
+  </footer>`;
+
+const banner = (is: Mark, fact: string, more: View, button?: View) =>
+  html`<p class="banner">${mark(is)}<span><b>${fact}</b> ${more}</span>${button}</p>`;
+
+function connectionBanner(): View {
+  const known = board.value ? `This is what it said at ${clock(now.value, true)}.` : "";
+  if (silentMs.value !== undefined)
+    return banner("fault", `No word from Lightsout for ${span(silentMs.value, true)}.`, `${known} This page keeps trying.`);
+  if (stale.value !== undefined) return banner("fault", "Lightsout cannot read its store.", `${known} (${stale.value})`);
+  const { store } = board.value?.troubles ?? {};
+  return store && banner("fault", "The store does not work.", store);
+}
+
+function frozenBanner({ by, reason, since }: { by: string; reason: string; since: string }): View {
+  const effect = "Nothing is switched. What you approve waits until it is lifted.";
+  if (since === "") return banner("freeze", `Frozen: ${reason}.`, `${effect} Remove the file to lift it.`);
+  return banner("freeze", `Frozen by ${by} since ${when(Date.parse(since))}: ${reason}.`, effect, orderButton(unfreeze, [""], ""));
+}
+
+function seriesBanner({ run, stop, text }: NonNullable<typeof series.value>): View {
+  const more = html`Keep this page open. ${run && html`<a class="to" href=${toRun(run)}>Show its run</a>`}`;
+  return banner("work", text, more, html`<button onClick=${stop}>Start no more</button>`);
+}
+
+function Banners(): View {
+  const { frozen, troubles } = board.value ?? {};
+  const close = () => {
+    notice.value = undefined;
+  };
+  return html`<div class="banners" role="status">
+    ${connectionBanner()}
+    ${troubles?.cluster && banner("unknown", "The cluster does not answer.", `No machine counts as lost because of that. (${troubles.cluster})`)}
+    ${frozen && frozenBanner(frozen)}
+    ${series.value && seriesBanner(series.value)}
+    ${notice.value && banner("look", "", notice.value, html`<button class="btn-text" onClick=${close}>Close</button>`)}
+  </div>`;
+}

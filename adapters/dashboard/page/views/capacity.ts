@@ -1,0 +1,165 @@
+import { h } from "preact";
+import { useState } from "preact/hooks";
+import type { Board, CapacityRow, CauseRow, PendingWork, SiteHistory, UpsRow, WhyPod } from "../../../operator/port.ts";
+import { path, useRead } from "../api.ts";
+import { beat, tiles } from "../live.ts";
+import { type Order, orders, poolOrders, retry } from "../orders.ts";
+import { graph } from "../parts/charts.ts";
+import { type Line, lines } from "../parts/lines.ts";
+import { html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
+import { orderButton } from "../parts/order.ts";
+import { toMachine } from "../route.ts";
+import { age, count, energy, figure, joined, some, span, watts, when } from "../words.ts";
+import { power } from "./now.ts";
+
+/** Who waits, who wakes and why, who sleeps next, and what that saves. */
+export function Capacity({ board }: { board: Board }): View {
+  const { capacity, history, pending } = board;
+  const { causes, machines, pools, ups } = capacity;
+  const [chosen, choose] = useState<string>();
+  const work = pending.find(({ workload }) => workload === chosen) ?? pending[0];
+  const waiting = pending.map((one): Line => {
+    const action = one !== work && html`<button class="btn-text" onClick=${() => choose(one.workload)}>Why</button>`;
+    return { ...pendingLine(one, causes), action };
+  });
+  const others = causes.filter(({ cause, state }) => state === "stopped" || !pending.some(({ workload }) => workload === cause));
+  const size = pools.reduce((sum, pool) => sum + pool.size, 0);
+  return html`${sentence(board)}
+    <div class="cols">
+      <div>
+        ${lines("Pods that wait for a machine", waiting)}
+        ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([beat.value, causes]) })}
+        ${lines("What wakes machines", others.map(causeLine))}
+        ${lines("Who sleeps, and what comes next", machines.map(machineLine), size > machines.length && `${machines.length} of ${figure(size)}`)}
+        ${
+          history.awake.length > 0 &&
+          section(
+            "Awake",
+            graph(history.awake, (many) => count(many, "machine")),
+          )
+        }
+      </div>
+      <div>${power(board)}${savings(history.saved)}${lines("Pools", pools.map(poolLine))}${lines("Batteries", ups.map(upsLine))}</div>
+    </div>`;
+}
+
+function sentence({ capacity: { halted, machines, pools, ups }, pending }: Board): View {
+  const battery = ups.find(({ on }) => on === "battery");
+  if (battery) return say("fault", `${battery.name} is on battery.`, upsLine(battery).below);
+  if (halted) return say("fault", "No machine wakes or sleeps.", halted);
+  if (pools.length === 0)
+    return say(
+      "asleep",
+      "No pool scales.",
+      html`To let idle machines sleep, write <code>scale: { min: 1 }</code> in a pool of lightsout.yaml.`,
+    );
+  const asleep = pools.reduce((sum, pool) => sum + pool.asleep, 0);
+  const sleeping = asleep > 0 ? `${count(asleep, "machine sleeps", "machines sleep")}.` : "No machine sleeps.";
+  const [first, second] = machines.filter(({ state }) => state === "waking");
+  if (first)
+    return say("work", second ? `${first.name} and others are waking` : joined([first.name, "is waking", first.why], " "), sleeping);
+  if (pending.length > 0) return say("wait", "Pods wait for a machine.", sleeping);
+  return say(asleep > 0 ? "asleep" : "check", sleeping, "No pod waits for a machine.");
+}
+
+function pendingLine({ needs, pods, workload }: PendingWork, causes: readonly CauseRow[]): Line {
+  const cause = causes.find((one) => one.cause === workload);
+  const amounts = Object.entries(needs).map(
+    ([name, many]) => name !== "pods" && `${many > 2 ** 20 ? `${figure(many / 2 ** 30, 1)} GiB` : many} ${name}`,
+  );
+  const gets = cause?.state === "waking" ? `gets ${cause.detail}` : undefined;
+  const below = joined([count(pods, "pod"), joined(amounts)], " with ");
+  return {
+    key: workload,
+    is: gets ? "work" : "wait",
+    subject: workload,
+    what: gets ?? "waits",
+    below,
+    more: cause && age(Date.parse(cause.since)),
+  };
+}
+
+function bootOf(name: string): string | undefined {
+  const ms = tiles.value.get(name)?.bootMs;
+  return ms === undefined ? undefined : `last woke in ${span(ms)}`;
+}
+
+function Candidates({ pod, version }: { pod: string; version: string }): View {
+  const [namespace = "", name = ""] = pod.split("/");
+  const { data, error } = useRead<WhyPod>(path`v1/pods/${namespace}/${name}/why`, version);
+  if (!data) return problem(error);
+  const { answer, machine, others, why } = data;
+  return lines(`Who could wake for ${pod}`, [
+    { key: "answer", is: machine ? "wake" : "wait", what: answer, below: why, more: machine && bootOf(machine) },
+    ...others.map(({ machines, why }): Line => ({ key: why, is: "refuse", subject: `${some(machines)}:`, what: why })),
+  ]);
+}
+
+const causeLine = ({ cause, detail, since, state, until }: CauseRow): Line => ({
+  key: cause,
+  at: Date.parse(since),
+  is: ({ waking: "work", met: "check", waiting: "wait", stopped: "fault" } as const)[state],
+  subject: cause,
+  what: `${state}: ${detail}`,
+  more: until && `until ${when(Date.parse(until))}`,
+  action: state === "stopped" && orderButton(retry, [cause]),
+});
+
+const looks: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order?]>> = {
+  serving: ["ready", "serves", orders.sleep],
+  waking: ["work", "is waking"],
+  returning: ["work", "is coming back"],
+  leaving: ["work", "is going to sleep"],
+  asleep: ["asleep", "sleeps", orders.wake],
+  away: ["off", "is away"],
+  unknown: ["unknown", "cannot be seen"],
+};
+
+function machineLine({ name, next, since, sleepsAt, state, watts: drawn, why }: CapacityRow): Line {
+  const [is, does, usual] = looks[state];
+  const order = sleepsAt ? orders.keep : usual;
+  return {
+    ...{ key: name, is, subject: name, to: toMachine(name) },
+    what: sleepsAt
+      ? `goes to sleep at ${when(Date.parse(sleepsAt))}, if no work comes`
+      : joined([does, since && `since ${when(Date.parse(since))}`], " "),
+    below: joined([why, next], "; "),
+    more: joined([bootOf(name), watts(drawn)]),
+    action: order && orderButton(order, [name]),
+  };
+}
+
+const poolLine = ({ asleep, awake, by, minimum, name, size }: Board["capacity"]["pools"][number]): Line => ({
+  ...{ key: name, is: "machines", subject: name, to: path`#/machines?q=pool:${name}` },
+  what: `${awake ?? "?"} of ${size} awake, ${asleep} asleep`,
+  below: joined([`minimum ${minimum}`, by !== "lightsout" && `scaled by ${by}`]),
+  action: orderButton(poolOrders.keep, [name]),
+});
+
+const upsLine = ({ charge, name, on, runtimeMs, watts: drawn, why }: UpsRow): Line => ({
+  ...{ key: name, is: on === "mains" ? "check" : "fault", subject: name },
+  what: on === "unknown" ? "cannot be read" : `is on ${on}`,
+  below: joined([
+    why,
+    charge !== undefined && `${charge} % charged`,
+    runtimeMs !== undefined && `lasts about ${span(runtimeMs)}`,
+    watts(drawn),
+  ]),
+});
+
+function savings(days: SiteHistory["saved"]): View {
+  const most = Math.max(0, ...days.map(({ kWh }) => kWh));
+  if (most === 0 || days.length < 2) return undefined;
+  const width = 100 / Math.max(days.length, 14);
+  const bars = days.map(({ day, kWh }, at) => {
+    const height = Math.max(1, (kWh / most) * 68);
+    return html`<rect class="b-on" x="${at * width}%" width="${width * 0.8}%" y=${72 - height} height=${height}><title>${day}: ${energy(kWh)}</title></rect>
+      ${at % 4 === 0 && html`<text x="${(at + 0.4) * width}%" y="88">${Number(day.slice(8))}</text>`}`;
+  });
+  const label = days.map(({ day, kWh }) => `${day}: ${energy(kWh)}`).join(", ");
+  return section(
+    "Saved each day",
+    html`<svg class="plot" height="92" role="img" aria-label=${label}>${bars}</svg>`,
+    `at most ${energy(most)}`,
+  );
+}

@@ -1,0 +1,145 @@
+import { h } from "preact";
+import type { Board, MachineList, MachineRow, MachineStory, Tile, Why } from "../../../operator/port.ts";
+import { me, path, useRead } from "../api.ts";
+import { beat, mayAct, tiles } from "../live.ts";
+import { type Order, orders } from "../orders.ts";
+import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
+import { openDialog } from "../parts/dialog.ts";
+import { attentionLine, lines, runLine } from "../parts/lines.ts";
+import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
+import { orderButton } from "../parts/order.ts";
+import { objectionIn, verdictList } from "../parts/preview.ts";
+import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
+import { age, count, joined, predicate, span, watts, when } from "../words.ts";
+import { holdLine, nextLine } from "./now.ts";
+
+/** One machine: what is wrong, what a person may do, and what has happened. */
+export function Machine({ board, name }: { board: Board; name: string }): View {
+  const tile = tiles.value.get(name);
+  const version = JSON.stringify([beat.value, tile, board.frozen, board.runs.filter(({ key }) => key === name)]);
+  const list = useRead<MachineList>(tile && path`v1/machines?name=${name}`, version);
+  const why = useRead<Why>(tile && path`v1/machines/${name}/why`, version).data;
+  const { data: story, error } = useRead<MachineStory>(tile && path`screen/machines/${name}`, version);
+  const shown = useQuestion(board.questions.filter(({ machine }) => machine === name));
+  const all = html`<a class="to" href="#/machines">Machines</a>`;
+  if (!tile) return say("unknown", `No machine is called “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
+  const row = list.data?.machines[0];
+  const holds = board.holds.filter((hold) => hold.scope === "all" || hold.name === { ...tile, machine: name }[hold.scope]);
+  return html`<p class="crumb small faint">${all} / ${joined([name, tile.model, `pool ${tile.pool}`, tile.rack && `rack ${tile.rack}`])}</p>
+    ${shown ? [sayQuestion(shown), questionBox(shown)] : say(tile.state, sentence(tile, board), tile.state === "fault" ? (tile.why ?? why?.answer) : why?.answer)}
+    ${fourLamps(tile, list.data, story)}${problem(error ?? list.error)}
+    <div class="cols machine">
+      <div>
+        ${mayAct.value && actions(tile, board, row, why)}
+        ${tile.gpus && section("GPUs", gpus(tile), gpuText(tile.gpus))}
+        ${row && guards(row, why)}
+      </div>
+      <div>
+        ${lines("Needs you", board.attention.filter(({ machines }) => machines.includes(name)).map(attentionLine))}
+        ${lines("Held", holds.map(holdLine))}
+        ${story && chart(story)}
+        ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
+        ${story && lines("What happened, and why", story.runs.map(runLine))}
+        ${row && facts(tile, row, why)}
+      </div>
+    </div>`;
+}
+
+function sentence({ id, run, says, state }: Tile, { runs }: Board): string {
+  const working = runs.find((one) => one.id === run);
+  if (working && (state === "work" || state === "ask")) return `${id} ${predicate(working)}`;
+  if (state === "fault" || state === "unknown") return `${id}: ${says}`;
+  return `${id} is ${says === "Ready" ? says : says.charAt(0).toLowerCase() + says.slice(1)}`;
+}
+
+function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineStory | undefined): View {
+  const since = (series: "powered" | "ready", lamp: string) => {
+    const [at, value] = story?.[series].at(-1) ?? [];
+    return at && lamp !== "unknown" && value === Number(lamp === "on") && `since ${when(at)}`;
+  };
+  const details = [
+    [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `BMC asked within ${age(Date.parse(list.readAt))}`],
+    [since("powered", tile.lamps[1]), watts(tile.watts)],
+    [since("ready", tile.lamps[2])],
+    [tile.pods !== undefined && count(tile.pods, "pod")],
+  ];
+  const one = (lamp: Tile["lamps"][number], at: number) =>
+    html`<li>${lamps([lamp], false)}<b>${lampNames[at]}</b><span class="small quiet">${joined([lampWords[lamp], ...(details[at] ?? [])])}</span></li>`;
+  return html`<ul class="marks">${tile.lamps.map(one)}</ul>`;
+}
+
+function actions(tile: Tile, { capacity }: Board, row: MachineRow | undefined, why: Why | undefined): View {
+  const { id, lamps, lost, pool, state } = tile;
+  const scales = capacity.pools.some(({ name }) => name === pool);
+  const ofRunning = [orders.cycle, scales ? orders.sleep : orders.off];
+  const usual: Order[] = [
+    ...(lost ? [orders.recover] : []),
+    ...(state === "asleep" ? [orders.wake] : state === "off" || lamps[1] === "bad" ? [orders.on] : ofRunning),
+    state === "held" || row?.quarantine || why?.incident?.ended ? orders.release : orders.hold,
+    orders.identify,
+    orders.upgrade,
+  ];
+  const needless: Order[] = [
+    ...(scales ? [] : [orders.wake, orders.sleep, orders.keep]),
+    ...(me.value?.role === "admin" ? [] : [orders.trust]),
+    why?.attested ? orders.attest : orders.withdraw,
+  ];
+  const rare = Object.values(orders).filter((order) => !usual.includes(order) && !needless.includes(order));
+  const action = (order: Order) => {
+    const { against, explains, label } = order;
+    const judged = against && row?.objections.filter((one) => one.against.includes(against));
+    const { is, text } = (judged && objectionIn(judged)) ?? {
+      is: judged ? "check" : "look",
+      text: joined([judged && "No guard objects.", explains], " "),
+    };
+    return html`<li key=${label}>${orderButton(order, [id], "btn-soft")}${mark(is)}<span class="small quiet">${text}</span></li>`;
+  };
+  const list = (some: Order[]) => html`<ul class="acts">${some.map(action)}</ul>`;
+  return section("What you can do", html`${list(usual)}<details><summary>More</summary>${list(rare)}</details>`);
+}
+
+function guards({ objections }: MachineRow, why: Why | undefined): View {
+  const against = objections.filter((one) => one.against.includes("recovery"));
+  const { act, verdicts = [] } = why?.runs.find((run) => run.act) ?? {};
+  return [
+    section("Guards, about a recovery now", against.length > 0 ? verdictList(against) : html`<p class="small quiet">None objects.</p>`),
+    act && section(`Guards, before “${act.step}”`, verdictList(verdicts), `${age(Date.parse(act.at))} ago`),
+  ];
+}
+
+function chart({ powered, ready, runs, watts: drawn }: MachineStory): View {
+  const times = [...timesOf(powered, ready, drawn), ...runs.map(({ startedAt }) => startedAt)];
+  if (times.length === 0) return undefined;
+  const axis = axisOver(times);
+  const body = html`<div class="chart small faint">
+    <span>Powered</span>${lane(powered, axis)}<span>Ready</span>${lane(ready, axis)}<span>Runs</span>${runLane(runs, axis)}
+    ${drawn.length > 0 && html`<span>Watts</span>${curve(drawn, axis, watts)}`}
+    <span />${tickLabels(axis)}
+  </div>`;
+  return section(`Since ${when(axis.from)}`, body, "blank: not known");
+}
+
+function facts({ id, system }: Tile, row: MachineRow, why: Why | undefined): View {
+  const { bmc, drill, identityDetail, left, node, pinned, power, role, trust, trustInForce, trustWhy } = row;
+  const known = {
+    node: joined([node, role, system]),
+    BMC: joined([bmc, bmc !== "none" && power]),
+    identity: identityDetail,
+    trust: trustWhy ? `${trustInForce}: ${trust} is set, but ${trustWhy}` : trust,
+    drill: drill ? joined([`passed ${age(Date.parse(drill.at))} ago`, `boots in ${span(drill.bootMs)}`, drill.lapsed]) : "none passed",
+    certificate: pinned,
+    attested: why?.attested,
+    leftOnIt: left.length > 0 ? left : undefined,
+    refusedBoots: why?.refusedBoots.length ? why.refusedBoots : undefined,
+  };
+  const link = (title: string, address: string) =>
+    html`<button class="btn-text" onClick=${() => openDialog(`${title}: ${id}`, h(Declared, { address }))}>${title}</button>`;
+  const links = [link("Declared configuration", path`v1/machines/${id}/config`), link("Differences", path`v1/machines/${id}/config/diff`)];
+  return section("About it", tree(known), mayAct.value && html`<span class="btns">${links}</span>`);
+}
+
+function Declared({ address }: { address: string }): View {
+  const { data, error } = useRead<{ text?: string; differences?: string[] }>(address);
+  const text = data ? (data.text ?? data.differences?.join("\n")) || "It runs what is declared." : "Reading…";
+  return problem(error) ?? html`<pre tabindex="0">${text}</pre>`;
+}

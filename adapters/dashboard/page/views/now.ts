@@ -1,0 +1,136 @@
+import { h } from "preact";
+import type { Hold } from "#events";
+import type { Board, QuestionCard, Tile, Upcoming } from "../../../operator/port.ts";
+import { me } from "../api.ts";
+import { now, people, silentMs, stale } from "../live.ts";
+import { orders, release } from "../orders.ts";
+import { graph } from "../parts/charts.ts";
+import { attentionLine, type Line, lines, markOfEntry, runLine } from "../parts/lines.ts";
+import { html, lampLegend, type Mark, say, section, type View } from "../parts/marks.ts";
+import { orderButton } from "../parts/order.ts";
+import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
+import { FleetMap, mostBlocks, rack } from "../parts/rack.ts";
+import { toMachine, toRun } from "../route.ts";
+import { clock, count, energy, figure, joined, predicate, some, watts, when } from "../words.ts";
+
+export const noMachines = say("look", "No machines yet.", html`Add the first: <code>lightsout init</code>`);
+
+/** How things stand, in one sentence. It says "All well" only about a fleet that was just seen to be so. */
+export function standing({ attention, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
+  if ((silentMs.value ?? stale.value) !== undefined) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
+  const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
+    const found = machines.filter(test);
+    return found.length > 1 ? `${count(found.length, "machine")} ${many}.` : found[0] && `${found[0].id} ${one}.`;
+  };
+  const entry = attention.find(({ severity }) => severity !== "news");
+  const run = runs.find(({ open }) => open);
+  const sentences: [Mark, string | false | null | undefined][] = [
+    [entry ? markOfEntry(entry) : "fault", entry?.what],
+    ["lost", are(({ lost, state }) => lost && state !== "held" && state !== "work", "is lost", "are lost")],
+    ["ask", questions.length > 0 && `${count(questions.length, "question waits", "questions wait")} for an answer.`],
+    ["fault", troubles.store && "Lightsout cannot act without its store."],
+    ["unknown", troubles.cluster && "Lightsout cannot see the cluster."],
+    ["fault", are(({ state }) => state === "fault", "has a fault", "have a fault")],
+    ["freeze", frozen && "Everything is frozen."],
+    ["work", run && `${run.key} ${predicate(run)}.`],
+    ["unknown", are(({ state }) => state === "unknown", "is not known to serve", "are not known to serve")],
+  ];
+  const [is = "check", sentence] = sentences.find(([, text]) => text) ?? [];
+  return [is, sentence || "All well."];
+}
+
+/** What the lost machines share, or else how many machines do what. */
+export function census({ common, machines }: Board): string {
+  const shared = common.map(({ lost, of, what }) => `${lost} of the lost machines share ${what}, which has ${figure(of)}.`);
+  const byState = Object.groupBy(machines, ({ state }) => state);
+  const part = (state: Tile["state"], one: string, many: string) => byState[state] && count(byState[state].length, one, many);
+  const parts = [
+    part("ready", "machine is up", "machines are up"),
+    part("asleep", "sleeps", "sleep"),
+    part("off", "is off", "are off"),
+    part("held", "is held", "are held"),
+  ];
+  return shared.join(" ") || (joined(parts) && `${joined(parts)}.`);
+}
+
+function company(): string {
+  const others = people.value.filter((name) => name !== me.value?.name);
+  return others.length === 0 ? "" : `${some(others)} ${others.length === 1 ? "has" : "have"} this open too.`;
+}
+
+const mostLines = 8;
+
+/** The first view: whether anything needs a person, what comes, and what was done. */
+export function Now({ board }: { board: Board }): View {
+  const { attention, holds, machines, next, questions, runs } = board;
+  const shown = useQuestion(questions);
+  const { news = [], due = [] } = Object.groupBy(attention, ({ severity }) => (severity === "news" ? "news" : "due"));
+  if (machines.length === 0 && !shown && due.length === 0) return noMachines;
+  const needs = [...(shown?.others ?? []).map(questionLine), ...due.map(attentionLine)];
+  const nothing = (silentMs.value ?? stale.value) === undefined ? `Nothing ${shown ? "else " : ""}needs you.` : "";
+  const more = `${needs.length === 0 ? nothing : `${figure(needs.length)} ${shown ? "more " : ""}to see to below.`} ${company()}`;
+  const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
+  const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
+  const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, mostLines);
+  const faulty = machines
+    .filter(({ id, state }) => state === "fault" && !due.some((entry) => entry.machines[0] === id))
+    .slice(0, mostLines);
+  return html`${shown ? sayQuestion(shown, more) : say(...standing(board), `${census(board)} ${more}`)}
+    <div class="cols">
+      <div>
+        ${shown && questionBox(shown)}
+        ${lines("Needs you", needs)}
+        ${lines("Faults", faulty.map(faultLine))}
+        ${lines("At work", working.slice(0, mostLines).map(runLine), working.length > mostLines && html`${working.length} in all. ${allRuns}`)}
+        ${lines("What comes next", next.map(nextLine))}
+        ${lines("What was done", done.map(runLine), allRuns) || section("What was done", html`<p class="empty">No run has ended yet.</p>`)}
+        ${lines("Held", holds.slice(0, mostLines).map(holdLine), holds.length > mostLines && `${holds.length} in all`)}
+        ${lines("For a quiet hour", [...news.map(attentionLine), ...(shown ? [] : drillLines(machines))])}
+      </div>
+      <div>
+        ${section(count(machines.length, "machine"), machines.length > mostBlocks ? h(FleetMap, { machines }) : rack(machines), machines.length <= mostBlocks && lampLegend)}
+        ${power(board)}
+      </div>
+    </div>`;
+}
+
+const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, at, is: "ask", what: ask, to: toRun(run) });
+
+const faultLine = ({ id, says, why }: Tile): Line => ({ key: id, is: "fault", subject: id, what: says, below: why, to: toMachine(id) });
+
+export const nextLine = ({ at, delay, machine, what }: Upcoming): Line => ({
+  ...{ key: `${machine} ${what}`, at, is: "wait", subject: machine, what, to: machine && toMachine(machine) },
+  action: delay && machine && orderButton(orders[delay], [machine]),
+});
+
+export const holdLine = ({ by, name, reason, scope, since, until }: Hold): Line => ({
+  key: `${scope} ${name}`,
+  at: Date.parse(since),
+  is: "held",
+  subject: scope === "machine" ? name : `${scope} ${name}`,
+  what: `is held by ${by}: ${reason}`,
+  more: until && `until ${when(Date.parse(until))}`,
+  action: orderButton(release(scope), [name]),
+});
+
+function drillLines(machines: readonly Tile[]): Line[] {
+  const names = machines.filter(({ state, undrilled }) => undrilled && state === "ready").map(({ id }) => id);
+  const action = orderButton(orders.drill, names.slice(0, 1), "btn-text", `Drill ${names[0]}`);
+  return names.length === 0 ? [] : [{ key: "drills", is: "look", subject: some(names), what: "never passed a drill", action }];
+}
+
+const amount = (name: string, value: string, more: string) =>
+  html`<div><dt>${name}</dt><dd class="big">${value}</dd><dd class="small faint">${more}</dd></div>`;
+
+/** What the fleet draws and what sleep has saved; nothing if neither is known. */
+export function power({ capacity: { saved, watts: drawn }, history, machines }: Board): View {
+  if (drawn.now === undefined && !saved) return undefined;
+  const measured = `${figure(machines.filter((tile) => tile.watts !== undefined).length)} of ${count(machines.length, "machine")} measured`;
+  return html`<section aria-label="Power">
+    <dl class="figures">
+      ${drawn.now !== undefined && amount("Now", watts(drawn.now), joined([measured, drawn.limit && `limit ${watts(drawn.limit)}`]))}
+      ${saved && amount("Saved by sleep", energy(saved.kWh), joined(["in all", saved.money && `worth ${figure(saved.money, 2)}`]))}
+    </dl>
+    ${graph(history.watts, watts)}
+  </section>`;
+}

@@ -1,0 +1,106 @@
+import { useState } from "preact/hooks";
+import type { Board, RunStory, StepLine, StepNote, StepToCome } from "../../../operator/port.ts";
+import { path, useRead } from "../api.ts";
+import { beat, mayAct, now, tiles } from "../live.ts";
+import { resumptions, stop } from "../orders.ts";
+import { markOfRun } from "../parts/lines.ts";
+import { html, isEmpty, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
+import { orderButton } from "../parts/order.ts";
+import { verdictList } from "../parts/preview.ts";
+import { evidenceList, questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
+import { toMachine, toRun } from "../route.ts";
+import { capital, clock, count, joined, predicate, progress, span, when } from "../words.ts";
+
+const allRuns = html`<a class="to" href="#/runs">Runs</a>`;
+
+/** One run: where it is, every step, and what it has still to take back. */
+export function Run({ board, id }: { board: Board; id: string }): View {
+  const line = board.runs.find((one) => one.id.startsWith(id));
+  const { data: run, error } = useRead<RunStory>(path`screen/runs/${id}`, JSON.stringify([line, beat.value]));
+  const shown = useQuestion(board.questions.filter((question) => question.run === (run?.id ?? id)));
+  const [chosen, choose] = useState<number>();
+  if (!run) return error && say("unknown", "This run cannot be shown.", html`${error}. See all ${allRuns}.`);
+  const { evidence, key, obligations, open, parked, steps } = run;
+  const step =
+    steps[chosen ?? steps.findLastIndex(({ is, notes }) => is === "fault" || notes.some((note) => note.verdicts))] ?? steps.at(-1);
+  const stopping = open && orderButton(stop(run), [key], "");
+  const byHand = obligations.map(({ kind, undo }) => html`<p class="owed">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`);
+  return html`${crumb(run)}
+    ${shown ? [sayQuestion(shown, "", stopping), questionBox(shown)] : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping)}
+    ${parked && parkedBox(run, parked)}${problem(error)}
+    <div class="cols run">
+      ${journal(run, step, chosen !== undefined, choose)}
+      <div>
+        ${step && html`<div class="wide-only">${section(capital(step.name), notes(step))}</div>`}
+        ${byHand.length > 0 && section(open ? "Still to be taken back" : "Left on it when it ended", byHand, "to do it by hand")}
+        ${!shown && evidence.length > 0 && section("What Lightsout knew", evidenceList(evidence))}
+      </div>
+    </div>`;
+}
+
+function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }: RunStory): View {
+  const subject = tiles.value.has(key) ? html`<a class="to" href=${toMachine(key)}>${key}</a>` : key;
+  const cause = parent ? html`<a class="to" href=${toRun(parent)}>another run</a>` : (orderedBy ?? `the event ${event}`);
+  return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)} by ${cause}</p>`;
+}
+
+function status(run: RunStory): string {
+  const { nextWake = 0, open, startedAt, updatedAt } = run;
+  const looks = run.status === "waiting" && nextWake > now.value && `Looks again within ${span(nextWake - now.value)}`;
+  return `${joined([progress(run), open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`], ". ")}.`;
+}
+
+function parkedBox({ id, key }: RunStory, { step, undo }: NonNullable<RunStory["parked"]>): View {
+  const body = html`<p>Lightsout cannot tell, and does not guess. Look at ${key}, then say what you saw.</p>
+    ${undo.length > 0 && html`<p class="owed">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
+    <p class="btns">${mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer."}</p>`;
+  return html`<div class="ask parked"><div>${section(`Did “${step}” happen?`, body)}</div></div>`;
+}
+
+const kinds = { act: "changes something", look: "step", wait: "waits", ask: "asks", fault: "failed" };
+/** A longer step is drawn only this long, so that the short ones can be seen. */
+const foldMs = 60_000;
+
+function journal(
+  { earlier, id, steps, toCome }: RunStory,
+  current: StepLine | undefined,
+  isChosen: boolean,
+  choose: (at: number) => void,
+): View {
+  const lengthOf = ({ from, to = now.value }: StepLine) => Math.max(0, to - from);
+  const widths = steps.map((step) => Math.min(foldMs, lengthOf(step)));
+  const total = widths.reduce((sum, width) => sum + width, 1);
+  let passed = 0;
+  const row = (step: StepLine, at: number) => {
+    const { from, is, name, seen, to } = step;
+    const [left, width] = [passed, ((widths[at] ?? 0) / total) * 99];
+    passed += width;
+    const kind = to === undefined && is !== "ask" ? "work" : is;
+    return html`<li key=${earlier + at} class="is-${kind}">
+      <button class="step" data-row aria-pressed=${step === current} onClick=${() => choose(at)}>
+        <time>${clock(from, true)}</time>${mark(kind, kinds[is])}<span class="name">${capital(name)}</span><span class="seen">${seen}</span>
+        <svg class="bars" aria-hidden="true">
+          <rect x="${left}%" width="${Math.max(width, 0.8)}%" y=${kind === "look" ? 8 : 4.5} height=${kind === "look" ? 4 : 11} rx="1.5" />
+          ${lengthOf(step) > foldMs && html`<line x1="${left + width / 2 + 1}%" x2="${left + width / 2 - 1}%" y2="20" />`}
+        </svg>
+        <span class="took">${lengthOf(step) >= 500 && span(lengthOf(step))}</span>
+      </button>
+      ${isChosen && step === current && html`<div class="narrow-only">${notes(step)}</div>`}
+    </li>`;
+  };
+  const coming = ({ is, what }: StepToCome) =>
+    html`<li class="faint"><div class="step"><time />${mark(is, "to come")}<span class="coming">${what}</span></div></li>`;
+  const aside =
+    earlier > 0 ? `${count(earlier, "earlier step")}: lightsout show ${id}` : html`<span class="wide-only">Long waits are folded</span>`;
+  return section("Steps", html`<ol class="fall">${steps.map(row)}${toCome.map(coming)}</ol>`, aside);
+}
+
+function notes(step: StepLine): View {
+  const note = ({ at, text, title, value, verdicts }: StepNote) =>
+    html`<li><time>${clock(at, true)}</time><div>
+      <b>${title}</b><p class="quiet">${text}</p>
+      ${verdicts && html`<details><summary>Each guard</summary>${verdictList(verdicts)}</details>`}
+      ${!isEmpty(value) && html`<div class="small">${tree(value)}</div>`}
+    </div></li>`;
+  return html`<ol class="entry">${step.notes.map(note)}</ol>`;
+}

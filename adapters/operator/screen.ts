@@ -1,0 +1,170 @@
+import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Verdict } from "#events";
+import type { CapacityView } from "./capacity.ts";
+
+// Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
+
+/** What the dashboard shows. No call asks a machine or its BMC. */
+export interface ScreenApi {
+  now(): number;
+  /** Rejects if the store cannot be read. */
+  board(): Promise<Board>;
+  /** Throws LO_UNKNOWN_MACHINE. */
+  machine(name: string): Promise<MachineStory>;
+  /** Throws LO_UNKNOWN_RUN. */
+  run(id: string): Promise<RunStory>;
+  /** Finished runs, the newest first, whose id, function, machine or result contains every word. Looks at the last 2,000. */
+  findRuns(words: string): Promise<readonly RunLine[]>;
+}
+
+/** What every open page knows. */
+export interface Board {
+  readonly site: string;
+  /** Why a part does not work. */
+  readonly troubles: { readonly [Part in "store" | "cluster"]?: string | undefined };
+  readonly frozen: { readonly reason: string; readonly by: string; readonly since: string } | null;
+  readonly machines: readonly Tile[];
+  /** What most lost machines share. */
+  readonly common: readonly { readonly what: string; readonly lost: number; readonly of: number }[];
+  /** The runs that have not ended, then the newest others. */
+  readonly runs: readonly RunLine[];
+  /** Those about lost machines first, then the oldest. */
+  readonly questions: readonly QuestionCard[];
+  /** Without the entries of questions. */
+  readonly attention: readonly AttentionEntry[];
+  readonly holds: readonly Hold[];
+  readonly next: readonly Upcoming[];
+  /** Its lists are cut, with what changes soonest first. */
+  readonly capacity: Omit<CapacityView, "now">;
+  readonly pending: readonly PendingWork[];
+  readonly history: SiteHistory;
+}
+
+/** `off`: no, and that is fine. `bad`: no, and it should be. `work`: on its way. */
+export type Lamp = "on" | "off" | "bad" | "work" | "unknown";
+
+/** A machine as it was last seen. `id` is its name. */
+export interface Tile {
+  readonly id: string;
+  readonly pool: string;
+  readonly rack?: string | undefined;
+  readonly model?: string | undefined;
+  readonly system?: string | undefined;
+  readonly state: "ask" | "lost" | "fault" | "work" | "held" | "unknown" | "off" | "asleep" | "ready";
+  /** The state in a few words, and its reason. */
+  readonly says: string;
+  readonly why?: string | undefined;
+  readonly since?: number | undefined;
+  readonly lamps: readonly [reachable: Lamp, powered: Lamp, ready: Lamp, inUse: Lamp];
+  /** Kubernetes counts GPUs. It does not say which of them is missing or in use. */
+  readonly gpus?: { readonly of: number; readonly missing: number; readonly used?: number | undefined } | undefined;
+  readonly pods?: number | undefined;
+  readonly watts?: number | undefined;
+  readonly bootMs?: number | undefined;
+  readonly run?: string | undefined;
+  readonly lost?: true | undefined;
+  /** It has a BMC, and has never passed a drill. */
+  readonly undrilled?: true | undefined;
+}
+
+export interface RunLine {
+  readonly id: string;
+  readonly function: string;
+  readonly key: string;
+  /** What it does now, or how it ended. */
+  readonly status: Exclude<RunSummary["status"], "finished"> | RunStatus;
+  readonly open: boolean;
+  readonly reason: string;
+  readonly startedAt: number;
+  readonly updatedAt: number;
+  readonly nextWake?: number | undefined;
+  /** The order that reverses it, while the machine is as the run left it. */
+  readonly undo?: "wake" | "sleep" | "on" | "off" | undefined;
+}
+
+/** An open question with all that a person needs to answer it. `id` is its nonce. */
+export interface QuestionCard {
+  readonly id: string;
+  readonly run: string;
+  readonly step: string;
+  readonly digest: string;
+  readonly machine?: string | undefined;
+  readonly ask: string;
+  readonly from: string;
+  readonly except?: string | undefined;
+  readonly at: number;
+  readonly until: number;
+  /** What a person must type, because an approval lets disks be wiped. */
+  readonly mustType?: string | undefined;
+  readonly steps: readonly StepToCome[];
+  /** How long the machine took to go off and come back in its last drill. */
+  readonly usualMs?: number | undefined;
+  readonly evidence: readonly Evidence[];
+  readonly because?: string | undefined;
+  /** Every part of the plan that the other fields do not show. */
+  readonly details: unknown;
+}
+
+export type StepToCome = { readonly is: "act" | "look"; readonly what: string };
+export type Evidence = { readonly source: string; readonly says: string; readonly at: number };
+
+export interface Upcoming {
+  readonly at: number;
+  readonly what: string;
+  readonly machine?: string | undefined;
+  /** The order that puts it off. */
+  readonly delay?: "hold" | "keep" | undefined;
+}
+
+/** The pending pods of one workload. `pod` and `needs` are those of the first. */
+export interface PendingWork {
+  readonly workload: string;
+  readonly pod: string;
+  readonly pods: number;
+  readonly needs: Readonly<Record<string, number>>;
+}
+
+/** Each value counts from its time until the next one. `null` is unknown; yes and no are 1 and 0. */
+export type Series = readonly (readonly [at: number, value: number | null])[];
+
+export interface SiteHistory {
+  readonly watts: Series;
+  /** How many machines of the pools that scale were awake. */
+  readonly awake: Series;
+  readonly saved: readonly { readonly day: string; readonly kWh: number }[];
+}
+
+export type MachineHistory = Readonly<Record<"powered" | "ready" | "watts", Series>>;
+export type MachineStory = MachineHistory & { readonly runs: readonly RunLine[] };
+
+export interface RunStory extends RunLine {
+  readonly event: string;
+  readonly orderedBy?: string | undefined;
+  /** The run that started this one. */
+  readonly parent?: string | undefined;
+  /** The last steps, and how many came before them. */
+  readonly steps: readonly StepLine[];
+  readonly earlier: number;
+  readonly toCome: readonly StepToCome[];
+  readonly obligations: readonly Obligation[];
+  readonly evidence: readonly Evidence[];
+  readonly parked?: { readonly step: string; readonly reason: string; readonly undo: readonly string[] } | undefined;
+  readonly decisions: readonly { readonly digest: string; readonly approved: boolean; readonly who: string; readonly at: number }[];
+}
+
+export interface StepLine {
+  readonly name: string;
+  readonly is: "act" | "look" | "wait" | "ask" | "fault";
+  readonly from: number;
+  /** Absent while it lasts. */
+  readonly to?: number | undefined;
+  readonly seen: string;
+  readonly notes: readonly StepNote[];
+}
+
+export interface StepNote {
+  readonly at: number;
+  readonly title: string;
+  readonly text: string;
+  readonly verdicts?: readonly Verdict[];
+  readonly value?: unknown;
+}

@@ -1,0 +1,156 @@
+import type { Board, Health, OperatorApi, QuestionCard, RunLine, Tile, Upcoming } from "#adapters/operator/port.ts";
+import type { Load } from "#adapters/scheduling/port.ts";
+import {
+  activeSettings,
+  covers,
+  createAttention,
+  createPause,
+  createRuns,
+  type Entry,
+  encodeToken,
+  type Hold,
+  type Incident,
+  type RunSummary,
+  readJournal,
+  readNewest,
+  remembered,
+  settingsOf,
+} from "#events";
+import { cached } from "../../guards/cached.ts";
+import { annotationText } from "../../rules/holds.ts";
+import { inCommon } from "../../rules/storms.ts";
+import { type Fleet, waitsForPerson } from "../../scaling/fleet.ts";
+import { byMachine, type FleetSources } from "../fleet-view.ts";
+import { siteHistory } from "./history.ts";
+import { pendingWork, shortened, upcoming } from "./outlook.ts";
+import { cardOf } from "./question.ts";
+import { lineOf } from "./run.ts";
+import { tileOf } from "./tiles.ts";
+
+/** What the screen is read from. */
+export interface ScreenSources extends FleetSources {
+  readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run">;
+  readonly clusterHealth: () => Health["cluster"];
+  /** When each schedule is next due. */
+  readonly scheduled: (now: number) => readonly Upcoming[];
+}
+
+/** Returns a function that reads the board. It reads the fleet from memory, and journals and finished runs only when they have changed. */
+export function createBoard(sources: ScreenSources): () => Promise<Board> {
+  const { clusterHealth, operator, ports, runtime, scheduled } = sources;
+  const { clock, picture, site, store } = runtime;
+  const readCapacity = cached(clock, async () => shortened(await operator.capacity()), 5000);
+  const [readFinished, readCards, lastLoad] = [finishedRuns(sources), questionCards(sources), loadOfSmallFleet(sources)];
+  return async () => {
+    const [health, frozen, finished, memory] = await Promise.all([store.health(), operator.frozen(), readFinished(), picture.read()]);
+    const ended = new Set(finished.map(({ id }) => id));
+    const open = (await createRuns(memory).open()).filter(({ run }) => !ended.has(run));
+    const [fleet, capacity] = await Promise.all([ports.capacity.fleet(), readCapacity()]);
+    const { holds } = activeSettings(await picture.records("settings"), fleet.now);
+    const machines = await readTiles(sources, { ...fleet, load: fleet.load ?? lastLoad() }, open, holds);
+    const lost = new Set(machines.filter((tile) => tile.lost).map(({ id }) => id));
+    const urgency = ({ machine = "" }: QuestionCard) => Number(lost.has(machine));
+    const cluster = clusterHealth();
+    return {
+      ...{ site, machines, holds, capacity },
+      troubles: { store: health.ok ? undefined : health.detail, cluster: cluster.ok ? undefined : cluster.detail },
+      frozen: frozen ?? null,
+      common: lost.size < 2 ? [] : inCommon({ lost: [...lost].map(ports.inventory.machine), meant: ports.inventory.machines() }),
+      runs: withUndo([...open.map(lineOf).toSorted((a, b) => b.startedAt - a.startedAt), ...finished], fleet),
+      questions: (await readCards(open, fleet)).toSorted((a, b) => urgency(b) - urgency(a) || a.at - b.at),
+      attention: (await createAttention(memory, clock).all()).filter(({ id }) => !id.startsWith("question/")),
+      next: upcoming(fleet.now, holds, capacity, scheduled(fleet.now)),
+      pending: pendingWork(fleet.load),
+      history: await siteHistory(runtime),
+    };
+  };
+}
+
+async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly RunSummary[], holds: readonly Hold[]): Promise<Tile[]> {
+  const { picture, specs } = sources.runtime;
+  const [settings, incidents] = await Promise.all([picture.records("settings"), picture.records<Incident>("incidents")]);
+  const seen = sources.ports.cluster.seen();
+  const nodes = seen?.reachable ? byMachine(seen.nodes) : undefined;
+  const cluster = nodes ? "answers" : sources.clusterHealth().ok ? "none" : "silent";
+  const acts = remembered((name) => specs.some((spec) => spec.id === name && spec.acts.length > 0));
+  const runsOf = Map.groupBy(open, ({ key }) => key);
+  const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
+  const shared = holds.filter(({ scope }) => scope !== "machine");
+  const pause = createPause();
+  const tiles: Tile[] = [];
+  for (const member of fleet.members.values()) {
+    if (tiles.length % 256 === 255) await pause();
+    const { machine, name } = member;
+    const { drill, nodeHold } = settingsOf(machine, settings);
+    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(encodeToken(name))?.value];
+    const reason = annotationText(node ? node.hold : nodeHold, fleet.now);
+    const tile = tileOf({
+      member,
+      cluster,
+      node,
+      load: fleet.load?.nodes.get(machine.node),
+      incident: incident?.state === "open" ? incident : undefined,
+      hold: own.get(name) ?? shared.find((hold) => covers(hold, machine)) ?? (reason ? { by: "its Node", reason } : undefined),
+      run: runs?.find(waitsForPerson) ?? runs?.find((run) => acts(run.function)),
+      drilled: drill !== undefined,
+    });
+    tiles.push(tile);
+  }
+  return tiles;
+}
+
+/** Adds to the last run that switched each machine the order that reverses it. `runs` has the newest first. */
+export function withUndo(runs: readonly RunLine[], { members }: Pick<Fleet, "members">): RunLine[] {
+  const passed = new Set<string>();
+  return runs.map((run) => {
+    const member = members.get(run.key);
+    if (!member || member.run || run.status !== "ok" || passed.has(run.key)) return run;
+    const { asleep, want } = member.entry;
+    const reverse: Record<string, RunLine["undo"]> =
+      want !== "off" ? { wake: "sleep", "power-on": "off" } : asleep ? { sleep: "wake" } : { "power-off": "on" };
+    const undo = reverse[run.function];
+    if (undo) passed.add(run.key);
+    return { ...run, undo };
+  });
+}
+
+function finishedRuns({ runtime: { store } }: ScreenSources): () => Promise<readonly RunLine[]> {
+  let known: { readonly position: number; readonly runs: readonly RunLine[] } | undefined;
+  return async () => {
+    const position = await store.log.position("runs");
+    if (known?.position === position) return known.runs;
+    const { records } = await readNewest(store.log, "runs", { limit: 50 });
+    known = { position, runs: records.map(({ data }) => lineOf(data as unknown as RunSummary)) };
+    return known.runs;
+  };
+}
+
+function questionCards({ runtime: { picture, site, specs, store } }: ScreenSources) {
+  // The picture keeps a summary as the same object until the run changes.
+  const journals = new WeakMap<RunSummary, readonly Entry[]>();
+  return async (open: readonly RunSummary[], { members }: Fleet): Promise<QuestionCard[]> => {
+    const settings = await picture.records("settings");
+    const read = async (summary: RunSummary) => {
+      const journal = journals.get(summary) ?? (await readJournal(store, summary.subject)).entries;
+      journals.set(summary, journal);
+      const [member, spec] = [members.get(summary.key), specs.find(({ id }) => id === summary.function)];
+      return cardOf(summary, journal, { site, spec, member, drill: member && settingsOf(member.machine, settings).drill }) ?? [];
+    };
+    return (await Promise.all(open.filter(({ status }) => status === "asking").map(read))).flat();
+  };
+}
+
+/** Pods are watched only if a pool scales. Otherwise those of a small cluster are listed once a minute, and nobody waits for that. */
+function loadOfSmallFleet({ ports, runtime: { clock } }: ScreenSources): () => Load | undefined {
+  const everyMs = 60_000;
+  let last: { readonly load: Load | undefined; readonly at: number } | undefined;
+  const list = async () => {
+    last = { load: await ports.cluster.load(AbortSignal.timeout(10_000)).catch(() => undefined), at: clock.mono() };
+  };
+  const refresh = cached(clock, list, everyMs);
+  return () => {
+    if (ports.inventory.machines().length > 100 || !ports.cluster.seen()?.reachable) return undefined;
+    void refresh();
+    return last && clock.mono() - last.at < 3 * everyMs ? last.load : undefined;
+  };
+}

@@ -1,0 +1,155 @@
+import type { MachineHistory, Series, SiteHistory } from "#adapters/operator/port.ts";
+import {
+  createRecords,
+  type Entry,
+  encodeToken,
+  explain,
+  forEachConcurrently,
+  isSameJson,
+  nodeLost,
+  nodeReady,
+  outcomeOf,
+  type PowerSeen,
+  powerChanged,
+  powerKey,
+  type RuntimeContext,
+  type Stop,
+  startPolling,
+} from "#events";
+import type { Ports } from "../../define.ts";
+import { dayMs } from "../../scaling/records.ts";
+import { drawOf, viewCapacity } from "../capacity.ts";
+
+const everyMs = 5 * 60_000;
+/** Every worker holds these records in memory, so a larger fleet keeps only its sums. */
+const mostMachines = 100;
+const mostDays = 31;
+const siteKey = "history";
+const keyOf = (machine: string) => `${siteKey}.${encodeToken(machine)}`;
+
+/** `at` is the time of the last sample, and `kWh` all that sleep had saved by then. */
+type Kept = SiteHistory & { readonly at: number; readonly kWh: number };
+
+/**
+ * Adds a sample if it differs from the last one, and drops what ended more than a day ago.
+ *
+ * @param before when the last sample was taken. If some were missed, the time between is unknown
+ */
+export function withSample(series: Series | undefined, value: number | undefined, now: number, before = now): Series {
+  const known: Series = [...(series ?? []), ...(now - before > 3 * everyMs ? [[before + everyMs, null] as const] : [])];
+  const all: Series = (known.at(-1)?.[1] ?? undefined) === value ? known : [...known, [now, value ?? null]];
+  return all.filter((_, index) => (all[index + 1]?.[0] ?? now) > now - dayMs);
+}
+
+/** Notes watts and savings every five minutes, from memory. Of several workers, the first one does. */
+export function keepHistory(runtime: RuntimeContext, ports: Ports, timeZone: string): Stop {
+  const { clock, log, store } = runtime;
+  const sample = async () => {
+    const now = Math.round(clock.now());
+    const { revision = 0, value: kept } = (await createRecords<Kept>(store.kv, "capacity").get(siteKey)) ?? {};
+    if (kept && now - kept.at < everyMs) return;
+    const { halted, pools, saved, watts } = await viewCapacity(runtime, ports);
+    const awake = halted || pools.length === 0 ? undefined : pools.reduce((sum, pool) => sum + (pool.awake ?? 0), 0);
+    if (!kept && (watts.now ?? awake) === undefined) return;
+    const kWh = saved?.kWh ?? 0;
+    const next = {
+      ...{ at: now, kWh },
+      watts: withSample(kept?.watts, watts.now, now, kept?.at),
+      awake: withSample(kept?.awake, awake, now, kept?.at),
+      saved: kept && saved ? withSaving(kept, kWh, new Date(now).toLocaleDateString("sv", { timeZone })) : (kept?.saved ?? []),
+    };
+    if ((await store.kv.put("capacity", siteKey, next, revision)) !== undefined) await sampleMachines(runtime, ports, now, kept?.at);
+  };
+  const note = (error: unknown) => log.note("warn", `the watts of the fleet could not be noted: ${explain(error)}`);
+  return startPolling(
+    clock,
+    () => sample().catch(note),
+    () => everyMs / 5,
+  );
+}
+
+function withSaving({ kWh: before, saved }: Kept, total: number, day: string): Kept["saved"] {
+  const kWh = (saved.find((one) => one.day === day)?.kWh ?? 0) + Math.max(0, total - before);
+  return [...saved.filter((one) => one.day !== day), { day, kWh }].slice(-mostDays);
+}
+
+async function sampleMachines({ picture, store }: RuntimeContext, ports: Ports, now: number, before: number | undefined): Promise<void> {
+  const records = createRecords<MachineHistory>(store.kv, "capacity");
+  const members = ports.inventory.machines().length > mostMachines ? [] : [...(await ports.capacity.fleet()).members.values()];
+  const byKey = new Map(members.map((member) => [keyOf(member.name), member]));
+  const stored = [...(await picture.records("capacity")).keys()].filter((key) => key.startsWith(`${siteKey}.`));
+  const seen = ports.cluster.seen();
+  const serving = seen?.reachable ? new Set(seen.nodes.filter(({ ready }) => ready === "true").map(({ machine }) => machine)) : undefined;
+  await forEachConcurrently([...new Set([...stored, ...byKey.keys()])], 8, async (key) => {
+    await records.change(key, (kept) => {
+      const member = byKey.get(key);
+      if (!member) return null;
+      const { name, power } = member;
+      const next = {
+        watts: withSample(kept?.watts, drawOf(member), now, before),
+        powered: withSample(kept?.powered, power?.state && !power.silent ? Number(power.state === "on") : undefined, now, before),
+        ready: withSample(kept?.ready, serving && Number(serving.has(name)), now, before),
+      };
+      return isSameJson(kept, next) ? undefined : next;
+    });
+  });
+}
+
+/** The samples of the whole site. */
+export async function siteHistory({ clock, picture }: RuntimeContext): Promise<SiteHistory> {
+  const kept = (await picture.records<Kept>("capacity")).get(siteKey)?.value;
+  // Sampling ends when `watts` is removed from the configuration. The last value must not count for ever.
+  const { awake = [], saved = [], watts = [] } = kept && clock.now() - kept.at < 3 * everyMs ? kept : {};
+  return { awake, saved, watts };
+}
+
+/** When a machine was on and Ready, from its samples, its events, the journals of its runs and what is seen now. */
+export async function machineHistory(
+  name: string,
+  journals: readonly (readonly Entry[])[],
+  runtime: RuntimeContext,
+  { cluster }: Ports,
+): Promise<MachineHistory> {
+  const { bus, picture } = runtime;
+  const [switched, lost, back] = await Promise.all([
+    bus.since(powerChanged, name, 0),
+    bus.since(nodeLost, name, 0),
+    bus.since(nodeReady, name, 0),
+  ]);
+  const isSampled = (await siteHistory(runtime)).watts.length > 0;
+  const kept = isSampled ? (await picture.records<MachineHistory>("capacity")).get(keyOf(name))?.value : undefined;
+  const power = (await picture.records<PowerSeen>("seen")).get(powerKey(name))?.value;
+  const seen = cluster.seen();
+  const node = seen?.reachable ? seen.nodes.find(({ machine }) => machine === name) : undefined;
+  const powered = merged(
+    kept?.powered ?? [],
+    switched.flatMap(({ event }) => point(event.time, event.data.state === "on")),
+    journals.flatMap(switchesIn),
+    point(power?.since, power?.state === "on"),
+    point(power?.silent?.since, null),
+  );
+  const ready = merged(
+    kept?.ready ?? [],
+    powered.filter(([, value]) => value === 0),
+    lost.flatMap(({ event }) => point(event.data.openedAt, false)),
+    back.flatMap(({ event }) => point(event.time, true)),
+    point(node?.readySince, node?.ready === "true"),
+  );
+  return { powered, ready, watts: kept?.watts ?? [] };
+}
+
+const point = (at: string | undefined, yes: boolean | null): Series => (at ? [[Date.parse(at), yes === null ? null : Number(yes)]] : []);
+
+const merged = (...parts: Series[]): Series =>
+  parts
+    .flat()
+    .toSorted(([a], [b]) => a - b)
+    .filter(([, value], index, all) => value !== all[index - 1]?.[1])
+    .slice(-200);
+
+const switchesIn = (journal: readonly Entry[]): Series =>
+  journal.flatMap((entry): Series => {
+    if (entry.is !== "intent" || !["power-on", "power-off", "force-off", "os-shutdown"].includes(entry.verb)) return [];
+    const outcome = outcomeOf(journal, entry);
+    return outcome?.result === "done" ? [[outcome.at, Number(entry.verb === "power-on")]] : [];
+  });

@@ -1,0 +1,44 @@
+import type { Board, CapacityRow, CapacityView, PendingWork, Upcoming } from "#adapters/operator/port.ts";
+import type { Load } from "#adapters/scheduling/port.ts";
+import type { Hold } from "#events";
+import { dayMs } from "../../scaling/records.ts";
+
+const mostRows = 40;
+
+/** What happens by itself within a day, the soonest first. */
+export function upcoming(now: number, holds: readonly Hold[], capacity: Board["capacity"], scheduled: readonly Upcoming[]): Upcoming[] {
+  const at = (time: string | undefined, rest: Omit<Upcoming, "at">) => (time ? [{ at: Date.parse(time), ...rest }] : []);
+  return [
+    ...scheduled,
+    ...holds.flatMap(({ name, scope, until }) =>
+      at(
+        until,
+        scope === "machine" ? { machine: name, what: "is no longer held", delay: "hold" } : { what: `The hold on ${scope} ${name} ends` },
+      ),
+    ),
+    ...capacity.machines.flatMap(({ airsAt, name: machine, sleepsAt }) => [
+      ...at(sleepsAt, { machine, what: "goes to sleep, if no work comes", delay: "keep" }),
+      ...at(airsAt, { machine, what: "wakes for a check", delay: "hold" }),
+    ]),
+    ...capacity.causes.flatMap(({ cause, until }) => at(until, { what: `${cause} ends` })),
+  ]
+    .filter((one) => one.at > now && one.at < now + dayMs)
+    .toSorted((a, b) => a.at - b.at)
+    .slice(0, 8);
+}
+
+const ranks: readonly CapacityRow["state"][] = ["waking", "leaving", "returning", "asleep", "away", "unknown", "serving"];
+const rankOf = ({ next, sleepsAt, state }: CapacityRow) => ranks.indexOf(sleepsAt || next === "next to wake" ? "returning" : state);
+
+/** The capacity with the machines that change soonest, so that its size does not grow with the fleet. */
+export const shortened = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({
+  ...rest,
+  causes: causes.slice(0, mostRows),
+  machines: machines.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.sleepsAt ?? "").localeCompare(b.sleepsAt ?? "")).slice(0, mostRows),
+});
+
+/** The first workloads that have pending pods. */
+export const pendingWork = (load: Load | undefined): PendingWork[] =>
+  [...Map.groupBy(load?.pending ?? [], ({ workload }) => workload)]
+    .slice(0, mostRows)
+    .flatMap(([workload, pods]) => (pods[0] ? { workload, pod: pods[0].name, pods: pods.length, needs: pods[0].shape.requests } : []));

@@ -1,0 +1,116 @@
+import type { RunLine, RunStory, StepLine, StepNote } from "#adapters/operator/port.ts";
+import { type Entry, humanDuration, openObligations, type RunStatus, type RunSummary, runOfSource, waitsFor } from "#events";
+import { evidenceOf, fieldsOf } from "./question.ts";
+import { timeOf } from "./tiles.ts";
+import { actWords } from "./to-come.ts";
+
+/** A run as lists show it. */
+export function lineOf({ function: name, key, nextWake, reason, run, startedAt, status, updatedAt }: RunSummary): RunLine {
+  const about = { id: run, function: name, key, startedAt: Date.parse(startedAt), updatedAt: Date.parse(updatedAt) };
+  if (status !== "finished") return { ...about, open: true, status, reason, nextWake: timeOf(nextWake) };
+  const [ended, ...why] = reason.split(": ");
+  return { ...about, open: false, status: ended as RunStatus, reason: why.join(": ") };
+}
+
+/** A rollout has several steps for each machine. */
+const mostSteps = 300;
+
+/** A run's journal, step by step. */
+export function storyOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunStory, "toCome"> {
+  const [started] = journal;
+  const waits = waitsFor(journal);
+  const steps = stepsOf(journal);
+  return {
+    ...lineOf(summary),
+    event: summary.event.type,
+    orderedBy: started?.is === "started" ? started.event.lsactor : undefined,
+    parent: runOfSource(site, summary.event.source),
+    steps: steps.slice(-mostSteps),
+    earlier: Math.max(0, steps.length - mostSteps),
+    obligations: openObligations(journal),
+    evidence: evidenceOf(journal),
+    parked: waits?.is === "parked" ? { step: waits.step, reason: waits.reason, undo: waits.undo } : undefined,
+    decisions: journal.filter((entry) => entry.is === "decided").map(({ approved, at, digest, who }) => ({ approved, at, digest, who })),
+  };
+}
+
+type OfStep = Extract<Entry, { step: string }>;
+type Group = { readonly name: string; readonly from: number; readonly entries: OfStep[]; clears?: boolean };
+
+/** Joins the entries that follow each other in one step. */
+function stepsOf(journal: readonly Entry[]): StepLine[] {
+  const groups: Group[] = [];
+  for (const [index, entry] of journal.entries()) {
+    const [before, after] = [journal[index - 1], journal[index + 1]];
+    if (!("step" in entry)) continue;
+    const name = entry.is === "judged" && after?.is === "asked" ? after.step : entry.step;
+    const last = groups.at(-1);
+    const group: Group = last?.name === name ? last : { name, from: before?.at ?? entry.at, entries: [] };
+    if (group !== last) groups.push(group);
+    group.entries.push(entry);
+    group.clears ||= before?.is === "cleared";
+  }
+  const end = journal.find(({ is }) => is === "finished")?.at;
+  return groups.map((group, index) => {
+    const { entries, from, name } = group;
+    const last = entries.at(-1);
+    const notes = entries.flatMap(notesOf);
+    const isOver = last?.is === "done" || last?.is === "outcome" || last?.is === "decided";
+    const seen = notes.findLast(({ title }) => title === "Answer") ?? notes.at(-1);
+    return { name, from, notes, is: kindOf(group), to: isOver ? last.at : (groups[index + 1]?.from ?? end), seen: seen?.text ?? "" };
+  });
+}
+
+function kindOf({ clears, entries }: Group): StepLine["is"] {
+  const has = (...kinds: Entry["is"][]) => entries.some(({ is }) => kinds.includes(is));
+  const last = entries.at(-1);
+  if (last?.is === "failed") return "fault";
+  if (has("asked") || last?.is === "parked") return "ask";
+  if (clears || has("intent", "outcome")) return "act";
+  return has("waiting") ? "wait" : "look";
+}
+
+const outcomes = { done: "Saw it done", already: "Found it done already", "not-done": "Saw it not done", "cannot-tell": "Could not tell" };
+
+function notesOf(entry: OfStep): StepNote[] {
+  const note = (title: string, text: string, more: Partial<StepNote> = {}) => [{ at: entry.at, title, text, ...more }];
+  switch (entry.is) {
+    case "intent":
+      return [
+        ...note("Was allowed", `by all ${entry.verdicts.length} guards`, { verdicts: entry.verdicts }),
+        ...note("Meant to", `${actWords[entry.verb]}. Before: ${entry.before}`),
+      ];
+    case "outcome":
+      return note(outcomes[entry.result], entry.seen);
+    case "judged": {
+      const against = entry.verdicts.filter(({ says }) => says !== "allow").map(({ guard, reason }) => `${guard}: ${reason}`);
+      return note("Was held back", against.join("; "), { verdicts: entry.verdicts });
+    }
+    case "waiting": {
+      const limit = entry.until === undefined ? "" : `at most ${humanDuration(Math.max(0, entry.until - entry.at))}`;
+      return note("Began to wait", entry.reason === entry.step ? limit : entry.reason);
+    }
+    case "asked":
+      return note("Question", entry.ask, { value: entry.plan });
+    case "decided":
+      return note("Answer", `${entry.who}: ${entry.approved ? "yes" : "no"}${entry.note ? `, ${entry.note}` : ""}`);
+    case "failed":
+      return note(`Attempt ${entry.attempt} failed`, entry.error);
+    case "resumed":
+      return note("Was resumed", "checks whether it happened");
+    case "parked":
+      return note("Was parked", entry.reason);
+    case "word":
+      return note("Answer", `${entry.who}: ${entry.word}`);
+    case "done":
+      if (entry.timedOut) return note("Gave up", "not in time");
+      return note("Ended", brief(entry.result), typeof entry.result === "object" ? { value: entry.result } : {});
+  }
+}
+
+function brief(result: unknown): string {
+  if (typeof result === "boolean") return result ? "yes" : "no";
+  if (Array.isArray(result)) return `${result.length} found`;
+  const text = fieldsOf(result).why ?? result;
+  return typeof text === "string" ? text : "";
+}

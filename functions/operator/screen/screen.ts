@@ -1,0 +1,46 @@
+import type { RunLine, ScreenApi } from "#adapters/operator/port.ts";
+import { LightsoutError, type RunSummary, readJournal } from "#events";
+import { dayMs } from "../../scaling/records.ts";
+import { createBoard, type ScreenSources, withUndo } from "./board.ts";
+import { machineHistory } from "./history.ts";
+import { lineOf, storyOf } from "./run.ts";
+import { stepsToCome } from "./to-come.ts";
+
+/** Creates what the dashboard reads. It does nothing until it is asked. */
+export function createScreen(sources: ScreenSources): ScreenApi {
+  const { operator, ports, runs, runtime } = sources;
+  const { clock, site, specs, store } = runtime;
+  return {
+    now: () => Math.round(clock.now()),
+    board: createBoard(sources),
+    async machine(name) {
+      ports.inventory.machine(name);
+      const found: RunSummary[] = [];
+      for await (const run of runs.newest(name)) if (found.push(run) === 20) break;
+      const recent = found.filter(({ status, updatedAt }) => status !== "finished" || Date.parse(updatedAt) > clock.now() - dayMs);
+      const journals = await Promise.all(recent.map(async ({ subject }) => (await readJournal(store, subject)).entries));
+      return { ...(await machineHistory(name, journals, runtime, ports)), runs: withUndo(found.map(lineOf), await ports.capacity.fleet()) };
+    },
+    async run(id) {
+      const found = await operator.run(id);
+      if (!found) throw new LightsoutError("LO_UNKNOWN_RUN", `No run has the id "${id}"`, { hint: "Old runs are removed from the store" });
+      const { journal, summary } = found;
+      const story = storyOf(summary, journal, site);
+      const spec = specs.find((one) => one.id === summary.function);
+      return { ...story, toCome: story.open ? stepsToCome(spec, journal, (await ports.capacity.fleet()).members.get(summary.key)) : [] };
+    },
+    async findRuns(words) {
+      const wanted = words.toLowerCase().split(/\s+/);
+      const found: RunLine[] = [];
+      let left = 2000;
+      for await (const run of runs.newest()) {
+        if (run.status !== "finished") continue;
+        const text = `${run.run} ${run.function} ${run.key} ${run.reason}`.toLowerCase();
+        if (wanted.every((word) => text.includes(word))) found.push(lineOf(run));
+        left -= 1;
+        if (left === 0 || found.length === 100) break;
+      }
+      return found;
+    },
+  };
+}

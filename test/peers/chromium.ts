@@ -1,0 +1,14 @@
+import { type Browser, chromium } from "playwright-core";
+import { peer } from "./peer.ts";
+
+/** Where Chromium is: `CHROMIUM` names it, or it is on the path. */
+export const findChromium = (): string | undefined => process.env.CHROMIUM ?? peer("chromium");
+
+/** Starts a headless Chromium. Playwright turns off what would call the internet. */
+export function startChromium(executablePath = findChromium()): Promise<Browser> {
+  if (executablePath === undefined) throw new Error("Chromium is not installed. Install it, or name it in CHROMIUM");
+  return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic", "--font-render-hinting=none", "--disable-lcd-text"] });
+}
+
+/** An expression for a page: the bytes of its finished requests as they were transferred, with their headers. */
+export const transferred = `performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)`;
