@@ -44,9 +44,9 @@ export async function fleet(): Promise<Record<string, number>> {
 }
 
 const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
-const millis = (ms: number) => `${Math.round(ms)} ms`;
+export const millis = (ms: number) => `${Math.round(ms)} ms`;
 const percent = (share: number) => `${(share * 100).toFixed(1)} %`;
-const cpuMs = ({ cpu }: Used) => (cpu.user + cpu.system) / 1000;
+export const cpuMs = ({ cpu }: Used) => (cpu.user + cpu.system) / 1000;
 
 /** Prints the figures of one size, and returns the share of a core that is used while nothing happens. */
 async function measure(size: number): Promise<number> {
@@ -134,7 +134,7 @@ interface World {
   close(): Promise<void>;
 }
 
-async function startWorld(size: number): Promise<World> {
+export async function startWorld(size: number): Promise<World> {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-fleet-"));
   const world = spawn(process.execPath, [fileURLToPath(new URL("fleet-world.ts", import.meta.url)), String(size)], {
     stdio: ["pipe", "pipe", "inherit"],
@@ -158,14 +158,14 @@ function probe(): string {
 }
 
 /** Starts Lightsout with a configuration, as `npm run build` has made it for the package. */
-const serve = (file: string): ChildProcess =>
+export const serve = (file: string): ChildProcess =>
   fork(fileURLToPath(new URL("../../dist/config/main.js", import.meta.url)), ["serve", "--config", file], {
     execArgv: ["--import", probe()],
     stdio: ["ignore", "pipe", "inherit", "ipc"],
     cwd: dirname(file),
   });
 
-async function untilRead(url: string): Promise<void> {
+export async function untilRead(url: string): Promise<void> {
   while ((await list(url)).some(({ powerState }) => powerState !== "on")) await sleep(1000);
 }
 
@@ -194,7 +194,7 @@ function configure(
 }
 
 /** The address that the program says it serves at. Its output is read to the end, because a full pipe would stop the program. */
-function addressOf(program: ChildProcess): Promise<string> {
+export function addressOf(program: ChildProcess): Promise<string> {
   return new Promise((resolve, reject) => {
     program.stdout?.on("data", (text) => {
       const [url] = /http:\/\/127[\d.:]+/.exec(String(text)) ?? [];
@@ -204,13 +204,13 @@ function addressOf(program: ChildProcess): Promise<string> {
   });
 }
 
-async function list(url: string): Promise<readonly { readonly powerState: string; readonly incident?: string }[]> {
+export async function list(url: string): Promise<readonly { readonly powerState: string; readonly incident?: string }[]> {
   const response = await fetch(`${url}/v1/machines`);
   if (!response.ok) throw new Error(`the list of machines: ${response.status} ${await response.text()}`);
   return ((await response.json()) as { machines: [] }).machines;
 }
 
-async function used(program: ChildProcess): Promise<Used> {
+export async function used(program: ChildProcess): Promise<Used> {
   const answer = once(program, "message");
   program.send("used");
   return (await answer)[0] as Used;

@@ -1,3 +1,4 @@
+import { dashboard } from "./dashboard.ts";
 import { fleet, workers } from "./fleet.ts";
 import { latency } from "./latency.ts";
 import { netboot } from "./netboot.ts";
@@ -10,6 +11,7 @@ import { wake } from "./wake.ts";
 
 /** `npm run bench -- <name>`: figures side by side in one run, ending with one JSON line whose `ratios` hold them. */
 const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, number>>>>> = {
+  dashboard,
   fleet,
   latency,
   netboot,

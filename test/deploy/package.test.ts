@@ -5,6 +5,7 @@ import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { loadAssets } from "#adapters/dashboard/assets.ts";
 import { missing } from "#test/peers/peer.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -51,6 +52,13 @@ test("an installed package runs the demo without any other output", { timeout: 3
   const { stderr, stdout } = await run(node, ["node_modules/.bin/lightsout", "demo", "--json"]);
   expect(stderr).toBe("");
   expect(JSON.parse(stdout)).toMatchObject({ ok: true, machine: "gpu-02", powerActions: { off: 1, on: 1 } });
+});
+
+test("it has the whole dashboard, and loads it without a warning", async () => {
+  const code = `const { loadAssets } = await import("./node_modules/lightsout/dist/adapters/dashboard/assets.js");
+    console.log([...(await loadAssets()).files.keys()].sort().join());`;
+  const { stderr, stdout } = await run(node, ["--input-type=module", "-e", code]);
+  expect([stderr, stdout.trim()]).toEqual(["", [...(await loadAssets()).files.keys()].toSorted().join()]);
 });
 
 test("it takes less than 160 MB with all packages that it needs", async () => {

@@ -10,5 +10,3 @@ export function startChromium(executablePath = findChromium()): Promise<Browser>
   return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic", "--font-render-hinting=none", "--disable-lcd-text"] });
 }
 
-/** An expression for a page: the bytes of its finished requests as they were transferred, with their headers. */
-export const transferred = `performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)`;

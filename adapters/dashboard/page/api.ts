@@ -21,8 +21,18 @@ export async function call<Answer>([method, path, body]: Call, id?: string): Pro
   });
   if (response.ok) return response.json();
   if (response.status === 401) me.value = null;
+  throw new Error(await problemIn(response));
+}
+
+/** What a failed response says, with its hint. */
+export async function problemIn(response: Response): Promise<string> {
   const { detail = `The server answers ${response.status}`, hint } = await response.json().catch(() => ({}));
-  throw new Error(hint ? `${detail}. ${hint}` : detail);
+  return hint ? `${detail}. ${hint}` : detail;
+}
+
+/** Asks who is logged in. Without an answer, that stays as it is. */
+export async function findSession(): Promise<void> {
+  me.value = await call<typeof me.value>(["GET", "v1/session"]).catch(() => me.value);
 }
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

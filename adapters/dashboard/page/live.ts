@@ -1,7 +1,7 @@
 import { batch, computed, signal } from "@preact/signals";
 import type { Board } from "../../operator/port.ts";
 import type { ListChange, Message } from "../message.ts";
-import { call, me } from "./api.ts";
+import { findSession, me, problemIn } from "./api.ts";
 
 export const board = signal<Board>();
 /** When the board was read. All ages count from this, so the clock of a phone does not matter. */
@@ -13,6 +13,8 @@ export const people = signal<readonly string[]>([]);
 export const silentMs = signal<number>();
 /** Changes about every ten seconds, and after a new connection. Details that the stream does not carry are read again then. */
 export const beat = signal(0);
+/** Why the server has refused the stream, if it has. */
+export const refusal = signal<string>();
 const connected = signal(false);
 
 export const isLive = computed(() => connected.value && stale.value === undefined);
@@ -52,9 +54,9 @@ async function listen(stop: AbortSignal): Promise<void> {
   try {
     const signal = AbortSignal.any([stop, over.signal]);
     // A new configuration ends the stream, and may have changed the person's role.
-    const [response, who] = await Promise.all([fetch("screen/events", { signal }), call<typeof me.value>(["GET", "v1/session"])]);
-    me.value = who;
-    if (!response.ok || !response.body) return;
+    const [response] = await Promise.all([fetch("screen/events", { signal }), findSession()]);
+    refusal.value = response.ok ? undefined : await problemIn(response);
+    if (!response.ok || !response.body || !me.value) return;
     if (!import.meta.url.includes(response.headers.get("lightsout-page") ?? "")) return location.reload();
     let count = 0;
     for await (const message of messagesOf(response.body)) {

@@ -6,6 +6,14 @@ import { count, joined, progress, some } from "./words.ts";
 /** What became of the last order. It is shown until the person closes it. */
 export const notice = signal<string>();
 
+/** Shows a notice that needs no answer for a few seconds. */
+export function noteBriefly(text: string): void {
+  notice.value = text;
+  setTimeout(() => {
+    if (notice.value === text) notice.value = undefined;
+  }, 6000);
+}
+
 /** An order for several machines that this page is sending. */
 export const series = signal<{ readonly text: string; readonly run: string | undefined; stop(): void }>();
 

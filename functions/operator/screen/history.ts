@@ -44,13 +44,14 @@ export function withSample(series: Series | undefined, value: number | undefined
 /** Notes watts and savings every five minutes, from memory. Of several workers, the first one does. */
 export function keepHistory(runtime: RuntimeContext, ports: Ports, timeZone: string): Stop {
   const { clock, log, store } = runtime;
+  const began = clock.now();
   const sample = async () => {
     const now = Math.round(clock.now());
     const { revision = 0, value: kept } = (await createRecords<Kept>(store.kv, "capacity").get(siteKey)) ?? {};
-    if (kept && now - kept.at < everyMs) return;
+    // The first sample waits for the BMCs, because a sum over a few of them would look like a small draw.
+    if (kept ? now - kept.at < everyMs : now - began < everyMs / 2) return;
     const { halted, pools, saved, watts } = await viewCapacity(runtime, ports);
     const awake = halted || pools.length === 0 ? undefined : pools.reduce((sum, pool) => sum + (pool.awake ?? 0), 0);
-    if (!kept && (watts.now ?? awake) === undefined) return;
     const kWh = saved?.kWh ?? 0;
     const next = {
       ...{ at: now, kWh },
@@ -116,7 +117,7 @@ export async function machineHistory(
     bus.since(nodeLost, name, 0),
     bus.since(nodeReady, name, 0),
   ]);
-  const isSampled = (await siteHistory(runtime)).watts.length > 0;
+  const isSampled = Object.values(await siteHistory(runtime)).some(({ length }) => length > 0);
   const kept = isSampled ? (await picture.records<MachineHistory>("capacity")).get(keyOf(name))?.value : undefined;
   const power = (await picture.records<PowerSeen>("seen")).get(powerKey(name))?.value;
   const seen = cluster.seen();

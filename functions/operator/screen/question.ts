@@ -55,7 +55,7 @@ export function evidenceOf(journal: readonly Entry[]): Evidence[] {
     ...line("Ordered by", lsactor),
     ...(typeof openedAt === "string" ? line("Kubernetes", reason, Date.parse(openedAt)) : line("Reason", reason)),
     ...line("Probes", why, probed?.at),
-    ...line("BMC", [state, !String(why).includes(String(firmware)) && firmware, typeof watts === "number" && `${watts} W`], kept?.at),
+    ...line("BMC", [state, !String(why).includes(String(firmware)) && firmware, typeof watts === "number" && `${watts}\u00a0W`], kept?.at),
     ...line("BMC log", log, kept?.at, "\n"),
     ...line("Pods on it", pods, kept?.at),
   ];

@@ -33,7 +33,7 @@ export function tileOf(facts: MachineFacts): Tile {
     system: node?.osImage,
     lamps: [reachable(facts), powered(facts), ready(facts), inUse(facts)],
     gpus: gpusOf(facts),
-    pods: load?.pods.length,
+    pods: serves(facts) ? load?.pods.length : undefined,
     watts: drawOf(member),
     bootMs: member.learned.bootMs,
     run: run?.run,

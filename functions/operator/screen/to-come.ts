@@ -1,5 +1,5 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
-import { type ActVerb, type Entry, type FunctionSpec, hasActed } from "#events";
+import { type ActVerb, type Entry, type FunctionSpec, hasActed, tookAway } from "#events";
 import type { Member } from "../../scaling/fleet.ts";
 
 /** What each act does, in the order in which runbooks do them. */
@@ -41,9 +41,11 @@ export function stepsToCome(spec: FunctionSpec | undefined, journal: readonly En
     const act = { is: "act", what: `${actWords[verb]}${isSure ? "" : ", if needed"}` } as const;
     return verb === "taint-out-of-service" ? [{ is: "look", what: "Read “off” twice" }, act] : [act];
   });
+  const drains = spec.acts.includes("cordon") && !spec.acts.includes("taint-out-of-service") && !hard && !tookAway(journal);
+  if (drains) steps.splice(verbs.indexOf("cordon") + 1, 0, { is: "act", what: "Evict its pods, if needed" });
   if (spec.aim !== "on" || !spec.acts.includes("cordon")) return steps;
-  const gpus = member?.machine.gpus ? `, ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
-  return [...steps, { is: "look", what: `See a new boot, Ready${gpus}` }, { is: "act", what: "Put it back into scheduling" }];
+  const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
+  return [...steps, { is: "look", what: `See it Ready${gpus}` }, { is: "act", what: "Put it back into scheduling" }];
 }
 
 /** The acts that are done, or that this machine does not need. */
@@ -52,9 +54,9 @@ function pastActs({ acts }: FunctionSpec, journal: readonly Entry[], member: Mem
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   // An installation may start a machine to read its disks, and switch it again later.
   if (acts.includes("configure") && !done.includes("configure")) return [...needless, ...done.filter((verb) => verb === "cordon")];
-  const power = member?.power?.state;
-  if (power === "off" || done.includes("force-off")) needless.push(...switchesOff);
-  if (power === "on" && !acts.some((verb) => switchesOff.includes(verb))) needless.push("power-on");
+  const wasFoundOff = journal.some((entry) => entry.is === "outcome" && entry.step === "power off" && entry.result === "already");
+  if (wasFoundOff || done.includes("force-off")) needless.push(...switchesOff);
+  if (member?.power?.state === "on" && !acts.some((verb) => switchesOff.includes(verb))) needless.push("power-on");
   if (done.includes("power-on")) needless.push(...switchesOff, "taint-out-of-service", "boot-once", "os-reset");
   return [...needless, ...done];
 }

@@ -16,7 +16,7 @@ const minute = 60_000;
 /** An axis that reaches back to the earliest of these times, but at most a day. */
 export function axisOver(times: readonly number[]): Axis {
   const to = now.value;
-  const from = Math.max(to - 1440 * minute, Math.min(to - 5 * minute, ...times));
+  const from = Math.max(to - 1440 * minute, Math.min(to - 2 * minute, ...times));
   const step = ([1, 2, 5, 10, 15, 30, 60, 120, 180].find((minutes) => minutes * minute * 5 >= to - from) ?? 360) * minute;
   const x = (at: number) => Math.min(100, Math.max(0, ((at - from) / (to - from)) * 100));
   const offset = new Date(to).getTimezoneOffset() * minute;
@@ -57,9 +57,10 @@ export function runLane(runs: readonly RunLine[], axis: Axis): View {
   return plot(axis, 22, "The runs that are listed below", runs.map(bar));
 }
 
-export function curve(series: Series, axis: Axis, unit: (value: number) => string): View {
+/** Samples are minutes apart, so the curve ends at the `present` value. */
+export function curve(series: Series, present: number | undefined, axis: Axis, unit: (value: number) => string): View {
   const height = 112;
-  const parts = stretches(series, axis);
+  const parts = stretches([...series, [now.value, present ?? null]], axis);
   if (parts.length === 0) return html`<span class="faint">not measured</span>`;
   const values = parts.map(({ value }) => value);
   const most = Math.max(...values);
@@ -68,14 +69,14 @@ export function curve(series: Series, axis: Axis, unit: (value: number) => strin
   const line = parts.map(({ left, right, value }, at) => `${parts[at - 1]?.right === left ? "L" : "M"}${left} ${y(value)}H${right}`);
   const label = `Between ${unit(Math.min(...values))} and ${unit(most)} since ${clock(axis.from)}`;
   const body = html`<path class="area" d=${area.join("")} /><path class="curve" d=${line.join("")} />`;
-  return html`<div class="graph"><span class="small faint">at most ${unit(most)}</span>${plot(axis, height, label, body)}</div>`;
+  return html`<div class="graph"><span class="small faint">peak ${unit(most)}</span>${plot(axis, height, label, body)}</div>`;
 }
 
 export const tickLabels = ({ ticks, x }: Axis): View =>
   html`<svg class="plot" height="20" aria-hidden="true">${ticks.map((at) => html`<text x="${x(at)}%" y="15">${clock(at)}</text>`)}</svg>`;
 
 /** A series on an axis of its own; nothing if it is empty. */
-export function graph(series: Series, unit: (value: number) => string): View {
+export function graph(series: Series, present: number | undefined, unit: (value: number) => string): View {
   const axis = axisOver(timesOf(series));
-  return series.length > 0 && [curve(series, axis, unit), tickLabels(axis)];
+  return series.length > 0 && [curve(series, present, axis, unit), tickLabels(axis)];
 }

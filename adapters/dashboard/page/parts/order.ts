@@ -1,10 +1,10 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
 import { messageOf } from "../api.ts";
-import { isLive, mayAct, now } from "../live.ts";
+import { isLive, mayAct, now, tiles } from "../live.ts";
 import { type Field, freeze, type Order, type Values } from "../orders.ts";
 import { toRun } from "../route.ts";
-import { notice, send, sendToEach, series } from "../sending.ts";
+import { noteBriefly, notice, send, sendToEach, series } from "../sending.ts";
 import { count, joined, some } from "../words.ts";
 import { closeDialog, openDialog } from "./dialog.ts";
 import { html, problem, type View } from "./marks.ts";
@@ -51,6 +51,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   const plans = usePlans(toPlan, (target) => order.request(target, values, asOf), JSON.stringify({ ...values, reason: undefined }));
   const going = targets.filter((target) => !many || plans.get(target)?.is !== "refuse");
   const blocked = many && series.value ? "This page is still sending another order to several machines." : undefined;
+  const taken = toPlan.filter((target) => tiles.value.get(target)?.run);
   const isComplete = plans.size === toPlan.length && going.length > 0 && typed === proof;
   const isReady = isComplete && !state.busy && !blocked && (isLive.value || order === freeze);
 
@@ -73,6 +74,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
     <p class="quiet">${order.explains} ${many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12))}</p>
     ${fields.map(input)}
     ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
+    ${taken.length > 0 && html`<p class="marked">Another run has ${some(taken)}. Your order waits for it, or replaces it.</p>`}
     ${problem(state.error ?? blocked)}
     <div class="btns">
       <button class="btn-ink btn-big" disabled=${!isReady}>${order.label}${many && `: ${going.length} of ${targets.length}`}</button>
@@ -84,5 +86,6 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
 async function sendOne(order: Order, target: string, requestOf: Parameters<typeof sendToEach>[2], id: string): Promise<void> {
   const { run, warning } = await send(requestOf(target), id);
   if (order.planned && run) location.hash = toRun(run);
-  else notice.value = warning ?? (target && `${order.label}: accepted for ${target}.`);
+  else if (warning) notice.value = warning;
+  else if (target) noteBriefly(`${order.label}: accepted for ${target}.`);
 }

@@ -43,7 +43,7 @@ async function plan([method, address, body = {}]: Call): Promise<Outlook> {
   const stops = runs.find((run) => run.stops)?.stops;
   const otherwise: Outlook = stops
     ? { is: "refuse", text: `Would stop: ${stops}` }
-    : { is: "check", text: "Would go now. No guard objects." };
+    : { is: "check", text: "No guard objects." };
   return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps };
 }
 

@@ -58,8 +58,10 @@ export function questionBox(shown: Shown): View {
   const why = html`${evidenceList(evidence)}${because && html`<p class="because"><b>Why you are asked:</b> ${because}</p>`}`;
   return html`<section class="ask" key=${id} aria-label="The question">
     ${steps.length > 0 && html`<div class="plan">${section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`)}</div>`}
-    ${(evidence.length > 0 || because) && html`<div class="why">${section("What Lightsout knows", why)}</div>`}
-    ${!isEmpty(details) && html`<div class="whole">${section("Exactly what you approve", tree(details))}</div>`}
+    <div class="why stack">
+      ${!isEmpty(details) && section("Exactly what you approve", tree(details))}
+      ${(evidence.length > 0 || because) && section("What Lightsout knows", why)}
+    </div>
     ${shown.isOpen ? h(Answer, shown.card) : h(Answered, shown)}
   </section>`;
 }
@@ -68,7 +70,7 @@ export function questionBox(shown: Shown): View {
 const armMs = 1000;
 
 function Answer({ digest, except, from, id, machine, mustType, run, step, until }: QuestionCard): View {
-  const [state, setState] = useState<{ waits?: true; error?: string }>({ waits: true });
+  const [state, setState] = useState<{ waits?: true; accepted?: true; error?: string }>({ waits: true });
   const [typed, setTyped] = useState<string>();
   const [note, setNote] = useState<string>();
   useEffect(() => {
@@ -84,18 +86,19 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
   const decide = (approve: boolean) => {
     setState({ waits: true });
     const decision = { step, nonce: id, digest, approve, ...(note && { note }) };
-    call(["POST", path`v1/runs/${run}/decide`, decision]).catch((error) => setState({ error: messageOf(error) }));
+    call(["POST", path`v1/runs/${run}/decide`, decision]).then(() => setState({ waits: true, accepted: true }), (error) => setState({ error: messageOf(error) }));
   };
   const terms = isOwn
     ? "You ordered this, so another person must approve it."
-    : `Counts for this plan only, until ${when(until)}. No answer means no.`;
+    : `For this plan only, until ${when(until)}. No answer means no.`;
+  const offline = html`Your answer cannot reach it now. On its host: <code>lightsout approve ${run}</code>`;
   return html`<div class="answer">
     ${mustType && textField(`This wipes disks. Type “${mustType}”`, setTyped)}
     ${note !== undefined && textField("Note, kept with your answer", setNote)}
     ${problem(state.error)}
     <button class="btn-lamp btn-big" data-answer aria-disabled=${!mayApprove} onClick=${() => mayApprove && decide(true)}>Approve</button>
     <button class="btn-big" aria-disabled=${!mayRefuse} onClick=${() => mayRefuse && decide(false)}>Refuse</button>
-    <p class="small quiet">${isLive.value ? terms : html`Your answer cannot reach it now. On its host: <code>lightsout approve ${run}</code>`}</p>
+    <p class="small quiet">${state.accepted ? "Your answer is stored. The run reads it next." : isLive.value ? terms : offline}</p>
     <span class="hands">
       ${note === undefined && html`<button class="btn-text" onClick=${() => setNote("")}>Add a note</button>`}
       ${machine && orderButton(orders.hold, [machine], "btn-text", "I look after it myself")}

@@ -1,7 +1,7 @@
 import { h } from "preact";
 import { me } from "../api.ts";
 import { openFind, openKeys } from "../keys.ts";
-import { board, mayAct, now, silentMs, stale } from "../live.ts";
+import { board, mayAct, now, refusal, silentMs, stale } from "../live.ts";
 import { freeze, unfreeze } from "../orders.ts";
 import { route, toRun, views } from "../route.ts";
 import { notice, series } from "../sending.ts";
@@ -51,7 +51,7 @@ const banner = (is: Mark, fact: string, more: View, button?: View) =>
 function connectionBanner(): View {
   const known = board.value ? `This is what it said at ${clock(now.value, true)}.` : "";
   if (silentMs.value !== undefined)
-    return banner("fault", `No word from Lightsout for ${span(silentMs.value, true)}.`, `${known} This page keeps trying.`);
+    return banner("fault", `No word from Lightsout for ${span(silentMs.value, true)}.`, `${known} This page keeps trying. ${refusal.value ?? ""}`);
   if (stale.value !== undefined) return banner("fault", "Lightsout cannot read its store.", `${known} (${stale.value})`);
   const { store } = board.value?.troubles ?? {};
   return store && banner("fault", "The store does not work.", store);

@@ -1,10 +1,10 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
-import type { Board, CapacityRow, CauseRow, PendingWork, SiteHistory, UpsRow, WhyPod } from "../../../operator/port.ts";
+import type { Board, CapacityRow, CauseRow, MachineStory, PendingWork, SiteHistory, UpsRow, WhyPod } from "../../../operator/port.ts";
 import { path, useRead } from "../api.ts";
 import { beat, tiles } from "../live.ts";
 import { type Order, orders, poolOrders, retry } from "../orders.ts";
-import { graph } from "../parts/charts.ts";
+import { type Axis, axisOver, curve, lane, tickLabels, timesOf } from "../parts/charts.ts";
 import { type Line, lines } from "../parts/lines.ts";
 import { html, type Mark, problem, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
@@ -31,15 +31,12 @@ export function Capacity({ board }: { board: Board }): View {
         ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([beat.value, causes]) })}
         ${lines("What wakes machines", others.map(causeLine))}
         ${lines("Who sleeps, and what comes next", machines.map(machineLine), size > machines.length && `${machines.length} of ${figure(size)}`)}
-        ${
-          history.awake.length > 0 &&
-          section(
-            "Awake",
-            graph(history.awake, (many) => count(many, "machine")),
-          )
-        }
       </div>
-      <div>${power(board)}${savings(history.saved)}${lines("Pools", pools.map(poolLine))}${lines("Batteries", ups.map(upsLine))}</div>
+      <div>
+        ${power(board)}${savings(history.saved)}
+        ${history.awake.length > 0 && awakeChart(board)}
+        ${lines("Pools", pools.map(poolLine))}${lines("Batteries", ups.map(upsLine))}
+      </div>
     </div>`;
 }
 
@@ -146,6 +143,23 @@ const upsLine = ({ charge, name, on, runtimeMs, watts: drawn, why }: UpsRow): Li
     watts(drawn),
   ]),
 });
+
+function awakeChart({ capacity: { halted, machines, pools }, history }: Board): View {
+  const axis = axisOver(timesOf(history.awake));
+  const awake = halted ? undefined : pools.reduce((sum, pool) => sum + (pool.awake ?? 0), 0);
+  const few = machines.length > 12 ? [] : machines.map(({ name }) => name).toSorted();
+  const body = html`<div class="chart small faint">
+    <span>Machines</span>${curve(history.awake, awake, axis, figure)}
+    ${few.map((name) => h(PoweredLane, { name, axis, key: name }))}
+    <span />${tickLabels(axis)}
+  </div>`;
+  return section(`Awake since ${when(axis.from)}`, body);
+}
+
+function PoweredLane({ axis, name }: { name: string; axis: Axis }): View {
+  const { data } = useRead<MachineStory>(path`screen/machines/${name}`, tiles.value.get(name)?.lamps.join());
+  return html`<span>${name}</span>${lane(data?.powered ?? [], axis)}`;
+}
 
 function savings(days: SiteHistory["saved"]): View {
   const most = Math.max(0, ...days.map(({ kWh }) => kWh));

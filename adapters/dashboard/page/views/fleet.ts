@@ -10,7 +10,7 @@ import { orderButton } from "../parts/order.ts";
 import { objectionIn } from "../parts/preview.ts";
 import { FleetMap, mostBlocks, stateNames, stateText } from "../parts/rack.ts";
 import { route, setQuery, toMachine } from "../route.ts";
-import { count, figure, joined, watts } from "../words.ts";
+import { figure, joined, watts } from "../words.ts";
 import { census, noMachines, standing } from "./now.ts";
 
 const states = Object.keys(stateNames) as Tile["state"][];
@@ -37,8 +37,9 @@ export function Fleet({ board }: { board: Board }): View {
     return { found, rows, shown: new Set(rows) };
   }, [machines, text, state, about, entry]);
   if (machines.length === 0) return noMachines;
+  const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Show the question</a>`;
   return html`<div class="fleet">
-    ${say(...standing(board), census(board), questions.length > 0 && html`<a class="btn btn-lamp" href="#/">${count(questions.length, "question")}</a>`)}
+    ${say(...standing(board), census(board), answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
     ${about && html`<p class="bar quiet">${entry?.what ?? "That is over."} ${clearFilter}</p>`}
     ${found.length > 0 && groupOrders(text)}

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { call, me, messageOf } from "../api.ts";
+import { call, findSession, me, messageOf } from "../api.ts";
 import { html, problem, say, type View } from "../parts/marks.ts";
 import { replaceAddress } from "../route.ts";
 import { notice } from "../sending.ts";
@@ -17,13 +17,9 @@ async function logIn(proof: { code: string } | { token: string }): Promise<void>
     localStorage.removeItem(wantedKey);
   } catch (error) {
     failure.value = messageOf(error);
+    // An earlier use of the same link may have logged this browser in.
     await findSession();
   }
-}
-
-/** The browser may be logged in already: by another tab, or by an earlier use of the same link. */
-async function findSession(): Promise<void> {
-  me.value = await call<typeof me.value>(["GET", "v1/session"]).catch(() => me.value);
 }
 
 /** Uses the code of a login link, if the address has one. It is removed from the browser's history first. */

@@ -37,7 +37,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
       <div>
         ${lines("Needs you", board.attention.filter(({ machines }) => machines.includes(name)).map(attentionLine))}
         ${lines("Held", holds.map(holdLine))}
-        ${story && chart(story)}
+        ${story && chart(story, tile)}
         ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
         ${story && lines("What happened, and why", story.runs.map(runLine))}
         ${row && facts(tile, row, why)}
@@ -55,7 +55,7 @@ function sentence({ id, run, says, state }: Tile, { runs }: Board): string {
 function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineStory | undefined): View {
   const since = (series: "powered" | "ready", lamp: string) => {
     const [at, value] = story?.[series].at(-1) ?? [];
-    return at && lamp !== "unknown" && value === Number(lamp === "on") && `since ${when(at)}`;
+    return at && lamp !== "unknown" && lamp !== "work" && value === Number(lamp === "on") && `seen since ${when(at)}`;
   };
   const details = [
     [list?.machines[0]?.bmc === "none" ? "it has no BMC" : list?.readAt && `BMC asked within ${age(Date.parse(list.readAt))}`],
@@ -73,7 +73,7 @@ function actions(tile: Tile, { capacity }: Board, row: MachineRow | undefined, w
   const scales = capacity.pools.some(({ name }) => name === pool);
   const ofRunning = [orders.cycle, scales ? orders.sleep : orders.off];
   const usual: Order[] = [
-    ...(lost ? [orders.recover] : []),
+    ...(lost && state !== "work" ? [orders.recover] : []),
     ...(state === "asleep" ? [orders.wake] : state === "off" || lamps[1] === "bad" ? [orders.on] : ofRunning),
     state === "held" || row?.quarantine || why?.incident?.ended ? orders.release : orders.hold,
     orders.identify,
@@ -88,9 +88,11 @@ function actions(tile: Tile, { capacity }: Board, row: MachineRow | undefined, w
   const action = (order: Order) => {
     const { against, explains, label } = order;
     const judged = against && row?.objections.filter((one) => one.against.includes(against));
+    // The list of machines has the objections to power orders. Another order may meet more, which its dialog shows.
+    const isFree = judged && [orders.cycle, orders.off, orders.on].includes(order);
     const { is, text } = (judged && objectionIn(judged)) ?? {
-      is: judged ? "check" : "look",
-      text: joined([judged && "No guard objects.", explains], " "),
+      is: isFree ? "check" : "look",
+      text: joined([isFree && "No guard objects.", explains], " "),
     };
     return html`<li key=${label}>${orderButton(order, [id], "btn-soft")}${mark(is)}<span class="small quiet">${text}</span></li>`;
   };
@@ -107,13 +109,13 @@ function guards({ objections }: MachineRow, why: Why | undefined): View {
   ];
 }
 
-function chart({ powered, ready, runs, watts: drawn }: MachineStory): View {
+function chart({ powered, ready, runs, watts: drawn }: MachineStory, tile: Tile): View {
   const times = [...timesOf(powered, ready, drawn), ...runs.map(({ startedAt }) => startedAt)];
   if (times.length === 0) return undefined;
   const axis = axisOver(times);
   const body = html`<div class="chart small faint">
     <span>Powered</span>${lane(powered, axis)}<span>Ready</span>${lane(ready, axis)}<span>Runs</span>${runLane(runs, axis)}
-    ${drawn.length > 0 && html`<span>Watts</span>${curve(drawn, axis, watts)}`}
+    ${drawn.length > 0 && html`<span>Watts</span>${curve(drawn, tile.watts, axis, watts)}`}
     <span />${tickLabels(axis)}
   </div>`;
   return section(`Since ${when(axis.from)}`, body, "blank: not known");

@@ -131,6 +131,6 @@ export function power({ capacity: { saved, watts: drawn }, history, machines }: 
       ${drawn.now !== undefined && amount("Now", watts(drawn.now), joined([measured, drawn.limit && `limit ${watts(drawn.limit)}`]))}
       ${saved && amount("Saved by sleep", energy(saved.kWh), joined(["in all", saved.money && `worth ${figure(saved.money, 2)}`]))}
     </dl>
-    ${graph(history.watts, watts)}
+    ${graph(history.watts, drawn.now, watts)}
   </section>`;
 }

@@ -1,3 +1,4 @@
+import { h } from "preact";
 import { useState } from "preact/hooks";
 import type { Board, RunStory, StepLine, StepNote, StepToCome } from "../../../operator/port.ts";
 import { path, useRead } from "../api.ts";
@@ -29,7 +30,7 @@ export function Run({ board, id }: { board: Board; id: string }): View {
     ${shown ? [sayQuestion(shown, "", stopping), questionBox(shown)] : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping)}
     ${parked && parkedBox(run, parked)}${problem(error)}
     <div class="cols run">
-      ${journal(run, step, chosen !== undefined, choose)}
+      ${h(Journal, { run, choose, current: step, isChosen: chosen !== undefined })}
       <div>
         ${step && html`<div class="wide-only">${section(capital(step.name), notes(step))}</div>`}
         ${byHand.length > 0 && section(open ? "Still to be taken back" : "Left on it when it ended", byHand, "to do it by hand")}
@@ -40,7 +41,7 @@ export function Run({ board, id }: { board: Board; id: string }): View {
 
 function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }: RunStory): View {
   const subject = tiles.value.has(key) ? html`<a class="to" href=${toMachine(key)}>${key}</a>` : key;
-  const cause = parent ? html`<a class="to" href=${toRun(parent)}>another run</a>` : (orderedBy ?? `the event ${event}`);
+  const cause = parent ? html`<a class="to" href=${toRun(parent)}>another run</a>` : (orderedBy ?? (event === name ? "Lightsout" : `the event ${event}`));
   return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)} by ${cause}</p>`;
 }
 
@@ -61,12 +62,18 @@ const kinds = { act: "changes something", look: "step", wait: "waits", ask: "ask
 /** A longer step is drawn only this long, so that the short ones can be seen. */
 const foldMs = 60_000;
 
-function journal(
-  { earlier, id, steps, toCome }: RunStory,
-  current: StepLine | undefined,
-  isChosen: boolean,
-  choose: (at: number) => void,
-): View {
+interface JournalProps {
+  readonly run: RunStory;
+  readonly current: StepLine | undefined;
+  readonly isChosen: boolean;
+  choose(at: number): void;
+}
+
+const isSmall = ({ from, is, to }: StepLine) => (is === "look" || is === "wait") && to !== undefined && to - from < 2000;
+
+function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome } }: JournalProps): View {
+  const [all, setAll] = useState(false);
+  const small = new Set(steps.length > 10 ? steps.filter(isSmall) : []);
   const lengthOf = ({ from, to = now.value }: StepLine) => Math.max(0, to - from);
   const widths = steps.map((step) => Math.min(foldMs, lengthOf(step)));
   const total = widths.reduce((sum, width) => sum + width, 1);
@@ -75,6 +82,7 @@ function journal(
     const { from, is, name, seen, to } = step;
     const [left, width] = [passed, ((widths[at] ?? 0) / total) * 99];
     passed += width;
+    if (!all && small.has(step)) return undefined;
     const kind = to === undefined && is !== "ask" ? "work" : is;
     return html`<li key=${earlier + at} class="is-${kind}">
       <button class="step" data-row aria-pressed=${step === current} onClick=${() => choose(at)}>
@@ -90,9 +98,11 @@ function journal(
   };
   const coming = ({ is, what }: StepToCome) =>
     html`<li class="faint"><div class="step"><time />${mark(is, "to come")}<span class="coming">${what}</span></div></li>`;
-  const aside =
-    earlier > 0 ? `${count(earlier, "earlier step")}: lightsout show ${id}` : html`<span class="wide-only">Long waits are folded</span>`;
-  return section("Steps", html`<ol class="fall">${steps.map(row)}${toCome.map(coming)}</ol>`, aside);
+  const label = `${all ? "Hide" : "Show"} ${count(small.size, "small step")}`;
+  const body = html`${earlier > 0 && html`<p class="empty">${count(earlier, "earlier step")}: <code>lightsout show ${id}</code></p>`}
+    ${steps.length === 0 && html`<p class="empty">Its journal has no step.</p>`}
+    <ol class="fall">${steps.map(row)}${toCome.map(coming)}</ol>`;
+  return section("Steps", body, small.size > 0 && html`<button class="btn-text" onClick=${() => setAll(!all)}>${label}</button>`);
 }
 
 function notes(step: StepLine): View {

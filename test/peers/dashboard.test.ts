@@ -1,0 +1,200 @@
+import type { Browser, BrowserContextOptions } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { Question, Role } from "#adapters/operator/port.ts";
+import { healthy } from "#config/demo-story.ts";
+import { type Lab, startLab } from "#config/lab.ts";
+import { bearer, tokens } from "#test/adapters/http/rig.ts";
+import { scale, startScene } from "#test/e2e/lab.ts";
+import { findChromium, startChromium } from "./chromium.ts";
+import { button, expectUsable, openPage, phone, sees, startLine } from "./dashboard.ts";
+
+const chromium = findChromium();
+const patiently = { timeout: 100_000, interval: 250 };
+
+describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, () => {
+  let browser: Browser;
+  let lab: Lab;
+
+  beforeAll(async () => {
+    const box = { model: "Box", bootMs: 15_000, bmc: "ipmi" } as const;
+    const machines = [{ ...box, name: "gpu", gpus: 2 }, { ...box, name: "a" }, { ...box, name: "b" }, { ...box, name: "pi", bmc: "none" }] as const;
+    const more = { trust: "ask", patience: "5s", watts: { price: 0.3 }, http: { listen: "127.0.0.1:0", tokens } };
+    lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, scale, machines, more });
+    [browser] = await Promise.all([startChromium(chromium), healthy(lab)]);
+  }, 300_000);
+
+  afterAll(async () => {
+    await browser.close();
+    await lab.close();
+  });
+
+  async function api<Answer>(path: string, body?: object, role: Role = "admin"): Promise<Answer> {
+    const headers = { ...bearer(role), "content-type": "application/json" };
+    const response = await fetch(`${lab.lightsout.url}/v1/${path}`, { headers, ...(body && { method: "POST", body: JSON.stringify(body) }) });
+    if (!response.ok) throw new Error(await response.text());
+    return (await response.json()) as Answer;
+  }
+  const linkFor = async (role: Role, url = lab.lightsout.url) => `${url}/#login=${(await api<{ code: string }>("links", {}, role)).code}`;
+  async function open(role: Role, view = "", options?: BrowserContextOptions, url = lab.lightsout.url) {
+    const page = await openPage(browser, await linkFor(role, url), options);
+    await page.locator("h1").waitFor();
+    await page.goto(`${url}/#/${view}`);
+    return page;
+  }
+  const questionOf = async (name: string) => (await api<{ questions: Question[] }>("questions")).questions.find(({ machine }) => machine === name);
+  async function askToWipe(machine: string): Promise<Question> {
+    await api("events", { type: "rebuild-requested", data: { machine, reason: "<img src=x onerror=alert(1)>" } });
+    await expect.poll(() => questionOf(machine), patiently).toBeDefined();
+    return (await questionOf(machine)) as Question;
+  }
+  const refuse = ({ digest, nonce, run, step }: Question) => api(`runs/${run}/decide`, { digest, nonce, step, approve: false });
+
+  test("on a phone, a person approves a recovery after a lost connection, and watches it to its end", async () => {
+    const line = await startLine(lab.lightsout.url);
+    const page = await open("operator", "", phone, line.url);
+    await sees(page, "All well.");
+    lab.rack.host("gpu").faults.hang = true;
+    await sees(page, "Cut its power through its BMC");
+    expect(await page.getByLabel("The question").innerText()).toMatch(/firmware silent[\s\S]*ago[\s\S]*Why you are asked/);
+    await expectUsable(page);
+    for (const name of ["Approve", "Refuse", "Freeze"]) {
+      const { height = 0, y = 0 } = (await button(page, name).boundingBox()) ?? {};
+      expect([height >= 44, y + height <= 845], name).toEqual([true, true]);
+    }
+
+    line.cut(true);
+    await sees(page, /No word from Lightsout for .* This is what it said at/);
+    await sees(page, `lightsout approve ${(await questionOf("gpu"))?.run}`);
+    expect(await button(page, "Approve").isDisabled()).toBe(true);
+    line.cut(false);
+
+    await button(page, "Approve").tap();
+    await page.getByText("Show the run").tap();
+    await sees(page, "gpu was lost, and is back in service");
+    await sees(page, "operator-name: yes");
+    await expectUsable(page);
+    expect(lab.rack.host("gpu").count).toMatchObject({ off: 1, on: 1 });
+    for (const [view, text] of Object.entries({ "machines/gpu": "About it", machines: "Lamps", runs: "Ended", capacity: "No pool scales" })) {
+      await page.goto(`${line.url}/#/${view}`);
+      await sees(page, text);
+      await expectUsable(page);
+    }
+  });
+
+  test("a link from a message survives the login, and a viewer reads the question but cannot answer", async () => {
+    const question = await askToWipe("a");
+    const wanted = `${lab.lightsout.url}/#/runs/${question.run}`;
+    const page = await openPage(browser, wanted);
+    await page.getByLabel("a token").fill("wrong");
+    await button(page, "Log in").click();
+    await sees(page, "not one of http.tokens");
+    for (const path of ["events", "runs", `runs/${question.run}`, "machines/a"])
+      expect((await fetch(`${lab.lightsout.url}/screen/${path}`)).status).toBe(401);
+    await page.goto(await linkFor("viewer"));
+    await sees(page, "You may only look");
+    expect(page.url()).toBe(wanted);
+    expect(await page.getByRole("button", { name: /^(Approve|Refuse|Freeze|Stop)/ }).count()).toBe(0);
+    const sent = `fetch("v1/runs/${question.run}/cancel", { method: "POST", headers: { "content-type": "application/json" }, body: "{}" })`;
+    expect(await page.evaluate(`${sent}.then(({ status }) => status)`)).toBe(403);
+    await expectUsable(page);
+    await refuse(question);
+    await button(page, "Log out").click();
+    await sees(page, "Log in to Lightsout");
+  });
+
+  test("a wipe shows its whole plan and needs the machine's name, and no other question takes its place", async () => {
+    const first = await askToWipe("b");
+    const page = await open("operator");
+    const name = page.getByLabel("This wipes disks");
+    await name.fill("a");
+    const shown = await page.getByLabel("The question").innerText();
+    JSON.stringify(first.plan, (_, value) => (typeof value === "string" ? expect(shown).toContain(value) : value));
+    expect(shown).toContain("<img src=x onerror=alert(1)>");
+    await button(page, "Refuse").click({ trial: true });
+    expect(await button(page, "Approve").isDisabled()).toBe(true);
+    await name.fill("b");
+    await button(page, "Approve").click({ trial: true });
+
+    await askToWipe("a");
+    await sees(page, "1 more to see to");
+    await refuse(first);
+    await sees(page, "admin-name refused this at");
+    expect(await button(page, "Approve").count()).toBe(0);
+    await button(page, "Show the next question").click();
+    expect(await name.inputValue()).toBe("");
+    await button(page, "Refuse").click();
+    await expect.poll(() => questionOf("a"), patiently).toBeUndefined();
+    expect([lab.rack.host("a").count.off, lab.rack.host("b").count.off]).toEqual([0, 0]);
+  });
+
+  test("with the keyboard alone, a person finds a machine, holds it, and freezes everything", async () => {
+    const page = await open("operator");
+    const { keyboard } = page;
+    const tabTo = async (text: string) => {
+      while ((await page.evaluate("document.activeElement.textContent")) !== text) await keyboard.press("Tab");
+    };
+    const giveReason = async (reason: string) => {
+      await keyboard.press("Enter");
+      await page.locator("dialog input:focus").waitFor();
+      await keyboard.type(`${reason}\n`);
+      await page.locator("dialog").waitFor({ state: "detached" });
+    };
+    await keyboard.type("gm");
+    await sees(page, "What is the matter");
+    await keyboard.type("/h200");
+    await sees(page, "Nothing matches “h200”");
+    for (const key of ["Escape", "Escape"]) await keyboard.press(key);
+    await keyboard.type("/pi\nx");
+    await sees(page, "1 selected");
+    await tabTo("Hold");
+    await giveReason("new card");
+    await sees(page, "Held by operator-name: new card");
+    await keyboard.press("F");
+    await giveReason("rewiring");
+    await sees(page, /Frozen by operator-name since .*: rewiring/);
+    await tabTo("Unfreeze");
+    await giveReason("done");
+    expect(await api("freeze")).toEqual({ frozen: null });
+  });
+
+  test("an order for several machines shows the guards first, leaves out the refused, and ends with a run that fails", async () => {
+    const page = await open("operator", "machines");
+    for (const name of ["pi", "a", "b", "gpu"]) await page.getByLabel(`Select ${name}`, { exact: true }).check();
+    await button(page, "Switch off and on").click();
+    await page.getByLabel("Cut the power").check();
+    await sees(page, /Would (be refused|stop)/);
+    await expectUsable(page);
+    const { count, faults, onChange, power } = lab.rack.host("b");
+    onChange(() => {
+      faults.bmcDead ||= power() === "off";
+    });
+    const before = { ...lab.rack.host("gpu").count };
+    await button(page, "Switch off and on: 3 of 4").click();
+    await sees(page, "b, 2 of 3");
+    expect(lab.rack.host("a").count).toMatchObject({ off: 1, on: 1 });
+    await page.getByText("Show its run").click();
+    await button(page, "Give the run up").click();
+    await page.locator("dialog").getByRole("button", { name: "Give the run up" }).click();
+    await sees(page, /ended at b: .*Not started: gpu/);
+    expect([count.off, lab.rack.host("gpu").count]).toEqual([1, before]);
+  });
+
+  test("a page follows a new configuration and a silent cluster, and weighs less than 150 kB with 1,000 machines", async (context) => {
+    const scene = await startScene(context, { watch: false, scale: 1 });
+    const page = await openPage(browser, `${scene.lightsout.url}/#/machines`);
+    await button(page, "Ready 3").waitFor();
+    const more = Array.from({ length: 997 }, (_, index) => ({ name: `m-${index}`, serial: `SN${index}`, rack: `r${index % 50}` }));
+    await scene.reload(({ machines }) => ({ machines: [...machines, ...more] }));
+    await button(page, "All 1,000").waitFor();
+
+    const line = await startLine(scene.lightsout.url);
+    const cold = await openPage(browser, line.url);
+    await sees(cold, "1,000 machines");
+    await cold.evaluate("document.fonts.ready");
+    expect(line.bytes()).toBeLessThan(150_000);
+
+    await scene.rack.kube.mode("refused");
+    await sees(page, "The cluster does not answer.");
+    await button(page, "Unknown 1,000").waitFor();
+  });
+});
