@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Question, Role } from "#adapters/operator/port.ts";
 import { healthy } from "#config/demo-story.ts";
 import { type Lab, startLab } from "#config/lab.ts";
+import { createReferee } from "#test/adapters/http/referee.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { scale, startScene } from "#test/e2e/lab.ts";
 import { findChromium, startChromium } from "./chromium.ts";
@@ -10,6 +11,7 @@ import { button, expectUsable, openPage, phone, sees, startLine } from "./dashbo
 
 const chromium = findChromium();
 const patiently = { timeout: 100_000, interval: 250 };
+const textsIn = (value: unknown): string[] => (typeof value === "string" ? [value] : Object.values(value ?? {}).flatMap(textsIn));
 
 describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, () => {
   let browser: Browser;
@@ -108,7 +110,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     const name = page.getByLabel("This wipes disks");
     await name.fill("a");
     const shown = await page.getByLabel("The question").innerText();
-    JSON.stringify(first.plan, (_, value) => (typeof value === "string" ? expect(shown).toContain(value) : value));
+    for (const text of textsIn(first.plan)) expect(shown).toContain(text);
     expect(shown).toContain("<img src=x onerror=alert(1)>");
     await button(page, "Refuse").click({ trial: true });
     expect(await button(page, "Approve").isDisabled()).toBe(true);
@@ -177,6 +179,25 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.locator("dialog").getByRole("button", { name: "Give the run up" }).click();
     await sees(page, /ended at b: .*Not started: gpu/);
     expect([count.off, lab.rack.host("gpu").count]).toEqual([1, before]);
+  });
+
+  test("the API takes every order of the page with all its fields", async () => {
+    const page = await openPage(browser, lab.lightsout.url);
+    const requests = await page.evaluate<[method: string, path: string, body: object][]>(`
+      import(document.querySelector("link[href$='/orders.js']").href).then((all) => {
+        const valueOf = ({ choices, name, type }) => type === "checkbox" || (choices?.[0] ?? { for: "2m", version: "v1.2.3", to: 2 }[name] ?? "x");
+        const ofRuns = [all.stop({ id: "x" }), ...all.resumptions("x", "x")];
+        return [...Object.values(all.orders), ...Object.values(all.poolOrders), ...ofRuns, all.retry, all.freeze, all.unfreeze].map(
+          ({ fields, request }) => request("x", Object.fromEntries(fields.map((one) => [one.name, valueOf(one)])), new Date().toISOString()),
+        );
+      })`);
+    const { fits, routes } = createReferee(await api("../openapi.json"));
+    const refused = requests.filter(([method, path, body]) => {
+      const route = routes.find((one) => one.method === method && one.path.replace(/{\w+}/, "x") === `/${path}`);
+      const schema = route?.requestBody?.content["application/json"]?.schema;
+      return !schema || !fits(schema, body);
+    });
+    expect([requests.length > 20, refused]).toEqual([true, []]);
   });
 
   test("a page follows a new configuration and a silent cluster, and weighs less than 150 kB with 1,000 machines", async (context) => {

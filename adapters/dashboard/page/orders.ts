@@ -88,9 +88,10 @@ export const orders = {
   identify: order(
     "Identify",
     "Blinks its light. Changes nothing.",
-    [lasts("30s"), flag("off", "Stop blinking")],
+    [{ ...lasts("30s"), hint: "At most 4m. Empty: 30s" }],
     at("POST", "v1/machines/*/identify"),
   ),
+  dim: order("Stop blinking", "Turns its locator light off.", [], (name) => ["POST", path`v1/machines/${name}/identify`, { off: true }]),
   drill: run("Drill", "Switches it off and on, and measures that.", "drill-requested", "off", atOnce, confirm),
   upgrade: run(
     "Upgrade",

@@ -75,11 +75,13 @@ export function attentionLine(entry: AttentionEntry): Line {
 
 export function filterBox(label: string, hint: string): View {
   const read = ({ target }: { target: HTMLInputElement }) => setQuery({ q: target.value });
+const text = route.value.query.get("q") ?? "";
   return html`<label class="filter">
-    ${mark("find")}<input data-filter aria-label=${label} placeholder=${hint} value=${route.value.query.get("q") ?? ""} onInput=${read} /><kbd>/</kbd>
+    ${mark("find")}<input data-filter aria-label=${label} placeholder=${hint} value=${text} onInput=${read} /><kbd>/</kbd>
   </label>`;
 }
 
-export const clearFilter = html`<button class="btn-text" data-clear onClick=${() => setQuery({ q: "", state: "", about: "" })}>Clear</button>`;
+const clear = () => setQuery({ q: "", state: "", about: "" });
+export const clearFilter = html`<button class="btn-text" data-clear onClick=${clear}>Clear</button>`;
 
 export const noMatch = (text: string): View => html`<p class="empty">Nothing matches${text && ` “${text}”`}. ${clearFilter}</p>`;

@@ -90,6 +90,9 @@ export const problem = (text: string | undefined): View => text && html`<p class
 const isPlain = (value: unknown) => typeof value !== "object" || value === null;
 export const isEmpty = (value: unknown): boolean => (isPlain(value) ? (value ?? "") === "" : Object.keys(value as object).length === 0);
 
+/** The fields of plans whose own names say too little. */
+const fieldNames = new Map(Object.entries({ there: "Up to date", left: "Left alone", about: "Covers", settles: "Also covers" }));
+
 /** Shows all of a JSON value as text, lists and named fields. A site's own function may put anything into a plan. */
 export function tree(value: unknown): View {
   if (isEmpty(value)) return "none";
@@ -101,5 +104,5 @@ export function tree(value: unknown): View {
   }
   const nameOf = (key: string) => (/^[a-z]+([A-Z][a-z]+)*$/.test(key) ? capital(key.replace(/[A-Z]/g, " $&").toLowerCase()) : key);
   const fields = Object.entries(value as object).filter(([, item]) => item !== undefined);
-  return html`<dl class="tree">${fields.map(([key, item]) => html`<div><dt>${nameOf(key)}</dt><dd>${tree(item)}</dd></div>`)}</dl>`;
+  return html`<dl class="tree">${fields.map(([key, item]) => html`<div><dt>${fieldNames.get(key) ?? nameOf(key)}</dt><dd>${tree(item)}</dd></div>`)}</dl>`;
 }

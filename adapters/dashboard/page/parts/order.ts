@@ -26,7 +26,9 @@ function input({ choices, hint, label, name, required, type }: Field, index: num
   if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;
   if (choices)
     return html`<label>${label}<select name=${name}>${choices.map((choice) => html`<option>${choice}</option>`)}</select></label>`;
-  return html`<label>${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" /></label>`;
+  return html`<label>
+    ${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" />
+  </label>`;
 }
 
 function valuesOf(form: HTMLFormElement, fields: readonly Field[]): Values {
@@ -70,8 +72,9 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   };
   const read = ({ currentTarget }: { currentTarget: HTMLFormElement }) => setValues(valuesOf(currentTarget, fields));
 
+const how = many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12));
   return html`<form onSubmit=${submit} onInput=${read} autocomplete="off">
-    <p class="quiet">${order.explains} ${many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12))}</p>
+    <p class="quiet">${order.explains} ${how}</p>
     ${fields.map(input)}
     ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
     ${taken.length > 0 && html`<p class="marked">Another run has ${some(taken)}. Your order waits for it, or replaces it.</p>`}

@@ -31,7 +31,10 @@ export function objectionIn(verdicts: readonly Judged[]): Outlook | undefined {
 
 export function verdictList(verdicts: readonly Judged[]): View {
   const row = ({ guard, reason, says }: Judged) =>
-    html`<li>${mark(objections.find(([kind]) => kind === says)?.[1] ?? "check", says)}<span>${guard}</span><span class="faint">${reason}</span></li>`;
+    html`<li>
+      ${mark(objections.find(([kind]) => kind === says)?.[1] ?? "check", says)}
+      <span>${guard}</span><span class="faint">${reason}</span>
+    </li>`;
   return html`<ul class="guards small">${verdicts.map(row)}</ul>`;
 }
 
@@ -83,9 +86,9 @@ export function preview(targets: readonly string[], plans: ReadonlyMap<string, O
     const verdicts = steps.find((step) => step.verdicts)?.verdicts;
     return html`<p class="marked">${mark(is)}${text}</p>
       ${steps.length > 0 && html`<details><summary>${count(steps.length, "step")}</summary><ol class="guards small">${list}</ol></details>`}
-      ${verdicts && html`<details><summary>What ${verdicts.length} guards say to its first act</summary>${verdictList(verdicts)}</details>`}`;
+      ${verdicts && html`<details><summary>What each guard says to its first act</summary>${verdictList(verdicts)}</details>`}`;
   }
-  const groups = Map.groupBy(targets, (name) => plans.get(name)?.text.replaceAll(name, "…"));
+  const groups = Map.groupBy(targets, (name) => plans.get(name)?.text.replace(/[\w-]+(\.[\w-]+)*/g, (word) => (word === name ? "…" : word)));
   return [...groups].map(([text, names]) => {
     const { is = "check", text: own } = plans.get(names[0] ?? "") ?? {};
     return html`<p class="marked">${mark(is)}<span><b>${some(names, 12)}</b><br />${names.length === 1 ? own : text}</span></p>`;

@@ -1,5 +1,5 @@
 import { h } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Evidence, QuestionCard, RunStory } from "../../../operator/port.ts";
 import { call, me, messageOf, path, useRead } from "../api.ts";
 import { beat, isLive, mayAct } from "../live.ts";
@@ -56,15 +56,19 @@ export function questionBox(shown: Shown): View {
     ({ is, what }) => html`<li class="marked is-${is}">${mark(is, is === "act" ? "changes something" : "only looks")}${what}</li>`,
   );
   const why = html`${evidenceList(evidence)}${because && html`<p class="because"><b>Why you are asked:</b> ${because}</p>`}`;
+const plan = section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`);
   return html`<section class="ask" key=${id} aria-label="The question">
-    ${steps.length > 0 && html`<div class="plan">${section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`)}</div>`}
+    ${steps.length > 0 && html`<div class="plan">${plan}</div>`}
     <div class="why stack">
-      ${!isEmpty(details) && section("Exactly what you approve", tree(details))}
+      ${!isEmpty(details) && section("Exactly what you approve", h(Details, { details }))}
       ${(evidence.length > 0 || because) && section("What Lightsout knows", why)}
     </div>
     ${shown.isOpen ? h(Answer, shown.card) : h(Answered, shown)}
   </section>`;
 }
+
+/** A plan can name thousands of machines, so it is drawn once. */
+const Details = ({ details }: { details: unknown }): View => useMemo(() => tree(details), [details]);
 
 /** A tap that was meant for what was there before must not answer a question that has just appeared. */
 const armMs = 1000;

@@ -1,7 +1,7 @@
 import { useMemo } from "preact/hooks";
 import type { Tile } from "../../../operator/port.ts";
 import { toMachine } from "../route.ts";
-import { age, count, joined, watts } from "../words.ts";
+import { age, joined, watts } from "../words.ts";
 import { gpus, html, lamps, mark, paths, type View } from "./marks.ts";
 
 /** A larger fleet is shown as a map. */
@@ -76,8 +76,6 @@ function cells(tiles: readonly Tile[], rows: number, shown: ReadonlySet<Tile> | 
   const open = (event: MouseEvent) => location.assign(toMachine(tileAt(event)?.id ?? ""));
   const states = [...Map.groupBy(tiles, ({ state }) => state)].map(([state, all]) => `${all.length} ${stateNames[state]}`);
   return html`<span onMouseMove=${name} onClick=${open}>
-    <svg width=${Math.ceil(tiles.length / rows) * pitch} height=${rows * pitch} role="img" aria-label="${count(tiles.length, "machine")}: ${joined(states)}">
-      ${drawn}
-    </svg>
+    <svg width=${Math.ceil(tiles.length / rows) * pitch} height=${rows * pitch} role="img" aria-label=${joined(states)}>${drawn}</svg>
   </span>`;
 }

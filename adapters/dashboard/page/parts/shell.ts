@@ -22,12 +22,16 @@ export function shell(content: View): View {
   );
   const freezing = (label: string) =>
     mayAct.value &&
-    html`<button data-freeze disabled=${Boolean(frozen)} onClick=${() => openOrder(freeze)}>${mark("freeze")}${frozen ? "Frozen" : label}</button>`;
+    html`<button data-freeze disabled=${Boolean(frozen)} onClick=${() => openOrder(freeze)}>
+      ${mark("freeze")}${frozen ? "Frozen" : label}
+    </button>`;
   return html`<header>
       <div class="top">
         <a class="brand" href="#/">${lamps(["on", "on", "on", "off"], false)}Lightsout <span>${site}</span></a>
         <nav aria-label="Views">${links}</nav>
-        <button class="find" aria-label="Find a machine or run" onClick=${openFind}>${mark("find")}<span>Find a machine or run</span><kbd>/</kbd></button>
+        <button class="find" aria-label="Find a machine or run" onClick=${openFind}>
+          ${mark("find")}<span>Find a machine or run</span><kbd>/</kbd>
+        </button>
         ${freezing("Freeze everything")}
       </div>
       <p class="hide" aria-live="assertive">${questions[0]?.ask}</p>
@@ -75,7 +79,7 @@ function Banners(): View {
   };
   return html`<div class="banners" role="status">
     ${connectionBanner()}
-    ${troubles?.cluster && banner("unknown", "The cluster does not answer.", `No machine counts as lost because of that. (${troubles.cluster})`)}
+    ${troubles?.cluster && banner("unknown", "The cluster does not answer.", `No machine is called lost for that. (${troubles.cluster})`)}
     ${frozen && frozenBanner(frozen)}
     ${series.value && seriesBanner(series.value)}
     ${notice.value && banner("look", "", notice.value, html`<button class="btn-text" onClick=${close}>Close</button>`)}

@@ -24,13 +24,14 @@ export function Capacity({ board }: { board: Board }): View {
   });
   const others = causes.filter(({ cause, state }) => state === "stopped" || !pending.some(({ workload }) => workload === cause));
   const size = pools.reduce((sum, pool) => sum + pool.size, 0);
+const sleepers = lines("Who sleeps, and what comes next", machines.map(machineLine), size > machines.length && `${machines.length} of ${figure(size)}`);
   return html`${sentence(board)}
     <div class="cols">
       <div>
         ${lines("Pods that wait for a machine", waiting)}
         ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([beat.value, causes]) })}
         ${lines("What wakes machines", others.map(causeLine))}
-        ${lines("Who sleeps, and what comes next", machines.map(machineLine), size > machines.length && `${machines.length} of ${figure(size)}`)}
+        ${sleepers}
       </div>
       <div>
         ${power(board)}${savings(history.saved)}
@@ -167,7 +168,9 @@ function savings(days: SiteHistory["saved"]): View {
   const width = 100 / Math.max(days.length, 14);
   const bars = days.map(({ day, kWh }, at) => {
     const height = Math.max(1, (kWh / most) * 68);
-    return html`<rect class="b-on" x="${at * width}%" width="${width * 0.8}%" y=${72 - height} height=${height}><title>${day}: ${energy(kWh)}</title></rect>
+    return html`<rect class="b-on" x="${at * width}%" width="${width * 0.8}%" y=${72 - height} height=${height}>
+        <title>${day}: ${energy(kWh)}</title>
+      </rect>
       ${at % 4 === 0 && html`<text x="${(at + 0.4) * width}%" y="88">${Number(day.slice(8))}</text>`}`;
   });
   const label = days.map(({ day, kWh }) => `${day}: ${energy(kWh)}`).join(", ");

@@ -37,7 +37,7 @@ export function Fleet({ board }: { board: Board }): View {
     return { found, rows, shown: new Set(rows) };
   }, [machines, text, state, about, entry]);
   if (machines.length === 0) return noMachines;
-  const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Show the question</a>`;
+  const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to the questions</a>`;
   return html`<div class="fleet">
     ${say(...standing(board), census(board), answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
@@ -88,7 +88,7 @@ function Table({ rows, text }: { rows: readonly Tile[]; text: string }): View {
     <tbody>${rows.slice(0, limit).map((tile) => row(tile, picked.has(tile.id), (event) => toggle(tile.id, event)))}</tbody>
   </table>
   <p class="bar small faint">
-    ${rows.length > limit && html`<button onClick=${() => setLimit(limit * 2)}>Show more</button>${limit} of ${figure(rows.length)} are shown.`}
+    ${rows.length > limit && html`<button onClick=${() => setLimit(limit * 2)}>Show more</button>${limit} of ${figure(rows.length)}`}
     ${lampLegend}
   </p>`;
   return [rows.length === 0 ? noMatch(text) : table, selected.length > 0 && h(Selection, { selected, clear: () => setPicked(new Set()) })];

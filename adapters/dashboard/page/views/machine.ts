@@ -25,8 +25,9 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
   if (!tile) return say("unknown", `No machine is called “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
   const row = list.data?.machines[0];
   const holds = board.holds.filter((hold) => hold.scope === "all" || hold.name === { ...tile, machine: name }[hold.scope]);
+  const reason = (tile.state === "fault" && tile.why) || why?.answer;
   return html`<p class="crumb small faint">${all} / ${joined([name, tile.model, `pool ${tile.pool}`, tile.rack && `rack ${tile.rack}`])}</p>
-    ${shown ? [sayQuestion(shown), questionBox(shown)] : say(tile.state, sentence(tile, board), tile.state === "fault" ? (tile.why ?? why?.answer) : why?.answer)}
+    ${shown ? [sayQuestion(shown), questionBox(shown)] : say(tile.state, sentence(tile, board), reason)}
     ${fourLamps(tile, list.data, story)}${problem(error ?? list.error)}
     <div class="cols machine">
       <div>
@@ -64,7 +65,10 @@ function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineStor
     [tile.pods !== undefined && count(tile.pods, "pod")],
   ];
   const one = (lamp: Tile["lamps"][number], at: number) =>
-    html`<li>${lamps([lamp], false)}<b>${lampNames[at]}</b><span class="small quiet">${joined([lampWords[lamp], ...(details[at] ?? [])])}</span></li>`;
+    html`<li>
+      ${lamps([lamp], false)}<b>${lampNames[at]}</b>
+      <span class="small quiet">${joined([lampWords[lamp], ...(details[at] ?? [])])}</span>
+    </li>`;
   return html`<ul class="marks">${tile.lamps.map(one)}</ul>`;
 }
 

@@ -67,7 +67,9 @@ export function Now({ board }: { board: Board }): View {
   const { news = [], due = [] } = Object.groupBy(attention, ({ severity }) => (severity === "news" ? "news" : "due"));
   if (machines.length === 0 && !shown && due.length === 0) return noMachines;
   const needs = [...(shown?.others ?? []).map(questionLine), ...due.map(attentionLine)];
-  const nothing = (silentMs.value ?? stale.value) === undefined ? `Nothing ${shown ? "else " : ""}needs you.` : "";
+  const [is, sentence] = standing(board);
+  const isCalm = is === "check" || is === "work" || (shown && is !== "unknown");
+  const nothing = isCalm ? `Nothing ${shown ? "else " : ""}needs you.` : "";
   const more = `${needs.length === 0 ? nothing : `${figure(needs.length)} ${shown ? "more " : ""}to see to below.`} ${company()}`;
   const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
@@ -75,23 +77,28 @@ export function Now({ board }: { board: Board }): View {
   const faulty = machines
     .filter(({ id, state }) => state === "fault" && !due.some((entry) => entry.machines[0] === id))
     .slice(0, mostLines);
-  return html`${shown ? sayQuestion(shown, more) : say(...standing(board), `${census(board)} ${more}`)}
+  return html`${shown ? sayQuestion(shown, more) : say(is, sentence, `${census(board)} ${more}`)}
     <div class="cols">
       <div>
         ${shown && questionBox(shown)}
         ${lines("Needs you", needs)}
         ${lines("Faults", faulty.map(faultLine))}
-        ${lines("At work", working.slice(0, mostLines).map(runLine), working.length > mostLines && html`${working.length} in all. ${allRuns}`)}
+        ${lines("At work", working.slice(0, mostLines).map(runLine), working.length > mostLines && `${working.length} in all`)}
         ${lines("What comes next", next.map(nextLine))}
         ${lines("What was done", done.map(runLine), allRuns) || section("What was done", html`<p class="empty">No run has ended yet.</p>`)}
         ${lines("Held", holds.slice(0, mostLines).map(holdLine), holds.length > mostLines && `${holds.length} in all`)}
-        ${lines("For a quiet hour", [...news.map(attentionLine), ...(shown ? [] : drillLines(machines))])}
+        ${lines("For a quiet hour", [...news.map(attentionLine), ...(is === "check" ? drillLines(machines) : [])])}
       </div>
       <div>
-        ${section(count(machines.length, "machine"), machines.length > mostBlocks ? h(FleetMap, { machines }) : rack(machines), machines.length <= mostBlocks && lampLegend)}
+        ${fleet(machines)}
         ${power(board)}
       </div>
     </div>`;
+}
+
+function fleet(machines: readonly Tile[]): View {
+  const title = count(machines.length, "machine");
+  return machines.length > mostBlocks ? section(title, h(FleetMap, { machines })) : section(title, rack(machines), lampLegend);
 }
 
 const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, at, is: "ask", what: ask, to: toRun(run) });

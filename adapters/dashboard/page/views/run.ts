@@ -26,8 +26,9 @@ export function Run({ board, id }: { board: Board; id: string }): View {
     steps[chosen ?? steps.findLastIndex(({ is, notes }) => is === "fault" || notes.some((note) => note.verdicts))] ?? steps.at(-1);
   const stopping = open && orderButton(stop(run), [key], "");
   const byHand = obligations.map(({ kind, undo }) => html`<p class="owed">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`);
+const top = shown ? [sayQuestion(shown, "", stopping), questionBox(shown)] : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping);
   return html`${crumb(run)}
-    ${shown ? [sayQuestion(shown, "", stopping), questionBox(shown)] : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping)}
+    ${top}
     ${parked && parkedBox(run, parked)}${problem(error)}
     <div class="cols run">
       ${h(Journal, { run, choose, current: step, isChosen: chosen !== undefined })}
@@ -52,9 +53,10 @@ function status(run: RunStory): string {
 }
 
 function parkedBox({ id, key }: RunStory, { step, undo }: NonNullable<RunStory["parked"]>): View {
+const answers = mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer.";
   const body = html`<p>Lightsout cannot tell, and does not guess. Look at ${key}, then say what you saw.</p>
     ${undo.length > 0 && html`<p class="owed">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
-    <p class="btns">${mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer."}</p>`;
+    <p class="btns">${answers}</p>`;
   return html`<div class="ask parked"><div>${section(`Did “${step}” happen?`, body)}</div></div>`;
 }
 

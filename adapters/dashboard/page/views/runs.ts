@@ -20,7 +20,10 @@ export function Runs({ board: { runs } }: { board: Board }): View {
     list("Ended", data ?? ended, text ? "up to 100 of the last 2,000" : "up to the last 50"),
   ];
   const working = work.length > 0 ? `${count(work.length, "run is", "runs are")} at work.` : "No run is at work.";
+  const waiting = `${count(ask.length, "run waits", "runs wait")} for a person.`;
   const empty = text ? noMatch(text) : html`<p class="empty">A run begins when a machine is lost, or when somebody orders something.</p>`;
-  return html`${ask.length > 0 ? say("ask", `${count(ask.length, "run waits", "runs wait")} for a person.`, working) : say(work.length > 0 ? "work" : "check", working)}
-    <div class="stack">${filterBox("Filter runs", "Machine, function, id, or “failed”")}${problem(error)}${lists.some(Boolean) ? lists : empty}</div>`;
+  return html`${ask.length > 0 ? say("ask", waiting, working) : say(work.length > 0 ? "work" : "check", working)}
+    <div class="stack">
+      ${filterBox("Filter runs", "Machine, function, id, or “failed”")}${problem(error)}${lists.some(Boolean) ? lists : empty}
+    </div>`;
 }
