@@ -30,15 +30,15 @@ export function createFeed(screen: Pick<ScreenApi, "board" | "now">, clock: Cloc
   async function run(): Promise<void> {
     running = true;
     const changes = createChanges();
-    for (let sent = false; pages.size > 0; ) {
+    for (let sent: Board | undefined; pages.size > 0; ) {
       const began = clock.mono();
       const { board, ...state } = await read();
-      const change = board && (await changes(board));
+      const change = board && board !== sent ? await changes(board) : {};
       const about = { ...state, people: [...new Set([...pages].map(({ person }) => person))] };
       let first: string | undefined;
       whole = () => (first ??= eventOf({ ...about, board }));
       const event: string = sent ? eventOf({ ...about, ...change }) : whole();
-      sent = board !== undefined;
+      sent = board;
       for (const { send } of pages) send(event);
       // A large fleet is read less often, so that open pages take about a twentieth of the time at most.
       await clock.sleep(Math.min(patienceMs, Math.max(everyMs, 20 * (clock.mono() - began))));

@@ -6,7 +6,7 @@ import type { CapacityView } from "./capacity.ts";
 /** What the dashboard shows. No call asks a machine or its BMC. */
 export interface ScreenApi {
   now(): number;
-  /** Rejects if the store cannot be read. */
+  /** The same object while nothing is known to have changed. Rejects if the store cannot be read. */
   board(): Promise<Board>;
   /** Throws LO_UNKNOWN_MACHINE. */
   machine(name: string): Promise<MachineStory>;

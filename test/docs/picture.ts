@@ -8,7 +8,7 @@ const browser = await startChromium();
 const lab = await startLab({
   log: { fact: () => undefined, note: () => undefined },
   machines: [...closet, { name: "gpu-03", bmc: "dell", model: "PowerEdge R740", gpus: 2 }],
-  more: { trust: "ask", watts: { price: 0.3 }, pools: { gpu: { scale: { min: 1, idle: "5m" } } } },
+  more: { trust: "ask", watts: { price: 0.3 }, pools: { gpu: { scale: { min: 1 } } } },
 });
 try {
   const { clock, lightsout, rack } = lab;

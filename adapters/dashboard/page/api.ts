@@ -35,6 +35,7 @@ export async function findSession(): Promise<void> {
   me.value = await call<typeof me.value>(["GET", "v1/session"]).catch(() => me.value);
 }
 
+/** The text of whatever was thrown. */
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** Builds a path, and encodes each value in it. */

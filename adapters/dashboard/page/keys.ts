@@ -67,6 +67,7 @@ export function onKey(event: KeyboardEvent): void {
   press?.();
 }
 
+/** Shows the list of keys. */
 export function openKeys(): void {
   const rows = keys.map(
     ([, written, what]) => html`<div><dt>${written.split(" ").map((key) => html`<kbd>${key}</kbd> `)}</dt><dd>${what}</dd></div>`,
@@ -74,6 +75,7 @@ export function openKeys(): void {
   openDialog("Keys", html`<dl class="keys">${rows}</dl><p class="small quiet">No key acts by itself: it takes you to the button.</p>`);
 }
 
+/** Opens the search for a machine or a run. */
 export const openFind = (): void => openDialog("Find a machine or run", h(Find, {}));
 
 function Find(): View {

@@ -3,11 +3,13 @@ import type { Board } from "../../operator/port.ts";
 import type { ListChange, Message } from "../message.ts";
 import { findSession, me, problemIn } from "./api.ts";
 
+/** What the server last said; `undefined` before its first event. */
 export const board = signal<Board>();
 /** When the board was read. All ages count from this, so the clock of a phone does not matter. */
 export const now = signal(0);
 /** Why the server cannot read a newer board. */
 export const stale = signal<string>();
+/** Who has a page open. */
 export const people = signal<readonly string[]>([]);
 /** For how long the server has been silent, once a new connection has failed too. */
 export const silentMs = signal<number>();
@@ -17,8 +19,11 @@ export const beat = signal(0);
 export const refusal = signal<string>();
 const connected = signal(false);
 
+/** Whether the board is current. Answers and orders are off while it is not. */
 export const isLive = computed(() => connected.value && stale.value === undefined);
+/** Whether the person's role allows answers and orders. */
 export const mayAct = computed(() => me.value?.role === "operator" || me.value?.role === "admin");
+/** The machines by name. */
 export const tiles = computed(() => new Map(board.value?.machines.map((tile) => [tile.id, tile])));
 
 /** The server sends an event at least every ten seconds. */

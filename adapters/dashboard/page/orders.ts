@@ -50,6 +50,7 @@ const run = (label: string, explains: string, type: string, against: Order["agai
   planned: true,
 });
 
+/** Holds a machine, a pool or a rack. */
 export const hold = (scope: Hold["scope"]): Order =>
   order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
     "POST",
@@ -57,6 +58,7 @@ export const hold = (scope: Hold["scope"]): Order =>
     { scope, name, ...values },
   ]);
 
+/** Ends a hold that the person has seen. */
 export const release = (scope: Hold["scope"]): Order =>
   order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
     event("hold-released", { scope, name, asOf }),
@@ -135,8 +137,10 @@ export const poolOrders = {
   trust: trust("pool"),
 } as const satisfies Record<string, Order>;
 
+/** Lets a stopped cause wake machines again. */
 export const retry = order("Try again", "This cause may wake machines again.", [], (cause) => event("scale-up-requested", { cause }));
 
+/** Stops all acts. It may be tried even while the board is not current. */
 export const freeze = order(
   "Freeze everything",
   "Lightsout switches nothing until somebody unfreezes it. Runs wait where they are, and machines keep running. " +
@@ -145,12 +149,14 @@ export const freeze = order(
   at("POST", "v1/freeze"),
 );
 
+/** Ends the freeze that the person has seen. */
 export const unfreeze = order("Unfreeze", "The runs that wait go on at once.", [reason], (_, values, asOf) =>
   event("freeze-released", { ...values, asOf }),
 );
 
 const halfInstalled: Field = { ...confirm, hint: "Only if it would be left half installed" };
 
+/** Cancels this run. */
 export const stop = ({ function: name, id }: RunLine): Order =>
   order(
     "Stop at the next step",

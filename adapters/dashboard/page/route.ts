@@ -36,9 +36,12 @@ export function setQuery(changes: Readonly<Record<string, string>>): void {
   replaceAddress(`#/${view}${next.size > 0 ? `?${next}` : ""}`);
 }
 
+/** The address of a machine. */
 export const toMachine = (name: string): string => path`#/machines/${name}`;
+/** The address of a run. */
 export const toRun = (id: string): string => path`#/runs/${id}`;
 
+/** The views of the navigation. `key` follows `g` on the keyboard. */
 export const views = [
   { view: "", name: "Now", key: "n", mark: "now" },
   { view: "machines", name: "Machines", key: "m", mark: "machines" },

@@ -3,13 +3,19 @@ import { now } from "./live.ts";
 
 /** A number with a comma after thousands. Loading `Intl` would delay the first paint. */
 export const figure = (value: number, digits = 0): string => value.toFixed(digits).replace(/\B(?=(\d{3})+(?!\d))/g, ",");
+/** A number with its noun, such as `2 machines`. */
 export const count = (many: number, one: string, more = `${one}s`): string => `${figure(many)} ${many === 1 ? one : more}`;
+/** The text with a capital first letter. */
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+/** Joins the parts that are there. */
 export const joined = (parts: readonly unknown[], by = ", "): string => parts.filter(Boolean).join(by);
+/** The first names, and how many more there are. */
 export const some = (names: readonly string[], most = 3): string =>
   names.length > most ? `${names.slice(0, most).join(", ")} and ${figure(names.length - most)} more` : names.join(", ");
+/** Such as `57.6 kWh`. */
 export const energy = (kWh: number): string => `${figure(kWh, kWh < 10 ? 2 : 1)} kWh`;
 
+/** Such as `388 W`; empty if it is unknown. */
 export function watts(value: number | undefined): string {
   if (value === undefined) return "";
   return value < 10_000 ? `${figure(value)} W` : `${figure(value / 1000, 1)} kW`;
@@ -24,6 +30,7 @@ export function span(ms: number, rough = false): string {
   return first === -1 ? "0\u00a0s" : joined(parts.slice(first, first + (rough ? 1 : 2)), "\u00a0");
 }
 
+/** How long before the board's time something was. */
 export const age = (at: number): string => span(now.value - at, true);
 
 /** The time of day in the browser's zone. */
@@ -84,4 +91,5 @@ const statuses: Readonly<Record<RunLine["status"], string>> = {
   superseded: "Replaced",
 };
 
+/** A run's status with its reason. */
 export const progress = ({ reason, status }: RunLine): string => joined([statuses[status], reason], ": ");

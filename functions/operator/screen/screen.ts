@@ -1,10 +1,23 @@
 import type { RunLine, ScreenApi } from "#adapters/operator/port.ts";
-import { LightsoutError, type RunSummary, readJournal } from "#events";
+import { LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
+import { cached } from "../../guards/cached.ts";
 import { dayMs } from "../../scaling/records.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
 import { machineHistory } from "./history.ts";
 import { lineOf, storyOf } from "./run.ts";
 import { stepsToCome } from "./to-come.ts";
+
+/** Keeps a board until a record changes. Nodes and the STOP file are no records, so it is kept for five seconds at most. */
+function untilChanged({ clock, picture }: RuntimeContext, read: ScreenApi["board"]): ScreenApi["board"] {
+  let kept: ScreenApi["board"] | undefined;
+  picture.onChange(() => {
+    kept = undefined;
+  });
+  return () => {
+    kept ??= cached(clock, read, 5000);
+    return kept();
+  };
+}
 
 /** Creates what the dashboard reads. It does nothing until it is asked. */
 export function createScreen(sources: ScreenSources): ScreenApi {
@@ -12,7 +25,7 @@ export function createScreen(sources: ScreenSources): ScreenApi {
   const { clock, site, specs, store } = runtime;
   return {
     now: () => Math.round(clock.now()),
-    board: createBoard(sources),
+    board: untilChanged(runtime, createBoard(sources)),
     async machine(name) {
       ports.inventory.machine(name);
       const found: RunSummary[] = [];

@@ -24,7 +24,7 @@ test("the screen announces a sleep, shows it with its undo, and remembers who wa
 
   await worker.accept({ type: "wake-requested", data: { machine: id, for: "2h" }, origin: "operator", source: "test", actor: "sam" });
   await clock.sleep(8 * minutes);
-  expect((await screen.board()).runs.flatMap(({ undo }) => undo ?? [])).toEqual(["sleep"]);
+  expect((await screen.machine(id)).runs.flatMap(({ undo }) => undo ?? [])).toEqual(["sleep"]);
   expect(await screen.findRuns(`${id} WAKE`)).toMatchObject([{ function: "wake" }]);
 });
 

@@ -24,6 +24,7 @@ export function axisOver(times: readonly number[]): Axis {
   return { from, x, ticks: ticks.filter((at) => x(at) > 5 && x(at) < 95) };
 }
 
+/** When each series begins. */
 export const timesOf = (...all: Series[]): number[] => all.flatMap((series) => series[0]?.[0] ?? []);
 
 /** The known stretches of a series. */
@@ -48,6 +49,7 @@ export function lane(series: Series, axis: Axis): View {
   return plot(axis, 22, label, bars);
 }
 
+/** A bar for each run. */
 export function runLane(runs: readonly RunLine[], axis: Axis): View {
   const bar = (run: RunLine) => {
     const right = axis.x(run.open ? now.value : run.updatedAt);
@@ -72,6 +74,7 @@ export function curve(series: Series, present: number | undefined, axis: Axis, u
   return html`<div class="graph"><span class="small faint">peak ${unit(most)}</span>${plot(axis, height, label, body)}</div>`;
 }
 
+/** The times below a chart. */
 export const tickLabels = ({ ticks, x }: Axis): View =>
   html`<svg class="plot" height="20" aria-hidden="true">${ticks.map((at) => html`<text x="${x(at)}%" y="15">${clock(at)}</text>`)}</svg>`;
 

@@ -34,12 +34,14 @@ export const lines = (title: string, items: readonly Line[], aside?: View): View
 
 const marksOfSuccess: Readonly<Record<string, Mark>> = { sleep: "asleep", wake: "wake", "power-off": "off" };
 
+/** The mark of a run's status. */
 export function markOfRun({ function: name, open, status }: RunLine): Mark {
   if (open) return status === "asking" || status === "parked" ? "ask" : "work";
   if (status === "ok") return marksOfSuccess[name] ?? "check";
   return status === "failed" ? "fault" : "refuse";
 }
 
+/** A run, with the button that stops or reverses it. */
 export function runLine(run: RunLine): Line {
   const { id, key, open, reason, startedAt, status, undo, updatedAt } = run;
   return {
@@ -55,8 +57,10 @@ export function runLine(run: RunLine): Line {
   };
 }
 
+/** The mark of something that needs a person. */
 export const markOfEntry = ({ run, severity }: AttentionEntry): Mark => (run ? "ask" : severity === "news" ? "look" : "fault");
 
+/** Something that needs a person, with its commands. */
 export function attentionLine(entry: AttentionEntry): Line {
   const { commands, id, machines, run, since, what, why } = entry;
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
@@ -73,6 +77,7 @@ export function attentionLine(entry: AttentionEntry): Line {
   };
 }
 
+/** The field that sets `q` in the address. */
 export function filterBox(label: string, hint: string): View {
   const read = ({ target }: { target: HTMLInputElement }) => setQuery({ q: target.value });
 const text = route.value.query.get("q") ?? "";
@@ -82,6 +87,8 @@ const text = route.value.query.get("q") ?? "";
 }
 
 const clear = () => setQuery({ q: "", state: "", about: "" });
+/** The button that removes every filter. */
 export const clearFilter = html`<button class="btn-text" data-clear onClick=${clear}>Clear</button>`;
 
+/** What a list shows when its filter leaves nothing. */
 export const noMatch = (text: string): View => html`<p class="empty">Nothing matches${text && ` “${text}”`}. ${clearFilter}</p>`;

@@ -36,16 +36,20 @@ const shapes = {
 
 export type Mark = keyof typeof shapes;
 
+/** The paths of a mark, for use in another drawing. */
 export const paths = (name: Mark): View => Object.entries(shapes[name]).map(([kind, d]) => html`<path class=${kind} d=${d} />`);
 
 /** A mark in its colour. Give a label unless words beside it say the same. */
 export const mark = (name: Mark, label?: string): View =>
   html`<svg class="i m-${name}" viewBox="0 0 16 16" role="img" aria-label=${label} aria-hidden=${!label}>${paths(name)}</svg>`;
 
+/** What the four lamps stand for. */
 export const lampNames = ["Reachable", "Powered", "Ready", "In use"] as const;
+/** What each state of a lamp says. */
 export const lampWords = { on: "yes", off: "no", bad: "no, and it should be", unknown: "cannot be told", work: "on its way" } as const;
 const bars = { on: "0v11", off: "9v2", bad: "0v7m0 1.5V11", unknown: "4.5v2", work: "0v3m0 1v3m0 1v3" };
 
+/** A machine's lamps. Each state has a shape of its own. */
 export function lamps(states: readonly Lamp[], spoken = true): View {
   const label = states.map((state, at) => `${lampNames[at]}: ${lampWords[state]}`).join("; ");
   return html`<svg class="lamps" viewBox="0 0 ${states.length * 6 - 3} 11" role="img" aria-label=${label} aria-hidden=${!spoken}>
@@ -53,11 +57,14 @@ export function lamps(states: readonly Lamp[], spoken = true): View {
   </svg>`;
 }
 
+/** Explains the order of the lamps. */
 export const lampLegend = html`<span class="row legend">${lamps(["on", "on", "on", "on"], false)}reachable, powered, Ready, in use</span>`;
 
+/** Such as `1 of 2 GPUs in use`. */
 export const gpuText = ({ missing, of, used }: NonNullable<Tile["gpus"]>): string =>
   joined([used === undefined ? `${of} GPUs` : `${used} of ${of} GPUs in use`, missing && `${missing} missing`]);
 
+/** A box for each GPU of a machine. */
 export function gpus({ gpus: found, lamps: [, powered] }: Tile): View {
   if (!found) return undefined;
   const { missing, of, used } = found;
@@ -82,12 +89,15 @@ export const say = (is: Mark, sentence: string, more?: View, buttons?: View): Vi
     ${buttons && html`<div class="btns">${buttons}</div>`}
   </div>`;
 
+/** A part of a view with its heading. */
 export const section = (title: string, body: View, aside?: View): View =>
   html`<section key=${title}><div class="spread"><h2>${title}</h2><span class="small faint">${aside}</span></div>${body}</section>`;
 
+/** An error that is read out at once; nothing without a text. */
 export const problem = (text: string | undefined): View => text && html`<p class="problem" role="alert">${mark("fault")}${text}</p>`;
 
 const isPlain = (value: unknown) => typeof value !== "object" || value === null;
+/** Whether a JSON value has nothing to show. */
 export const isEmpty = (value: unknown): boolean => (isPlain(value) ? (value ?? "") === "" : Object.keys(value as object).length === 0);
 
 /** The fields of plans whose own names say too little. */

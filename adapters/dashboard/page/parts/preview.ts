@@ -29,6 +29,7 @@ export function objectionIn(verdicts: readonly Judged[]): Outlook | undefined {
   )[0];
 }
 
+/** What each guard says, and why. */
 export function verdictList(verdicts: readonly Judged[]): View {
   const row = ({ guard, reason, says }: Judged) =>
     html`<li>

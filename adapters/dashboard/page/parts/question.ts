@@ -43,6 +43,7 @@ export function sayQuestion({ card: { ask, because }, isOpen }: Shown, more = ""
   return say(isOpen ? "ask" : "check", ask.slice(0, end), `${rest.toLowerCase() === because?.toLowerCase() ? "" : rest} ${more}`, buttons);
 }
 
+/** What a run has found, each with its age. */
 export function evidenceList(evidence: readonly Evidence[]): View {
   const row = ({ at, says, source }: Evidence) =>
     html`<div><dt>${source}</dt><dd>${says}</dd><dd class="small faint">${age(at)} ago</dd></div>`;

@@ -20,6 +20,7 @@ export const stateNames: Readonly<Record<Tile["state"], string>> = {
   ready: "Ready",
 };
 
+/** A machine's state, with the age of a loss. */
 export const stateText = ({ says, since, state }: Tile): string => joined([says, state === "lost" && since && age(since)]);
 
 const placeOf = ({ pool, rack }: Tile) => (rack === undefined ? `pool:${pool}` : `rack:${rack}`);

@@ -30,6 +30,7 @@ export async function logInByLink(): Promise<void> {
   await logIn({ code });
 }
 
+/** Ends this browser's session. */
 export async function logOut(): Promise<void> {
   try {
     await call(["DELETE", "v1/session"]);

@@ -13,6 +13,7 @@ import { FleetMap, mostBlocks, rack } from "../parts/rack.ts";
 import { toMachine, toRun } from "../route.ts";
 import { clock, count, energy, figure, joined, predicate, some, watts, when } from "../words.ts";
 
+/** What a site without machines shows. */
 export const noMachines = say("look", "No machines yet.", html`Add the first: <code>lightsout init</code>`);
 
 /** How things stand, in one sentence. It says "All well" only about a fleet that was just seen to be so. */
@@ -105,11 +106,13 @@ const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, a
 
 const faultLine = ({ id, says, why }: Tile): Line => ({ key: id, is: "fault", subject: id, what: says, below: why, to: toMachine(id) });
 
+/** Something that will happen, with the button that puts it off. */
 export const nextLine = ({ at, delay, machine, what }: Upcoming): Line => ({
   ...{ key: `${machine} ${what}`, at, is: "wait", subject: machine, what, to: machine && toMachine(machine) },
   action: delay && machine && orderButton(orders[delay], [machine]),
 });
 
+/** A hold, with the button that ends it. */
 export const holdLine = ({ by, name, reason, scope, since, until }: Hold): Line => ({
   key: `${scope} ${name}`,
   at: Date.parse(since),
