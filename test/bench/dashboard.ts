@@ -58,7 +58,9 @@ async function usage(program: ChildProcess): Promise<{ readonly ms: number; read
 /** Opens the streams of all pages. `onData` gets what the first one receives. */
 async function openStreams(url: string, onData: (part: Buffer) => void): Promise<void> {
   const open = (_: unknown, index: number) =>
-    new Promise((resolve, reject) => get(url, (stream) => resolve(index === 0 ? stream.on("data", onData) : stream.resume())).on("error", reject));
+    new Promise((resolve, reject) =>
+      get(url, (stream) => resolve(index === 0 ? stream.on("data", onData) : stream.resume())).on("error", reject),
+    );
   await Promise.all(Array.from({ length: pages }, open));
 }
 

@@ -13,7 +13,14 @@ import { words } from "./transcript.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
-const pages = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", ...readdirSync(new URL("docs/", root)).filter((file) => file.endsWith(".md")).map((file) => `docs/${file}`)];
+const pages = [
+  "README.md",
+  "ARCHITECTURE.md",
+  "CONTRIBUTING.md",
+  ...readdirSync(new URL("docs/", root))
+    .filter((file) => file.endsWith(".md"))
+    .map((file) => `docs/${file}`),
+];
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 test("the README shows the current node-lost function", () => {

@@ -9,4 +9,3 @@ export function startChromium(executablePath = findChromium()): Promise<Browser>
   if (executablePath === undefined) throw new Error("Chromium is not installed. Install it, or name it in CHROMIUM");
   return chromium.launch({ executablePath, args: ["--disable-gpu", "--disable-quic", "--font-render-hinting=none", "--disable-lcd-text"] });
 }
-

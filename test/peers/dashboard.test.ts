@@ -19,7 +19,12 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
 
   beforeAll(async () => {
     const box = { model: "Box", bootMs: 15_000, bmc: "ipmi" } as const;
-    const machines = [{ ...box, name: "gpu", gpus: 2 }, { ...box, name: "a" }, { ...box, name: "b" }, { ...box, name: "pi", bmc: "none" }] as const;
+    const machines = [
+      { ...box, name: "gpu", gpus: 2 },
+      { ...box, name: "a" },
+      { ...box, name: "b" },
+      { ...box, name: "pi", bmc: "none" },
+    ] as const;
     const more = { trust: "ask", patience: "5s", watts: { price: 0.3 }, http: { listen: "127.0.0.1:0", tokens } };
     lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, scale, machines, more });
     [browser] = await Promise.all([startChromium(chromium), healthy(lab)]);
@@ -32,7 +37,10 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
 
   async function api<Answer>(path: string, body?: object, role: Role = "admin"): Promise<Answer> {
     const headers = { ...bearer(role), "content-type": "application/json" };
-    const response = await fetch(`${lab.lightsout.url}/v1/${path}`, { headers, ...(body && { method: "POST", body: JSON.stringify(body) }) });
+    const response = await fetch(`${lab.lightsout.url}/v1/${path}`, {
+      headers,
+      ...(body && { method: "POST", body: JSON.stringify(body) }),
+    });
     if (!response.ok) throw new Error(await response.text());
     return (await response.json()) as Answer;
   }
@@ -43,7 +51,8 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.goto(`${url}/#/${view}`);
     return page;
   }
-  const questionOf = async (name: string) => (await api<{ questions: Question[] }>("questions")).questions.find(({ machine }) => machine === name);
+  const questionOf = async (name: string) =>
+    (await api<{ questions: Question[] }>("questions")).questions.find(({ machine }) => machine === name);
   async function askToWipe(machine: string): Promise<Question> {
     await api("events", { type: "rebuild-requested", data: { machine, reason: "<img src=x onerror=alert(1)>" } });
     await expect.poll(() => questionOf(machine), patiently).toBeDefined();
@@ -76,7 +85,12 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await sees(page, "operator-name: yes");
     await expectUsable(page);
     expect(lab.rack.host("gpu").count).toMatchObject({ off: 1, on: 1 });
-    for (const [view, text] of Object.entries({ "machines/gpu": "About it", machines: "Lamps", runs: "Ended", capacity: "No pool scales" })) {
+    for (const [view, text] of Object.entries({
+      "machines/gpu": "About it",
+      machines: "Lamps",
+      runs: "Ended",
+      capacity: "No pool scales",
+    })) {
       await page.goto(`${line.url}/#/${view}`);
       await sees(page, text);
       await expectUsable(page);

@@ -80,7 +80,7 @@ export function attentionLine(entry: AttentionEntry): Line {
 /** The field that sets `q` in the address. */
 export function filterBox(label: string, hint: string): View {
   const read = ({ target }: { target: HTMLInputElement }) => setQuery({ q: target.value });
-const text = route.value.query.get("q") ?? "";
+  const text = route.value.query.get("q") ?? "";
   return html`<label class="filter">
     ${mark("find")}<input data-filter aria-label=${label} placeholder=${hint} value=${text} onInput=${read} /><kbd>/</kbd>
   </label>`;

@@ -72,7 +72,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   };
   const read = ({ currentTarget }: { currentTarget: HTMLFormElement }) => setValues(valuesOf(currentTarget, fields));
 
-const how = many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12));
+  const how = many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12));
   return html`<form onSubmit=${submit} onInput=${read} autocomplete="off">
     <p class="quiet">${order.explains} ${how}</p>
     ${fields.map(input)}

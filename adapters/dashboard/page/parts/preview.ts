@@ -45,9 +45,7 @@ async function plan([method, address, body = {}]: Call): Promise<Outlook> {
   const { plan: runs } = await call<{ plan: PlannedRun[] }>([method, `${address}?plan=true`, body]);
   const steps = runs.flatMap((run) => run.steps);
   const stops = runs.find((run) => run.stops)?.stops;
-  const otherwise: Outlook = stops
-    ? { is: "refuse", text: `Would stop: ${stops}` }
-    : { is: "check", text: "No guard objects." };
+  const otherwise: Outlook = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard objects." };
   return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps };
 }
 
@@ -89,7 +87,9 @@ export function preview(targets: readonly string[], plans: ReadonlyMap<string, O
       ${steps.length > 0 && html`<details><summary>${count(steps.length, "step")}</summary><ol class="guards small">${list}</ol></details>`}
       ${verdicts && html`<details><summary>What each guard says to its first act</summary>${verdictList(verdicts)}</details>`}`;
   }
-  const groups = Map.groupBy(targets, (name) => plans.get(name)?.text.replace(/[\w-]+(\.[\w-]+)*/g, (word) => (word === name ? "…" : word)));
+  const groups = Map.groupBy(targets, (name) =>
+    plans.get(name)?.text.replace(/[\w-]+(\.[\w-]+)*/g, (word) => (word === name ? "…" : word)),
+  );
   return [...groups].map(([text, names]) => {
     const { is = "check", text: own } = plans.get(names[0] ?? "") ?? {};
     return html`<p class="marked">${mark(is)}<span><b>${some(names, 12)}</b><br />${names.length === 1 ? own : text}</span></p>`;

@@ -57,7 +57,7 @@ export function questionBox(shown: Shown): View {
     ({ is, what }) => html`<li class="marked is-${is}">${mark(is, is === "act" ? "changes something" : "only looks")}${what}</li>`,
   );
   const why = html`${evidenceList(evidence)}${because && html`<p class="because"><b>Why you are asked:</b> ${because}</p>`}`;
-const plan = section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`);
+  const plan = section("If you approve", html`<ol>${list}</ol>`, usualMs && `about ${span(usualMs)}`);
   return html`<section class="ask" key=${id} aria-label="The question">
     ${steps.length > 0 && html`<div class="plan">${plan}</div>`}
     <div class="why stack">
@@ -91,7 +91,10 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
   const decide = (approve: boolean) => {
     setState({ waits: true });
     const decision = { step, nonce: id, digest, approve, ...(note && { note }) };
-    call(["POST", path`v1/runs/${run}/decide`, decision]).then(() => setState({ waits: true, accepted: true }), (error) => setState({ error: messageOf(error) }));
+    call(["POST", path`v1/runs/${run}/decide`, decision]).then(
+      () => setState({ waits: true, accepted: true }),
+      (error) => setState({ error: messageOf(error) }),
+    );
   };
   const terms = isOwn
     ? "You ordered this, so another person must approve it."

@@ -55,7 +55,11 @@ const banner = (is: Mark, fact: string, more: View, button?: View) =>
 function connectionBanner(): View {
   const known = board.value ? `This is what it said at ${clock(now.value, true)}.` : "";
   if (silentMs.value !== undefined)
-    return banner("fault", `No word from Lightsout for ${span(silentMs.value, true)}.`, `${known} This page keeps trying. ${refusal.value ?? ""}`);
+    return banner(
+      "fault",
+      `No word from Lightsout for ${span(silentMs.value, true)}.`,
+      `${known} This page keeps trying. ${refusal.value ?? ""}`,
+    );
   if (stale.value !== undefined) return banner("fault", "Lightsout cannot read its store.", `${known} (${stale.value})`);
   const { store } = board.value?.troubles ?? {};
   return store && banner("fault", "The store does not work.", store);

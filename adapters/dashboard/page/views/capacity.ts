@@ -24,7 +24,11 @@ export function Capacity({ board }: { board: Board }): View {
   });
   const others = causes.filter(({ cause, state }) => state === "stopped" || !pending.some(({ workload }) => workload === cause));
   const size = pools.reduce((sum, pool) => sum + pool.size, 0);
-const sleepers = lines("Who sleeps, and what comes next", machines.map(machineLine), size > machines.length && `${machines.length} of ${figure(size)}`);
+  const sleepers = lines(
+    "Who sleeps, and what comes next",
+    machines.map(machineLine),
+    size > machines.length && `${machines.length} of ${figure(size)}`,
+  );
   return html`${sentence(board)}
     <div class="cols">
       <div>

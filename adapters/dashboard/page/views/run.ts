@@ -26,7 +26,9 @@ export function Run({ board, id }: { board: Board; id: string }): View {
     steps[chosen ?? steps.findLastIndex(({ is, notes }) => is === "fault" || notes.some((note) => note.verdicts))] ?? steps.at(-1);
   const stopping = open && orderButton(stop(run), [key], "");
   const byHand = obligations.map(({ kind, undo }) => html`<p class="owed">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`);
-const top = shown ? [sayQuestion(shown, "", stopping), questionBox(shown)] : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping);
+  const top = shown
+    ? [sayQuestion(shown, "", stopping), questionBox(shown)]
+    : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping);
   return html`${crumb(run)}
     ${top}
     ${parked && parkedBox(run, parked)}${problem(error)}
@@ -42,7 +44,9 @@ const top = shown ? [sayQuestion(shown, "", stopping), questionBox(shown)] : say
 
 function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }: RunStory): View {
   const subject = tiles.value.has(key) ? html`<a class="to" href=${toMachine(key)}>${key}</a>` : key;
-  const cause = parent ? html`<a class="to" href=${toRun(parent)}>another run</a>` : (orderedBy ?? (event === name ? "Lightsout" : `the event ${event}`));
+  const cause = parent
+    ? html`<a class="to" href=${toRun(parent)}>another run</a>`
+    : (orderedBy ?? (event === name ? "Lightsout" : `the event ${event}`));
   return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)} by ${cause}</p>`;
 }
 
@@ -53,7 +57,7 @@ function status(run: RunStory): string {
 }
 
 function parkedBox({ id, key }: RunStory, { step, undo }: NonNullable<RunStory["parked"]>): View {
-const answers = mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer.";
+  const answers = mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer.";
   const body = html`<p>Lightsout cannot tell, and does not guess. Look at ${key}, then say what you saw.</p>
     ${undo.length > 0 && html`<p class="owed">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
     <p class="btns">${answers}</p>`;
