@@ -33,6 +33,8 @@ let heardAt = Date.now();
 /** Follows the server's stream, and connects again whenever it ends. Returns a function that stops this. */
 export function follow(): () => void {
   const stop = new AbortController();
+  // A phone that is taken up again must not show the board of last night as current.
+  if (board.peek() && Date.now() - heardAt > patienceMs) silentMs.value = Date.now() - heardAt;
   const keepFollowing = async () => {
     for (let failures = 0; !stop.signal.aborted; ) {
       const before = heardAt;

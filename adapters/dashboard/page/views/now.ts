@@ -16,9 +16,11 @@ import { clock, count, energy, figure, joined, predicate, some, watts, when } fr
 /** What a site without machines shows. */
 export const noMachines = say("look", "No machines yet.", html`Add the first: <code>lightsout init</code>`);
 
+const isOld = () => (silentMs.value ?? stale.value) !== undefined;
+
 /** How things stand, in one sentence. It says "All well" only about a fleet that was just seen to be so. */
 export function standing({ attention, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
-  if ((silentMs.value ?? stale.value) !== undefined) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
+  if (isOld()) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
     const found = machines.filter(test);
     return found.length > 1 ? `${count(found.length, "machine")} ${many}.` : found[0] && `${found[0].id} ${one}.`;
@@ -42,6 +44,7 @@ export function standing({ attention, frozen, machines, questions, runs, trouble
 
 /** What the lost machines share, or else how many machines do what. */
 export function census({ common, machines }: Board): string {
+  if (isOld()) return "Everything below is from that time.";
   const shared = common.map(({ lost, of, what }) => `${lost} of the lost machines share ${what}, which has ${figure(of)}.`);
   const byState = Object.groupBy(machines, ({ state }) => state);
   const part = (state: Tile["state"], one: string, many: string) => byState[state] && count(byState[state].length, one, many);
