@@ -10,6 +10,7 @@ import { cut } from "./wording.ts";
  * crashes before it has recorded the press.
  */
 export async function press(nonce: string, caller: Caller, site: NotifySite, matters: Matters): Promise<string[]> {
+  if (caller.role === "viewer") caller.noteRefusal("a button needs the role operator");
   caller.requireRole("operator");
   const id = /^([0-9a-f]{24})\./.exec(nonce)?.[1];
   const matter = id === undefined ? undefined : await matters.get(id);
@@ -54,6 +55,7 @@ async function decide(asked: readonly Asked[], approve: boolean, caller: Caller,
   // A member of a channel may be the same person under another name.
   const own = open.find(({ except }) => except !== undefined && (caller.isMember || except === caller.name));
   if (approve && own) {
+    caller.noteRefusal(`${approvalDecided.type}: ${own.except} ordered run ${own.run}`);
     throw new LightsoutError("LO_APPROVAL_OWN", `${own.except} ordered this, so another person must approve it`, {
       hint: "That person needs an entry of their own in people, or a token",
     });

@@ -22,6 +22,8 @@ export interface Caller {
   /** The caller has the role as a member of a channel. */
   readonly isMember: boolean;
   requireRole(needed: Role): void;
+  /** Adds a refusal to the audit log. `send` adds its own. */
+  noteRefusal(detail: string): void;
   /** Sends an event in the caller's name. The same `id` is the same event. */
   send(event: { readonly type: string }, data: object, id: string): Promise<Accepted>;
 }

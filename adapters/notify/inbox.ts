@@ -37,7 +37,7 @@ export function createInboxes(site: NotifySite, matters: Matters, onPress: () =>
   };
 }
 
-function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, operator, policy, runtime }: NotifySite): Caller {
+function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, operator, policy }: NotifySite): Caller {
   const role = person === undefined ? undefined : policy.roles.get(person);
   if (person === undefined || role === undefined) {
     throw new LightsoutError("LO_CHAT_STRANGER", "Lightsout does not know you", {
@@ -47,12 +47,12 @@ function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, o
   const name = member === undefined ? person : `${person}/${member} (${user})`;
   const requireRole: Caller["requireRole"] = (needed) => {
     if (role === "admin" || role === needed) return;
-    runtime.log.note("info", `${name} on ${kind} was refused: the role is ${role}`);
     throw new LightsoutError("LO_CHAT_FORBIDDEN", `This needs the role ${needed}, and ${person} has the role ${role}`);
   };
   const sender = { origin: "operator", source: "lightsout/chat", ingress: ingressOf(kind), actor: name } as const;
   return {
     ...{ name, role, requireRole },
+    noteRefusal: (detail) => operator.note({ by: name, ingress: sender.ingress, what: "refused", detail }),
     isMember: member !== undefined,
     send: ({ type }, data, id) => submitEvent(operator, { ...sender, type, data, id }, requireRole),
   };
