@@ -45,6 +45,8 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
   return {
     ...{ sessions, url, isFromHost },
     async admit(request, { needs, path }, { secret }, socket) {
+      // Public files are the same for everybody, and must not wait for a store that is away.
+      if (needs === "nobody" && request.method === "GET" && path !== "/healthz") return nobody;
       const authorization = request.headers.get("authorization");
       // A proxy's own login can make the browser send another scheme, such as Basic.
       const hasToken = /^bearer /i.test(authorization ?? "");
