@@ -5,6 +5,7 @@ import { createClient } from "./client.ts";
 import { approveCommand, questionsCommand } from "./commands/approve.ts";
 import { attentionCommand } from "./commands/attention.ts";
 import { attestCommand } from "./commands/attest.ts";
+import { auditCommand } from "./commands/audit.ts";
 import { capacityCommand } from "./commands/capacity.ts";
 import { clusterCommands } from "./commands/cluster.ts";
 import { completionCommands } from "./commands/completion.ts";
@@ -29,6 +30,7 @@ import { recoverCommand } from "./commands/recover.ts";
 import { cancelCommand, resumeCommand, runsCommand, showCommand } from "./commands/runs.ts";
 import { scaleCommands } from "./commands/scale.ts";
 import { demoCommand, serveCommand } from "./commands/serve.ts";
+import { sessionsCommand } from "./commands/sessions.ts";
 import { shadowCommand } from "./commands/shadow.ts";
 import { snapshotCommands } from "./commands/snapshot.ts";
 import { tokenCommand } from "./commands/token.ts";
@@ -87,7 +89,9 @@ const commands = [
   whyCommand,
   shadowCommand,
   deadCommand,
+  auditCommand,
   tokenCommand,
+  sessionsCommand,
   nkeyCommand,
   openapiCommand,
   completionCommands,

@@ -1,7 +1,9 @@
 import type { z } from "zod";
 import { type Clock, createPause, type EventDefinition } from "#events";
-import type { OperatorApi, Role } from "../operator/port.ts";
+import type { Note, OperatorApi, Role } from "../operator/port.ts";
+import type { Access } from "./access.ts";
 import type { Who } from "./auth.ts";
+import type { Cookie } from "./browser.ts";
 import type { Trouble } from "./openapi/troubles.ts";
 import type { Streams } from "./stream.ts";
 
@@ -9,6 +11,12 @@ import type { Streams } from "./stream.ts";
 export interface Ask<Query = unknown, Body = unknown> {
   readonly operator: OperatorApi;
   readonly who: Who;
+  /** The client's address; behind a proxy, the proxy's. */
+  readonly from: string;
+  readonly cookie: Cookie;
+  readonly access: Access;
+  /** Adds to the audit log what sends no event of its own, such as a login. */
+  note(note: Note): void;
   readonly method: string;
   readonly headers: Headers;
   /** A part of the path, decoded. */
@@ -50,6 +58,8 @@ export interface RouteSpec {
   readonly answers: Readonly<Record<number, z.ZodType>>;
   /** The responses are streams of server-sent events, and `answers` describes each event's data. */
   readonly stream?: true;
+  /** The media type of the responses, if it is not JSON. */
+  readonly media?: string;
   /** Errors that this route can return, in addition to those that any request can get. */
   readonly troubles?: readonly Trouble[];
 }
@@ -58,6 +68,9 @@ export interface RouteSpec {
 export interface Route extends RouteSpec {
   handle(ask: Ask): Promise<Response>;
 }
+
+/** A route of the dashboard. It changes with the page, so the OpenAPI document leaves it out. */
+export type PageRoute = Omit<Route, "id" | "tag" | "summary" | "answers">;
 
 /** Declares a route. The types of the handler's query and body follow from the schemas. */
 export function route<Query extends z.ZodObject = z.ZodObject, Body extends z.ZodType = z.ZodType>(

@@ -7,12 +7,20 @@ import { doctor } from "#config/doctor/doctor.ts";
 import { init } from "#config/init/init.ts";
 import { startLab } from "#config/lab.ts";
 import { parseConfig } from "#config/load.ts";
+import { personLink } from "#config/person-link.ts";
 import { jsonSchema } from "#config/schema/json.ts";
 import { words } from "./transcript.ts";
 
 const root = new URL("../../", import.meta.url);
 const read = (path: string) => readFileSync(new URL(path, root), "utf8");
-const pages = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", ...readdirSync(new URL("docs/", root)).map((file) => `docs/${file}`)];
+const pages = [
+  "README.md",
+  "ARCHITECTURE.md",
+  "CONTRIBUTING.md",
+  ...readdirSync(new URL("docs/", root))
+    .filter((file) => file.endsWith(".md"))
+    .map((file) => `docs/${file}`),
+];
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 test("the README shows the current node-lost function", () => {
@@ -133,6 +141,7 @@ describe("every lightsout command in the pages is understood by a running Lights
         terminal: undefined,
         serve: async () => undefined,
         demo: async () => 0,
+        personLink: (asked) => personLink({ ...asked, config: join(folder, "lightsout.yaml") }, env),
         schema: async () => jsonSchema(),
         doctor: () => doctor({ config: join(folder, "lightsout.yaml"), env, osAddress: lab.rack.osAddress }),
         // The addresses in the pages do not exist, so a BMC of the lab replaces them.

@@ -9,10 +9,12 @@ import { healthRoutes, openapiRoutes } from "./health.ts";
 import { holdRoutes } from "./holds.ts";
 import { identifyRoutes } from "./identify.ts";
 import { machineRoutes } from "./machines.ts";
+import { monitoringRoutes } from "./monitoring.ts";
 import { netbootRoutes } from "./netboot.ts";
 import { notifyRoutes } from "./notify.ts";
 import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
+import { sessionRoutes } from "./session.ts";
 import { snapshotRoutes } from "./snapshots.ts";
 import { tokenRoutes } from "./tokens.ts";
 import { shadowRoutes, trustRoutes } from "./trust.ts";
@@ -36,8 +38,10 @@ export const routes: readonly Route[] = [
   ...freezeRoutes,
   ...trustRoutes,
   ...tokenRoutes,
+  ...sessionRoutes,
   ...shadowRoutes,
   ...deadRoutes,
   ...healthRoutes,
+  ...monitoringRoutes,
   ...openapiRoutes,
 ];

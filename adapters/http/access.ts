@@ -1,0 +1,67 @@
+import type { Socket } from "node:net";
+import { type Clock, createMemoryStore } from "#events";
+import type { OperatorApi, Role } from "../operator/port.ts";
+import { createAuthenticator, demand, hasRole, nobody, type Token, unauthorized, type Who } from "./auth.ts";
+import { type Cookie, demandOwnPage } from "./browser.ts";
+import { createSessions, type Sessions } from "./sessions.ts";
+
+/** Who may use the API. */
+export interface AccessOptions {
+  /** If empty, only loopback is served: root and the user that runs Lightsout may do everything, other users of this host may only read. */
+  readonly tokens: readonly Token[];
+  /** Default: sessions of the tokens, in memory. */
+  readonly sessions?: Sessions;
+  /** Where people open the dashboard, if a proxy or a name stands in front of the server. */
+  readonly url?: string | undefined;
+  /** Whether root or the user that runs Lightsout has made this proof for this person. Default: never. */
+  readonly isFromHost?: (person: string, proof: string) => Promise<boolean>;
+}
+
+/** Identifies callers. */
+export interface Access extends Required<Omit<AccessOptions, "tokens">> {
+  /** Identifies by the token, else by the cookie, else as a user of this host. Throws unless the caller may use the route. */
+  admit(request: Request, route: { path: string; needs: Role | "nobody" }, cookie: Cookie, socket: Socket | undefined): Promise<Who>;
+  /** Throws unless this is a valid token. */
+  whoHasToken(token: string): Promise<Who>;
+}
+
+/** The client's address. Behind a proxy this is the proxy's address, because anybody can forge the headers that name the client. */
+export const addressOf = (socket: Socket | undefined): string => socket?.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
+
+/** Creates the access of one configuration. */
+export function createAccess(options: AccessOptions, clock: Clock, operator: Pick<OperatorApi, "note">): Access {
+  const { isFromHost = async () => false, tokens, url } = options;
+  const sessions = options.sessions ?? createSessions({ store: createMemoryStore({ clock }), clock, tokens, people: {} });
+  const refused = (by: string, detail: string, socket: Socket | undefined) =>
+    operator.note({ by, what: "refused", detail, from: addressOf(socket) });
+  const whoIs = createAuthenticator(tokens, clock.now, (name, socket) => refused(name, "the token has expired", socket));
+
+  async function bySession(secret: string, socket: Socket | undefined): Promise<Who> {
+    const who = await sessions.find(secret);
+    if (who || tokens.length === 0) return who ?? whoIs(null, socket);
+    throw unauthorized("This browser's session has ended", "", { hint: "Log in again: lightsout login --browser" });
+  }
+
+  return {
+    ...{ sessions, url, isFromHost },
+    async admit(request, { needs, path }, { secret }, socket) {
+      // Public files are the same for everybody, and must not wait for a store that is away.
+      if (needs === "nobody" && request.method === "GET" && path !== "/healthz") return nobody;
+      const authorization = request.headers.get("authorization");
+      // A proxy's own login can make the browser send another scheme, such as Basic.
+      const hasToken = /^bearer /i.test(authorization ?? "");
+      const isBrowser = !hasToken && (secret !== undefined || (needs === "nobody" && request.headers.has("origin")));
+      if (isBrowser && !["GET", "HEAD"].includes(request.method)) demandOwnPage(request, url);
+      const found = hasToken || secret === undefined ? whoIs(authorization, socket) : bySession(secret, socket);
+      if (needs === "nobody") return found.catch(() => nobody);
+      const who = await found;
+      if (!hasRole(who, needs)) refused(who.name, `${request.method} ${new URL(request.url).pathname} needs the role ${needs}`, socket);
+      demand(who, needs, `${request.method} ${path}`);
+      return who;
+    },
+    async whoHasToken(token) {
+      if (tokens.length > 0) return whoIs(`Bearer ${token}`);
+      throw unauthorized("No tokens are configured", "", { hint: "Log in with a link: lightsout login --browser" });
+    },
+  };
+}
