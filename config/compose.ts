@@ -32,6 +32,7 @@ import { openSnapshots } from "./snapshots.ts";
 import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
+import { openTriggers, watchAlerts } from "./triggers.ts";
 import { openSupplies } from "./ups.ts";
 import { startWatchers } from "./watchers.ts";
 
@@ -118,6 +119,8 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
         cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
       },
     });
+    const hinted = { worker, inventory, readinessOf: cluster.readinessOf };
+    const triggers = openTriggers(config, hinted);
     const { arms } = netboot;
     const refused = options.shared?.refused ?? (() => undefined);
     const tokenUses = opened(createTokenUses(store, systemClock, log));
@@ -131,7 +134,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       tokens: () => tokenRows(config.http.tokens, tokenUses),
       attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
     });
-    const app = createApp(operator, { tokens: config.http.tokens, log, onUse: tokenUses.note, now: () => clock.now() });
+    const app = createApp(operator, { tokens: config.http.tokens, log, triggers, onUse: tokenUses.note, now: () => clock.now() });
     const listen = options.listen ?? config.http.listen;
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
@@ -150,6 +153,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       arms,
       watchesCluster: cluster.configured,
       watchesTalos,
+      sources: { alerts: watchAlerts(config, hinted, started) },
       refused,
       started,
       stopAfterWorker: (stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop),

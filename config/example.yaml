@@ -70,6 +70,10 @@ upgrade: { soak: 10m, within: 30m }               # how long a canary must stay 
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
 # ups:                           # shuts pools down on battery, and brings them back: docs/ups.md
 #   eaton: { server: 10.0.10.2, off: [{ pools: [general], after: 2m }], back: { after: 5m, charge: 50% } }
+# alertmanager:                  # docs/alerts.md
+#   url: http://10.0.10.6:9093   # silences a machine during planned acts and sleep
+#   alerts: { KubeNodeUnreachable: node-lost }    # hints: each is checked, none is proof
+# webhooks: { ci: { secret: "${env:CI_WEBHOOK_SECRET}", events: [scale-up-requested] } }
 drift: { schedule: "@daily", repair: [] }         # repair: [labels, taints] corrects these without asking
 serving: report                  # kubelet serving certificates: report, or approve what Talos confirms (rbac-approve.yaml)
 # autoscaler: { listen: 127.0.0.1:8086 }          # cluster-autoscaler decides about the pools with scale (docs/autoscaler.md)

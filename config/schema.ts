@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, path, Refused, section, text, value, word } from "#adapters/values.ts";
-import type { Duration } from "#events";
+import { builtinEvents, type Duration } from "#events";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autoscaler.ts";
 import { findings } from "./schema/findings.ts";
 import { guards } from "./schema/guards.ts";
@@ -18,6 +18,7 @@ import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
 import { present, type StoreConfig, store } from "./schema/store.ts";
 import { type TalosConfig, talos } from "./schema/talos.ts";
 import { asWritten } from "./schema/texts.ts";
+import { alertmanager, eventProblems, type TriggersConfig, webhooks } from "./schema/triggers.ts";
 import { checkUpsNames, type UpsConfig, ups } from "./schema/ups.ts";
 
 export type { MachineConfig } from "./schema/merge.ts";
@@ -53,6 +54,8 @@ export const writtenConfig = section({
   talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
   netboot: netboot.optional().describe("The boot server."),
   autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler decide about the pools with scale."),
+  alertmanager: alertmanager.optional().describe("Alerts of Alertmanager or Grafana that become events, and silences for planned acts."),
+  webhooks: webhooks.optional().describe("Programs that may send signed events, by name."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
   ...policies,
@@ -68,7 +71,7 @@ export const writtenConfig = section({
 });
 
 /** `lightsout.yaml` with all defaults applied. The values of pools and `defaults` are merged into the machines. */
-export interface Config extends Policies {
+export interface Config extends Policies, TriggersConfig {
   readonly site: string;
   readonly store: StoreConfig;
   readonly http: z.output<typeof http>;
@@ -163,6 +166,8 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       const problem = scale && scalerProblem(scale, rest.autoscaler);
       if (problem) report(["pools", name, "scale", ...problem.path], problem.message, problem.fix);
     }
+    // The events of a site's own functions are known only when these are loaded.
+    if (functions === undefined) for (const one of eventProblems(rest, builtinEvents)) report(one.path, one.message, one.fix);
     for (const kind of unmeetable(rest.approvals, rest.http.tokens)) {
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);

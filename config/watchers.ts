@@ -36,6 +36,8 @@ export async function startWatchers(
     arms: Arms | undefined;
     watchesCluster: boolean;
     watchesTalos: boolean;
+    /** More sources of what needs a person, by name. */
+    sources?: Readonly<Record<string, Source>>;
     /** Intervals that override the defaults. */
     lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
     /** Why a newer configuration is not in use. */
@@ -49,6 +51,7 @@ export async function startWatchers(
   const { runtime, runs } = worker;
   const placeOf = (name: string) => (ports.inventory.has(name) ? ports.inventory.machine(name) : undefined);
   const sources: Record<string, Source> = {
+    ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
     // Ends the entries of scaling when no pool scales any more.

@@ -2,8 +2,9 @@ import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
 import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
+import type { Triggers } from "../triggers/port.ts";
 import { createAuthenticator, demand, guardLoopback, nobody, type Token, type Who } from "./auth.ts";
-import { fields, readJson } from "./body.ts";
+import { fields, readJson, readText } from "./body.ts";
 import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
 import { ProblemError, problemResponse, statusOf } from "./problem.ts";
@@ -18,6 +19,8 @@ export interface AppOptions {
   readonly tokens: readonly Token[];
   /** Default 256 KiB. */
   readonly bodyLimitBytes?: number;
+  /** Where alerts and signed webhooks go. Default: they are refused. */
+  readonly triggers?: Triggers;
   /** Default 30 000. */
   readonly requestTimeoutMs?: number;
   /** How often an idle stream sends a heartbeat. Default 15 000. */
@@ -53,6 +56,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   const shared = {
     operator,
     streams,
+    triggers: options.triggers ?? {},
     clock,
     now: options.now ?? clock.now,
     document: () => {
@@ -79,9 +83,10 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
         if (spec.method !== "GET") log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
       };
       const handled = async () => {
-        const body = spec.body && fields(spec.body, await readJson(c.req.raw, limits.body));
+        const body = spec.body && fields(spec.body, await readJson(c.req.raw, spec.bodyLimitBytes ?? limits.body));
         const { method, raw } = c.req;
-        return spec.handle({ ...shared, who, method, headers: raw.headers, param: (name) => c.req.param(name) ?? "", query, body });
+        const text = () => readText(raw, limits.body);
+        return spec.handle({ ...shared, who, method, headers: raw.headers, param: (name) => c.req.param(name) ?? "", query, body, text });
       };
       try {
         const reply = await within(clock, limits.ms, handled(), (late) => void late.body?.cancel());

@@ -1,6 +1,7 @@
 import type { z } from "zod";
 import { type Clock, createPause, type EventDefinition } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
+import type { Triggers } from "../triggers/port.ts";
 import type { Who } from "./auth.ts";
 import type { Trouble } from "./openapi/troubles.ts";
 import type { Streams } from "./stream.ts";
@@ -15,6 +16,9 @@ export interface Ask<Query = unknown, Body = unknown> {
   param(name: string): string;
   readonly query: Query;
   readonly body: Body;
+  /** Reads the body as it was sent, for a route without a schema for it. */
+  text(): Promise<string>;
+  readonly triggers: Triggers;
   readonly streams: Streams;
   readonly clock: Clock;
   /** The runtime's wall clock. */
@@ -44,6 +48,8 @@ export interface RouteSpec {
   readonly headers?: z.ZodObject;
   /** The schema of the body. Without a schema, no body is read. */
   readonly body?: z.ZodType;
+  /** Replaces the usual limit for the size of `body`. */
+  readonly bodyLimitBytes?: number;
   /** Schemas of the body by media type, for the document. They are more exact than `body`, because they depend on the known events. */
   readonly bodies?: (events: readonly EventDefinition[]) => Readonly<Record<string, z.ZodType>>;
   /** The schema of the JSON response, by status. */

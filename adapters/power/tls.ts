@@ -6,7 +6,8 @@ import { DeviceError } from "#events";
 import { checkedConnector, fetchServerCertificate } from "../server-certificate.ts";
 import { flag, like, path, Refused, section, value } from "../values.ts";
 
-const pin = value(
+/** The SHA-256 fingerprint of a certificate. */
+export const pin = value(
   "the certificate's SHA-256 fingerprint",
   (given) => {
     const digits = fingerprintOf(given);

@@ -1,8 +1,9 @@
 import { request } from "undici";
 import { z } from "zod";
+import { jsonOf } from "../json-of.ts";
 import type { Secret } from "../values.ts";
 import { clientOf, type Use } from "./gates.ts";
-import { badAnswer, type GateServer, jsonOf, line, readFrom } from "./server.ts";
+import { badAnswer, type GateServer, line, readFrom } from "./server.ts";
 
 const client = z
   .string()

@@ -19,15 +19,6 @@ const mostBytes = 16 * 2 ** 20;
 /** A text from a server, made fit for one line of a message. */
 export const line = z.string().transform((text) => text.replace(/\p{C}/gu, "?").slice(0, 200));
 
-/** Parses JSON; `undefined` if it is none. The parser's error would quote the text, which may repeat a secret. */
-export function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
-}
-
 /** Why the answer of a server is of no use, and what to do about it. */
 export const badAnswer = (why: string, hint: string): LightsoutError => new LightsoutError("LO_STORAGE", why, { hint });
 

@@ -1,8 +1,9 @@
 import { type Agent, WebSocket } from "undici";
 import { z } from "zod";
+import { jsonOf } from "../json-of.ts";
 import { type Secret, shown } from "../values.ts";
 import { ipOf, type Use } from "./gates.ts";
-import { badAnswer, type GateServer, jsonOf, line, readFrom } from "./server.ts";
+import { badAnswer, type GateServer, line, readFrom } from "./server.ts";
 
 const word = z.string().regex(/^[A-Z_]{1,32}$/);
 const response = z.object({ id: z.number(), result: z.unknown().optional(), error: z.unknown().optional() });

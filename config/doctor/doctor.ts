@@ -21,6 +21,7 @@ import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
 import { checkTalos, openTalosFor } from "./talos.ts";
+import { checkTriggers } from "./triggers.ts";
 import { checkUps } from "./ups.ts";
 
 export interface DoctorOptions {
@@ -82,6 +83,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("storage", storage),
       ...of("autoscaler", await checkAutoscaler(config, now())),
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),
+      ...of("alerts", await findings("rules", withinMs, (signal) => checkTriggers(config, signal))),
       ...of("talos", talos.findings),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("netboot", netboot),

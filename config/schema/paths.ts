@@ -35,6 +35,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     ...present({
       talos: config.talos && withFile(config.talos, "talosconfig", given),
       autoscaler: config.autoscaler && ofAutoscaler(config.autoscaler, given),
+      alertmanager: config.alertmanager && { ...config.alertmanager, tls: withFile(config.alertmanager.tls, "ca", given) },
       netboot: config.netboot && { ...withFile(config.netboot, "programs", given), assets: kept(config.netboot.assets) },
       snapshots: config.snapshots && { ...config.snapshots, to: ofTarget(config.snapshots.to, kept) },
       cni: config.cni && ("manifests" in config.cni ? { manifests: config.cni.manifests.map(given) } : config.cni),
@@ -133,6 +134,7 @@ export function namedFiles(config: Config): readonly NamedFile[] {
       add(["store", "nats", "tls", key], path, `store.tls.${key}`, { secret: key === "key", needed: "start" });
   for (const [key, path] of Object.entries(config.autoscaler?.tls ?? {}))
     add(["autoscaler", "tls", key], path, `autoscaler.tls.${key}`, { secret: key === "key", needed: "start" });
+  add(["alertmanager", "tls", "ca"], config.alertmanager?.tls.ca, "the certificate authority of Alertmanager", { needed: "start" });
   add(["netboot", "programs"], netboot?.programs, "the folder of boot programs", tree);
   add(["netboot", "assets"], netboot?.assets, "the folder of kernels", { kind: "folder", needed: "made" });
   if (snapshots && "folder" in snapshots.to)

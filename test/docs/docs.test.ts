@@ -73,6 +73,7 @@ test("pages use npx lightsout only in the checkout, because elsewhere npx would 
 test("the configurations on the pages are valid", ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  writeFileSync(join(folder, "ci.secret"), "a secret");
   mkdirSync(join(folder, "own"));
   writeFileSync(join(folder, "workers.seed"), "a secret");
   const env = { NIGHTWATCH_API_TOKEN: "token", TRUENAS_KEY: "key", GATE_TOKEN: "token", BMC_PASSWORD: "c0rrect-horse" };

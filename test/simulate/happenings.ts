@@ -1,4 +1,5 @@
 import { createDice, type Dice } from "#test/fuzz/mutate.ts";
+import { byMonitoring } from "./alerts.ts";
 import { onDemand } from "./demand.ts";
 import { byTheWorld } from "./faults.ts";
 import { inMaintenance } from "./maintenance.ts";
@@ -22,7 +23,7 @@ export interface Happening {
 
 /** A kind of happening. */
 export interface Kind {
-  /** The relative frequency in random histories. A kind with weight 0 occurs only in handwritten histories. */
+  /** The relative frequency in random histories. A kind with weight 0 is never drawn. */
   readonly weight: number;
   /** Drawn only for sites with more than ten machines. Tests name seeds of small sites, so those histories must not change. */
   readonly larger?: true;
@@ -32,7 +33,7 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance, ...onDemand };
+const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...byMonitoring };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];

@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { WhyPod } from "#adapters/operator/port.ts";
+import type { Triggers } from "#adapters/triggers/port.ts";
+import { rememberCluster } from "#config/cluster-seen.ts";
 import { createDeclared } from "#config/declared.ts";
 import { limited, loadFunctions } from "#config/functions.ts";
 import { parseConfig } from "#config/load.ts";
@@ -10,11 +12,13 @@ import { machinesOf, patienceOf } from "#config/machines.ts";
 import { stormLimits } from "#config/policy.ts";
 import type { Config } from "#config/schema.ts";
 import { createSiteWorker } from "#config/site-worker.ts";
+import { openTriggers } from "#config/triggers.ts";
 import { startWatchers } from "#config/watchers.ts";
 import type { Accepted, EventStore, FunctionSpec, Guard, RuntimeLog, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+import { alertmanager } from "./alerts.ts";
 import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
 
 const hex = (number: number) => number.toString(16).padStart(2, "0");
@@ -92,6 +96,7 @@ export interface Process {
   submit(type: string, data: object, id: string): Promise<Accepted>;
   /** What `lightsout why pod` says about a pending pod. */
   whyPod(pod: string): Promise<WhyPod | undefined>;
+  readonly triggers: Triggers;
   /** Sets the offset of its wall clock. */
   setClock(offsetMs: number): void;
   kill(): void;
@@ -154,7 +159,7 @@ export async function startProcess(options: {
   };
 
   let workers = 0;
-  const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "whyPod"> & { close: Stop }> => {
+  const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "triggers" | "whyPod"> & { close: Stop }> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
     const functions = limited(await loadFunctions(undefined), config);
@@ -176,7 +181,14 @@ export async function startProcess(options: {
     await worker.start();
     started(() => worker.stop());
     const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
-    await startWatchers(config, { worker, ports, ...watched, started, stopAfterWorker: (stop) => void stops.push(stop) });
+    const { cluster, readinessOf } = rememberCluster(ports.cluster);
+    await startWatchers(config, {
+      worker,
+      ports: { ...ports, cluster: { ...ports.cluster, watch: cluster.watch } },
+      ...watched,
+      started,
+      stopAfterWorker: (stop) => void stops.push(stop),
+    });
     const operator = createOperatorApi({
       ...{ version: "simulated", ingress: `http@${name}`, worker, ports, arms: undefined, guardsOver, drills: true, stopFile: stopped },
       ...createDeclared({ config, ports, arms: undefined, refused: () => undefined }),
@@ -190,6 +202,7 @@ export async function startProcess(options: {
     return {
       worker,
       submit: (type, data, id) => submit(alice, { type, data, id, source: "people" }),
+      triggers: openTriggers({ alertmanager }, { worker, inventory: ports.inventory, readinessOf }),
       whyPod: (pod) => operator.whyPod(pod),
       async close() {
         for (const stop of stops) await stop();
@@ -202,6 +215,9 @@ export async function startProcess(options: {
     name,
     get worker() {
       return serving.worker;
+    },
+    get triggers() {
+      return serving.triggers;
     },
     get state() {
       return state;

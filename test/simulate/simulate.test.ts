@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { withAlerts } from "./alerts.ts";
 import { mendedInPool, withPool } from "./capacity-kept.ts";
 import { capacitySabotages } from "./capacity-sabotage.ts";
 import { historyOf } from "./happenings.ts";
@@ -12,7 +13,7 @@ const timeout = 240_000;
 const brokenToday = new Set(known.map(({ invariant }) => invariant));
 
 test.each([301, 313, 2012])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
-  const { story, violations } = await simulate(historyOf(seed, 1));
+  const { story, violations } = await simulate(withAlerts(historyOf(seed, 1)));
   const broken = violations.filter(({ invariant }) => !brokenToday.has(invariant));
   expect(broken, story.join("\n")).toEqual([]);
 });

@@ -22,6 +22,10 @@ export const troubles = {
     422: ["LO_EVENT_INVALID", "LO_HTTP_INVALID"],
     507: ["LO_STORE_FULL"],
   },
+  /** It passes on what another program reports. */
+  trigger: { 409: ["LO_NOT_CONFIGURED"], 507: ["LO_STORE_FULL"] },
+  /** It has a signed body. */
+  signed: { 400: ["LO_HTTP_JSON", "LO_HTTP_BODY"], 403: ["LO_WEBHOOK_FORBIDDEN"], 413: ["LO_HTTP_TOO_LARGE"] },
   /** It sends a dead letter's event again. */
   letter: { 404: ["LO_DEAD_UNKNOWN"], 409: ["LO_DEAD_UNUSABLE"] },
   /** It accepts a file with machines. */

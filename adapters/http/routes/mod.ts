@@ -14,11 +14,13 @@ import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
 import { snapshotRoutes } from "./snapshots.ts";
 import { tokenRoutes } from "./tokens.ts";
+import { triggerRoutes } from "./triggers.ts";
 import { shadowRoutes, trustRoutes } from "./trust.ts";
 
 /** All routes of the API. */
 export const routes: readonly Route[] = [
   ...eventRoutes,
+  ...triggerRoutes,
   ...runRoutes,
   ...attentionRoutes,
   ...questionRoutes,

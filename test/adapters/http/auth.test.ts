@@ -30,6 +30,8 @@ const matrix: readonly {
     least: "operator",
     status: 202,
   },
+  { route: "POST /v1/alerts", body: { alerts: [] }, least: "operator", status: 409 },
+  { route: "POST /v1/webhooks/:sender", path: "/v1/webhooks/ci", least: "nobody", status: 409 },
   { route: "GET /v1/inventory", least: "viewer" },
   { route: "GET /v1/machines", least: "viewer" },
   { route: "GET /v1/capacity", path: "/v1/capacity", least: "viewer" },

@@ -1,0 +1,61 @@
+import { z } from "zod";
+import { LightsoutError } from "#events";
+import { answer, type Route, route } from "../route.ts";
+
+const group = z.object({
+  alerts: z.array(
+    z.object({
+      status: z.enum(["firing", "resolved"]),
+      labels: z.record(z.string(), z.string()),
+      startsAt: z.iso.datetime({ offset: true }),
+    }),
+  ),
+  truncatedAlerts: z.int().min(0).optional(),
+});
+
+const handled = z.strictObject({
+  result: z.enum(["accepted", "repeated", "joined", "ignored", "unusable"]),
+  why: z.string().optional(),
+  runs: z.array(z.string()).optional(),
+});
+
+const notConfigured = (key: string) =>
+  new LightsoutError("LO_NOT_CONFIGURED", `lightsout.yaml has no ${key}`, { hint: "docs/alerts.md shows what to write" });
+
+/** Accepts hints from other programs. */
+export const triggerRoutes: readonly Route[] = [
+  route({
+    id: "sendAlerts",
+    tag: "events",
+    method: "POST",
+    path: "/v1/alerts",
+    needs: "operator",
+    summary: "takes a notification of Alertmanager or Grafana",
+    notes: "The rules in `alertmanager.alerts` turn alerts into hints. The answer says what became of each alert, in order.",
+    body: group,
+    // Several thousand alerts with their annotations.
+    bodyLimitBytes: 16 * 2 ** 20,
+    answers: { 200: z.strictObject({ alerts: z.array(handled) }) },
+    troubles: ["trigger"],
+    async handle({ body, triggers }) {
+      if (!triggers.alerts) throw notConfigured("rules in alertmanager.alerts");
+      return answer({ alerts: await triggers.alerts(body) });
+    },
+  }),
+  route({
+    id: "sendWebhook",
+    tag: "events",
+    method: "POST",
+    path: "/v1/webhooks/:sender",
+    needs: "nobody",
+    summary: "takes a signed event from a sender in `webhooks`",
+    notes:
+      "The body is `{type, data}`. The headers `webhook-id`, `webhook-timestamp` and `webhook-signature` sign it, as in Standard Webhooks.",
+    answers: { 200: handled },
+    troubles: ["trigger", "signed", "event"],
+    async handle({ headers, param, text, triggers }) {
+      if (!triggers.webhook) throw notConfigured("webhooks");
+      return answer(await triggers.webhook(param("sender"), { headers, body: await text() }));
+    },
+  }),
+];

@@ -1,0 +1,67 @@
+import { canonical, createPause, explain, forEachConcurrently, LightsoutError, nodeLost, type RuntimeContext, stableId } from "#events";
+import { shown } from "../values.ts";
+import { ignored, type SendHint } from "./hints.ts";
+import { isMatch, labelOf, type MachineLabels } from "./labels.ts";
+import type { Alert, AlertGroup, Handled, Labels, Match } from "./port.ts";
+import { createDataOf, type Rule } from "./rules.ts";
+import { noteUnusable } from "./unusable.ts";
+
+/** How many alerts of a group are handled at the same time. */
+const atOnce = 32;
+
+/** Whether it is of no use to send the alert again. */
+const isRefusal = (error: unknown) => error instanceof LightsoutError && /^LO_(EVENT_|UNKNOWN_MACHINE|STORE_TOO_BIG)/.test(error.code);
+
+const fingerprintOf = (labels: Labels) => stableId(canonical(labels));
+
+/**
+ * Implements `Triggers.alerts`. The first rule that matches an alert makes its event. The event's id follows from the alert's labels and
+ * start, so every worker recognises a repetition.
+ *
+ * @param config.alerts the rules by name; a rule matches the alerts of that name unless it matches `alertname` itself
+ */
+export function createAlertReceiver(
+  config: { readonly alerts: Readonly<Record<string, Rule>>; readonly match: Match },
+  { machines, runtime, send }: { machines: MachineLabels; runtime: RuntimeContext; send: SendHint },
+): (group: AlertGroup) => Promise<readonly Handled[]> {
+  const rules = Object.entries(config.alerts).map(([name, rule]) => {
+    const event = runtime.bus.known.get(rule.event);
+    if (!event) throw new TypeError(`the rule ${name} was not checked: ${rule.event} is no event`);
+    return { type: event.type, match: { alertname: [name], ...rule.match }, dataOf: createDataOf(rule, event, machines) };
+  });
+
+  /** @param lost the machines that other alerts of the group have reported as lost */
+  const handle = async ({ labels, startsAt, status }: Alert, lost: Set<unknown>): Promise<Handled> => {
+    if (status === "resolved") return ignored("it is resolved");
+    if (!isMatch(config.match, labels)) return ignored("it does not fit alertmanager.match");
+    const rule = rules.find(({ match }) => isMatch(match, labels));
+    if (!rule) return ignored("no rule matches it");
+    const data = rule.dataOf(labels);
+    if (rule.type === nodeLost.type) {
+      if (lost.has(data.machine)) return ignored("another alert of the group reports the same loss");
+      lost.add(data.machine);
+    }
+    const since = Date.parse(startsAt);
+    return send({ type: rule.type, data, since, source: "alerts", id: stableId(fingerprintOf(labels), since) });
+  };
+
+  return async ({ alerts, truncatedAlerts = 0 }) => {
+    const results: Handled[] = [];
+    const problems = new Map<string, string | undefined>();
+    if (truncatedAlerts > 0) problems.set("truncated", "The sender leaves alerts out: set its max_alerts to 0");
+    const lost = new Set();
+    const pause = createPause();
+    await forEachConcurrently([...alerts.entries()], atOnce, async ([index, alert]) => {
+      await pause();
+      const handled = await handle(alert, lost).catch((error: unknown): Handled => {
+        if (!isRefusal(error)) throw error;
+        return { result: "unusable", why: explain(error) };
+      });
+      results[index] = handled;
+      const problem = handled.result === "unusable" ? `${shown(labelOf(alert.labels, "alertname"))}: ${handled.why}` : undefined;
+      problems.set(fingerprintOf(alert.labels), problem);
+    });
+    await noteUnusable(runtime, problems);
+    return results;
+  };
+}

@@ -1,0 +1,61 @@
+import { isAsleep, LightsoutError, nodeLost, scaleUpRequested, type Worker } from "#events";
+import type { Inventory } from "../inventory/port.ts";
+import type { Handled, ReadinessOf } from "./port.ts";
+
+/** An event that another program suggests. The same source and id never start two runs. */
+interface Hint {
+  readonly type: string;
+  readonly data: Readonly<Record<string, unknown>>;
+  readonly source: string;
+  readonly id: string;
+  /** When the sender first saw it, by its own clock. This can only prevent a run. */
+  readonly since?: number;
+}
+
+/** Sends a hint, unless what Lightsout knows explains it. Throws what `accept` throws. */
+export type SendHint = (hint: Hint) => Promise<Handled>;
+
+/** A field with which a hint would claim that a person has confirmed it, or that Lightsout has seen the loss itself. */
+export const reservedField = (type: string, data: object): string | undefined =>
+  ["confirm", ...(type === nodeLost.type ? ["incident", "round", "openedAt"] : [])].find((field) => field in data);
+
+/** The result for a report that needs nothing. */
+export const ignored = (why: string): Handled => ({ result: "ignored", why });
+
+/** Hints are `external` events without an actor, whoever has delivered them. So every guard judges their runs. */
+export function createHints(options: { worker: Worker; inventory: Inventory; readinessOf: ReadinessOf; ingress: string }): SendHint {
+  const { ingress, inventory, readinessOf, worker } = options;
+  const { claims, incidents, ledger } = worker.runtime;
+
+  /** A needless recovery would not act, but it would hold its machine, and use up the patience for a real loss. */
+  const explainLoss = async (machine: string, since = Number.POSITIVE_INFINITY): Promise<Handled | undefined> => {
+    const [incident, holder] = await Promise.all([incidents.of(machine), claims.holder(machine)]);
+    if (incident?.state === "open") return { result: "joined", why: `${machine} is known to be lost: incident ${incident.id}` };
+    if (since < (incident?.closedAt ?? 0)) return ignored(`${machine} has come back since`);
+    if (holder) return ignored(`${holder.function} (run ${holder.run}) works on ${machine}`);
+    const ready = readinessOf(machine);
+    if (ready === undefined) return ignored("no machine counts as lost while Lightsout does not see the cluster");
+    if (ready === "missing") return ignored(`${machine} has no Node that has reported`);
+    return ready === "unknown" ? undefined : ignored(`the Node of ${machine} is ${ready === "true" ? "Ready" : "sick, but not lost"}`);
+  };
+
+  const explain = async ({ data: { machine }, since, type }: Hint): Promise<Handled | undefined> => {
+    if (typeof machine !== "string" || !inventory.has(machine) || type === scaleUpRequested.type) return undefined;
+    const entry = await ledger.of(machine);
+    if (isAsleep(entry)) return ignored(`${machine} is asleep`);
+    if (entry.want === "off") return ignored(`${machine} is meant to be off`);
+    if (type !== nodeLost.type) return undefined;
+    return entry.quarantine ? ignored(`${machine} is quarantined`) : explainLoss(machine, since);
+  };
+
+  return async (hint) => {
+    const { data, id, source, type } = hint;
+    const reserved = reservedField(type, data);
+    if (reserved !== undefined)
+      throw new LightsoutError("LO_EVENT_FORBIDDEN", `another program may not set ${reserved} in ${type}`, { hint: "Leave it out" });
+    const explained = await explain(hint);
+    if (explained) return explained;
+    const { repeated, runs } = await worker.accept({ type, data, source, id, ingress, origin: "external" });
+    return { result: repeated ? "repeated" : "accepted", runs };
+  };
+}
