@@ -77,6 +77,8 @@ export type Fact =
       readonly is: "waiting";
       readonly step: string;
       readonly reason: string;
+      /** The guard that holds the run back. */
+      readonly guard?: string;
       readonly until?: number;
       /** Milliseconds that were left of the wait when its countdown was paused. */
       readonly left?: number;

@@ -103,7 +103,7 @@ const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) =>
 /** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
 function waitsForQuiet(entries: readonly Entry[]): boolean {
   const last = lastProgress(entries);
-  return last?.is === "waiting" && last.reason.startsWith("quiet: ");
+  return last?.is === "waiting" && last.guard === "quiet";
 }
 
 /** Whether a run is a recovery, a wake, or an order that does not wait for the end of quiet hours itself. */

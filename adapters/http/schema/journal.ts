@@ -49,6 +49,7 @@ export const entry = component<Entry>()(
       fact("waiting", {
         step,
         reason,
+        guard: z.string().exactOptional().describe("the guard that holds the run back"),
         until: z.number().exactOptional(),
         left: z.number().exactOptional().describe("milliseconds left of a paused wait"),
         paused: z.boolean().exactOptional(),

@@ -116,12 +116,12 @@ export async function judge(
     if (!answer.approved && answer.who !== overtaken) throw new DeniedError(`${act.verb} on ${act.machine}: refused by ${answer.who}`);
     return undefined;
   }
+  const { behind, guard } = held;
   const last = journal.entries.at(-1);
-  if (last?.is !== "waiting" || last.reason !== reason)
-    await journal.append({ is: "waiting", step, reason, paused: true, ...(held.outage && { outage: true }) });
+  if (last?.is !== "waiting" || last.guard !== guard || last.reason !== reason)
+    await journal.append({ is: "waiting", step, reason, guard, paused: true, ...(held.outage && { outage: true }) });
   const before = journal.entries.findLastIndex((entry) => entry.is !== "waiting" || entry.step !== step);
   const pause = pauseOf(context, journal.entries[before + 1]?.at ?? runtime.clock.now(), recheckMs);
-  const { behind, guard } = held;
   context.show({ status: "waiting", reason, guard, behind, step, nextWake: runtime.clock.now() + pause });
   await control.wait(pause);
   return undefined;
