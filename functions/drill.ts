@@ -44,7 +44,7 @@ export default defineFunction(
     const step = await wakeFirst(event, sleep, first, ports);
 
     // A plan has not really woken the sleeper, so it would find it off and without a Node.
-    if (sleep && step.self.run === "plan") await empty(machine, step, ports);
+    if (sleep && step.self.isPlan) await empty(machine, step, ports);
     else if ((await takeOutOfService(machine, step, ports, false)).power !== "on")
       throw new TerminalError(`${machine} is not on, so nothing can be measured`);
     await detachedOrAgreed(machine, step, ports);

@@ -16,13 +16,13 @@ export default defineFunction(
   { id: "scale-up", on: scaleUpRequested, uses: ["capacity"], timeout: "4h" },
   async ({ event, step, ports: { capacity } }) => {
     const { machine, pool, cause: named, for: lasts = "1h" } = event.data;
-    const { run } = step.self;
+    const { isPlan, run } = step.self;
     const target = machine ?? pool;
     const requested = target && requestCause(target, named, event.lsactor);
     const cause = requested ?? named;
     const request = { ...event.data, forMs: milliseconds(lasts) };
     // A plan skips the steps that write, so it works out their results here.
-    const preview = run === "plan" ? await capacity.preview(cause, requested ? request : undefined) : undefined;
+    const preview = isPlan ? await capacity.preview(cause, requested ? request : undefined) : undefined;
     if (requested) await step.run("record the request", () => capacity.request(requested, run, request), { attempts: 6 });
     if (cause && event.lsactor !== undefined) await step.run("a person asks, so try again", () => capacity.retry(cause));
 

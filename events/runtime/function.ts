@@ -106,6 +106,8 @@ export interface Step {
     readonly inherited: readonly string[];
     readonly marks: readonly Obligation["kind"][];
     readonly position: number;
+    /** Whether this is only a plan (`--plan`), which skips every step that changes something. */
+    readonly isPlan: boolean;
   };
   /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` is given. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined

@@ -71,7 +71,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   };
 
   const step: Step = {
-    self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY },
+    self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
     async read(name, work, { brief, planned } = {}) {
       if (planned !== undefined) {
         steps.push({ step: name, what: `assumes ${JSON.stringify(planned)}` });

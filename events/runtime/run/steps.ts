@@ -30,6 +30,7 @@ export function createStep(pass: StepMemory): Step {
       inherited: inheritedRuns(journal.entries),
       marks: inheritedMarks(journal.entries),
       position: context.position,
+      isPlan: false,
     },
     read: (name, work, options) => step.run(name, work, options),
 
