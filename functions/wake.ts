@@ -2,16 +2,7 @@ import { milliseconds, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { isColdStart } from "./fragments/blackout.ts";
 import { uncordon } from "./fragments/service.ts";
-import {
-  askIfDisturbed,
-  certifyKubelet,
-  restoreIfWanted,
-  sleepOf,
-  startIfWanted,
-  unneeded,
-  untilItsTurn,
-  untilPodsArrive,
-} from "./fragments/waking.ts";
+import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, switch it on, check that it is what it was before, and let pods in. A machine that fails is
@@ -39,10 +30,7 @@ export default defineFunction(
       return "it is awake already";
     }
     const isCold = !planned && (await step.read("see whether an agreed cold start asks for it", () => isColdStart(machine, event, ports)));
-    const untouched = await askIfDisturbed(machine, step, ports, isCold);
-    await untilItsTurn(step, ports, planned);
-    if (!(await restoreIfWanted(event.data, sleep, step, ports))) return unneeded;
-    if (!(await startIfWanted(event.data, { sleep, untouched, why, by }, step, ports))) return unneeded;
+    if (!(await wakeSleeper(event.data, { sleep, why, by, isCold }, step, ports))) return unneeded;
 
     await keepAwake();
     await uncordon(machine, step, ports);

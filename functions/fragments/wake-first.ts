@@ -1,7 +1,7 @@
 import type { Step } from "#events";
 import type { Sleep } from "../scaling/records.ts";
 import { uncordon } from "./service.ts";
-import { askIfDisturbed, startSleeper, untilItsTurn, type Waking } from "./waking.ts";
+import { type Waking, wakeSleeper } from "./waking.ts";
 
 /**
  * Wakes a sleeper for a run that holds it, with the checks of `wake`. The machine then serves, so it sleeps again when it is idle, also if
@@ -16,11 +16,7 @@ export async function wakeFirst(
   if (!sleep) return step;
   const { machine } = event.data;
   const waking = prefixed("wake: ", step);
-  const untouched = await askIfDisturbed(machine, waking, ports);
-  await untilItsTurn(waking, ports);
-  const restore = (signal: AbortSignal) => ports.scheduling.restoreNode(machine, sleep.node, signal);
-  await waking.run("restore its Node", restore, { guarded: true, attempts: 8 });
-  await startSleeper(machine, { sleep, untouched, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
+  await wakeSleeper({ machine }, { sleep, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
   await uncordon(machine, waking, ports);
   // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.
   const isReady = async (signal: AbortSignal) => {

@@ -82,7 +82,7 @@ async function happenedTo(machine: string, isCold: boolean, ports: Waking, signa
  *
  * @param isCold a person has agreed to a cold start of this machine, which covers lost mains
  */
-export async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold = false): Promise<Condition> {
+async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold: boolean): Promise<Condition> {
   const read = (signal: AbortSignal) => happenedTo(machine, isCold, ports, signal);
   const happened = await step.read("see that nobody has touched it", read);
   if (happened.length > 0) {
@@ -100,7 +100,7 @@ export async function askIfDisturbed(machine: string, step: Step, ports: Waking,
 }
 
 /** Waits for the machine's turn, so that the inrush currents of many machines do not add up. */
-export async function untilItsTurn(step: Step, { capacity }: Pick<Ports, "capacity">, planned = false): Promise<void> {
+async function untilItsTurn(step: Step, { capacity }: Pick<Ports, "capacity">, planned = false): Promise<void> {
   const inMs = await step.run("take a turn", () => capacity.takeTurn(planned ? "planned" : "ordered"), { guarded: true, planned: 0 });
   if (inMs > 0) await step.sleep(turnStep, `${Math.ceil(inMs)}ms`);
 }
@@ -112,6 +112,19 @@ type Start = { readonly sleep: Sleep; readonly untouched: Condition; readonly wh
 /** The result of a planned wake whose cause has gone. */
 export const unneeded = "it is no longer needed, and sleeps on";
 
+/** Wakes a sleeper and checks it. It stays cordoned. Returns false instead if a planned wake is no longer wanted. */
+export async function wakeSleeper(
+  order: Order,
+  { isCold = false, ...start }: Omit<Start, "untouched"> & { readonly isCold?: boolean },
+  step: Step,
+  ports: Waking,
+): Promise<boolean> {
+  const untouched = await askIfDisturbed(order.machine, step, ports, isCold);
+  await untilItsTurn(step, ports, order.planned);
+  if (!(await restoreIfWanted(order, start.sleep, step, ports))) return false;
+  return await startIfWanted(order, { ...start, untouched }, step, ports);
+}
+
 /** Whether the wake is still wanted after it has waited for its turn, a guard or a person. A person's order always is. */
 async function isStillWanted({ machine, planned }: Order, step: Step, { capacity }: Waking): Promise<boolean> {
   if (!planned) return true;
@@ -120,17 +133,18 @@ async function isStillWanted({ machine, planned }: Order, step: Step, { capacity
 }
 
 /** Restores a sleeper's Node. Returns false instead if the wake is no longer wanted. */
-export async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Waking): Promise<boolean> {
+async function restoreIfWanted(order: Order, sleep: Sleep, step: Step, ports: Waking): Promise<boolean> {
   const restore = async (signal: AbortSignal) => {
     if (!(await isStillWanted(order, step, ports))) return false;
     await ports.scheduling.restoreNode(order.machine, sleep.node, signal);
     return true;
   };
-  return await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true });
+  // Older journals of upgrades and drills have no result for this step.
+  return (await step.run("restore its Node", restore, { guarded: true, attempts: 8, planned: true })) !== false;
 }
 
 /** Starts a sleeper. Returns false instead if the wake is no longer wanted: a guard may hold the power back for hours. */
-export async function startIfWanted(order: Order, start: Start, step: Step, ports: Waking): Promise<boolean> {
+async function startIfWanted(order: Order, start: Start, step: Step, ports: Waking): Promise<boolean> {
   const mayStart = async (signal: AbortSignal) => {
     if (!(await isStillWanted(order, step, ports))) throw new RefusedError(unneeded);
     await start.untouched(signal);
@@ -145,7 +159,7 @@ export async function startIfWanted(order: Order, start: Start, step: Step, port
 }
 
 /** Switches a sleeper on whose Node is restored, checks it, and ends its sleep. It stays cordoned. */
-export async function startSleeper(machine: string, { by, sleep, untouched, why }: Start, step: Step, ports: Waking): Promise<void> {
+async function startSleeper(machine: string, { by, sleep, untouched, why }: Start, step: Step, ports: Waking): Promise<void> {
   const { capacity, history } = ports;
   const { run } = step.self;
   await clearNextStart(machine, step, ports);
