@@ -75,6 +75,10 @@ export const pool = section({
   ...kindOfMachine,
   ...ofMachineOrPool,
   scale: scale.optional().describe("Its machines sleep when nobody needs them, and wake for pending pods."),
+}).refine((given) => !("scale" in given) || given.scale !== undefined, {
+  path: ["scale"],
+  message: "This has no value, so the pool would not scale",
+  params: { fix: "Write scale: {} to let all its machines sleep, scale: { min: 1 } to keep one awake, or remove the key" },
 });
 
 /** `pools`, by name. */

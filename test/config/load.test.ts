@@ -473,3 +473,10 @@ machines:
     ]);
   });
 });
+
+it("says what to write instead of a scale without a value", () => {
+  const withScale = (value: string) =>
+    parseConfig(`pools:\n  gpu:\n    scale: ${value}\nmachines: { a: { pool: gpu } }`, { file: "lightsout.yaml", folder: ".", env: {} });
+  expect(() => withScale("")).toThrow("Write scale: {}");
+  expect(withScale("{}").scale).toHaveProperty("gpu");
+});
