@@ -1,9 +1,10 @@
 import { humanDuration, milliseconds } from "../../duration.ts";
 import { explain, LightsoutError } from "../../errors.ts";
-import type { Entry, Fact, Verdict } from "../../journal.ts";
+import type { Fact, Verdict } from "../../journal.ts";
 import { openObligations } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
+import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, undisturbed, undisturbedPosition } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { RunEnd } from "./control.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
@@ -89,37 +90,6 @@ function checked(context: RunContext, step: string, act: Act): Times {
     });
   }
   return times;
-}
-
-type Is = Fact["is"];
-
-/** The step's newest journal entry of one of these kinds. */
-function latest<Kind extends Is>(context: RunContext, step: string, ...kinds: Kind[]): Extract<Entry, { is: Kind }> | undefined {
-  return context.journal.entries.findLast(
-    (entry): entry is Extract<Entry, { is: Kind }> => kinds.includes(entry.is as Kind) && "step" in entry && entry.step === step,
-  );
-}
-
-const outcomesOf = (entries: readonly Entry[], step: string) =>
-  entries.filter((entry): entry is Extract<Entry, { is: "outcome" }> => entry.is === "outcome" && entry.step === step);
-
-/** The step's outcomes since a person last decided about it. */
-function outcomesSinceDecision(context: RunContext, step: string): ReturnType<typeof outcomesOf> {
-  const { entries } = context.journal;
-  return outcomesOf(entries.slice(entries.findLastIndex((entry) => entry.is === "word" && entry.step === step) + 1), step);
-}
-
-const attemptsOf = (context: RunContext, step: string): number =>
-  outcomesSinceDecision(context, step).filter(({ sent }) => sent !== false).length;
-
-/** For how long the act has repeatedly been too late to be sent. Time in which a guard held it back does not count. */
-function lateMs(context: RunContext, step: string): number {
-  const { entries } = context.journal;
-  const from = entries.findLastIndex(
-    (entry) => "step" in entry && entry.step === step && (entry.is !== "outcome" || entry.sent !== false) && entry.is !== "intent",
-  );
-  const [first] = outcomesOf(entries.slice(from + 1), step);
-  return first ? context.runtime.clock.now() - first.at : 0;
 }
 
 /** Records a person's decision about a parked act as its outcome, because the outcome could not be observed. */
@@ -292,53 +262,4 @@ async function observe(context: RunContext, look: Act["observe"], times: Times):
   } catch (error) {
     return { is: "cannot-tell", seen: explain(error), ...(isOutage(error) && { outage: true }) };
   }
-}
-
-/** @param counts whether the outcome counts as an attempt; false if nothing was sent and the machine was not the cause */
-async function outcome(
-  context: RunContext,
-  about: { step: string; attempt: number },
-  { is, seen }: Observation,
-  counts = true,
-): Promise<void> {
-  const { attempt, step } = about;
-  const position = await undisturbedPosition(context);
-  await context.journal.append({ is: "outcome", step, attempt, result: is, seen, position, ...(counts ? {} : { sent: false }) });
-  if (is === "not-done") await context.control.wait(1000);
-}
-
-/** Reads the current event position and retries until the store answers, because an act that was sent must get its outcome. */
-async function undisturbedPosition(context: RunContext): Promise<number> {
-  for (;;) {
-    try {
-      return await context.runtime.bus.position();
-    } catch {
-      if (context.control.stopping) throw new RunEnd({ kind: "stopped" });
-      await undisturbed(context, 1000);
-    }
-  }
-}
-
-/**
- * Parks the run, asks a person what became of the act, and lists the commands that undo it.
- *
- * @param act absent if nothing was sent
- */
-async function park(context: RunContext, step: string, reason: string, act?: Act): Promise<never> {
-  const position = await undisturbedPosition(context);
-  await context.journal.append({ is: "parked", step, reason, undo: undoCommands(context, act), position });
-  throw new RunEnd({ kind: "parked" });
-}
-
-/** Waits without being woken, because an intent still lacks its outcome. Ends early only if the run is lost or the worker stops at once. */
-async function undisturbed(context: RunContext, ms: number): Promise<void> {
-  const { clock } = context.runtime;
-  await clock.sleep(ms, context.control.signal).catch(() => undefined);
-  if (context.control.signal.aborted) throw new RunEnd({ kind: "stopped" });
-}
-
-/** The commands with which a person undoes what this run has done. */
-function undoCommands(context: RunContext, act?: Act): string[] {
-  const obligations = openObligations(context.journal.entries).map((open) => open.undo);
-  return [...(act ? [act.undo] : []), ...obligations];
 }
