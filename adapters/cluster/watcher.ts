@@ -1,6 +1,5 @@
 import {
   clusterSeen,
-  createSeenHealthy,
   endLoss,
   explain,
   forEachConcurrently,
@@ -10,8 +9,6 @@ import {
   type Loss,
   nextRounds,
   nodeLostBefore,
-  nodeReady,
-  nodeSick,
   type Runs,
   type RuntimeContext,
   readJournal,
@@ -19,10 +16,11 @@ import {
   type Stop,
   stableId,
   tookAway,
-  type Watch,
 } from "#events";
 import { createHeldNodes } from "./held-nodes.ts";
+import { createLastHealthy } from "./last-healthy.ts";
 import type { Cluster, NodeView, Picture } from "./port.ts";
+import { createReadyEvents } from "./ready-events.ts";
 import { workloadsOn } from "./workloads.ts";
 
 /** What this process remembers about one machine's Node. Times are on its own monotonic clock, except `healthyAt`. */
@@ -53,8 +51,6 @@ const atOnce = 16;
 /** How soon a gone machine is checked again: `heldMs` while a run works on it, `wantedOffMs` when it is meant to be off. */
 const heldMs = 3000;
 const wantedOffMs = 60_000;
-/** Stored instead of the watch's number for a machine that was switched off on request and has not been healthy since. */
-const offOnRequest = 0;
 /** A machine may renew its lease for this long after a request to shut down. */
 const goingMs = 60_000;
 
@@ -79,22 +75,15 @@ export function watchCluster(options: {
   const { clock, bus, log } = runtime;
   const source = `lightsout/${runtime.site}/cluster`;
   const keepHolds = createHeldNodes(runtime.settings);
-  const seen = createSeenHealthy(runtime.store, clock);
   const recovery = runtime.specs.filter((spec) => isRecovery(spec.on.type)).map((spec) => spec.id);
   const watched = new Map<string, Watched>();
-  /** Machines that were seen healthy, but are not yet stored as healthy in this watch. */
-  const fresh = new Set<string>();
-  /** The number of the watch in which each machine was last seen healthy, by any process. */
-  let healthyIn = new Map<string, number>();
-  let watch: Watch | undefined;
-  let watchRecordedAt = Number.NEGATIVE_INFINITY;
   const stop = new AbortController();
+  const readyEvents = createReadyEvents(options, source, stop.signal);
+  const lastHealthy = createLastHealthy(runtime, (machine) => watched.get(machine)?.healthyAt ?? 0, stop.signal);
   let picture: Picture = { reachable: false, nodes: [], changed: [] };
   /** Since when the cluster has been visible without a break; `undefined` while the API does not answer. */
   let seeingSince: number | undefined;
   let baselined = false;
-  /** Machines that are Ready, but whose return is not yet published. */
-  const unpublished = new Map<string, { readonly node: NodeView; readonly isFirst: boolean }>();
 
   /** Problems that are already logged and not over yet. A check every second must not fill the log with them. */
   const troubles = new Set<string>();
@@ -111,7 +100,7 @@ export function watchCluster(options: {
     guarded(keepHolds(next));
     if (!next.reachable) return;
     for (const node of next.changed) if (node.machine !== undefined) see(node.machine, node);
-    if (unpublished.size > 0) guarded(reportReturns());
+    if (readyEvents.hasReturns()) guarded(readyEvents.reportReturns());
   };
 
   const reachability = (next: Picture) => {
@@ -137,76 +126,13 @@ export function watchCluster(options: {
       one.settled = false;
       one.lookAt = 0;
       if (one.loss?.returned === false) one.loss = { ...one.loss, returned: true };
-      if (!watch || healthyIn.get(machine) !== watch.number) fresh.add(machine);
+      lastHealthy.saw(machine);
     }
     one.node = node;
     if (!before) watched.set(machine, one);
     if (node.ready === one.ready) return;
     one.ready = node.ready;
-    unpublished.delete(machine);
-    if (node.ready === "true") unpublished.set(machine, { node, isFirst: before === undefined });
-    if (node.ready === "false") {
-      const reason = node.readyReason ?? "no reason given";
-      guarded(bus.publish(nodeSick, { machine, reason }, { id: idOf("sick", machine, node), source }));
-    }
-  };
-
-  /** All workers that see the same change give its event the same id. */
-  const idOf = (what: string, machine: string, { bootID, readySince }: NodeView) =>
-    stableId(what, machine, bootID, readySince ?? clock.now());
-
-  /**
-   * Publishes the returns of machines and ends their incidents. If the store refuses one, the next check tries again, because the incident
-   * must not stay open. A machine that was Ready when this process first saw it may have returned while nobody watched. That is published
-   * only if it was lost, or if a run waits for it.
-   */
-  const publishReturns = async () => {
-    const returned = [...unpublished];
-    const awaited = new Set<string>();
-    if (returned.some(([, { isFirst }]) => isFirst)) {
-      const [incidents, open] = await Promise.all([runtime.incidents.all(), options.runs.open()]);
-      for (const { machine, state } of incidents) if (state === "open") awaited.add(machine);
-      for (const { key } of open) awaited.add(key);
-    }
-    const publish = async ([machine, entry]: (typeof returned)[number]) => {
-      const { isFirst, node } = entry;
-      // After this process was paused, it receives what happened meanwhile. The machine may have been lost again since.
-      if ((!isFirst || awaited.has(machine)) && (await cluster.node(machine))?.ready === "true") {
-        await bus.publish(nodeReady, { machine, bootID: node.bootID }, { id: idOf("ready", machine, node), source });
-        await endLoss(runtime, machine);
-      }
-      if (unpublished.get(machine) === entry) unpublished.delete(machine);
-    };
-    await forEachConcurrently(returned, atOnce, publish, stop.signal);
-  };
-  let publishing: Promise<void> | undefined;
-  const reportReturns = (): Promise<void> => {
-    publishing ??= publishReturns().finally(() => {
-      publishing = undefined;
-    });
-    return publishing;
-  };
-
-  /** Stores that this process watches, and which machines were seen healthy for the first time in this watch. */
-  const remember = async () => {
-    if (clock.mono() - watchRecordedAt >= 60_000) {
-      const now = await seen.watch();
-      if (now.number !== watch?.number) healthyIn = await seen.all();
-      watch = now;
-      watchRecordedAt = clock.mono();
-    }
-    if (!watch || fresh.size === 0) return;
-    const { number, since } = watch;
-    const noteOne = async (machine: string) => {
-      // Machines that were last seen healthy before this watch began may be gone by now.
-      if ((watched.get(machine)?.healthyAt ?? 0) >= since) await note(machine, number);
-      fresh.delete(machine);
-    };
-    await forEachConcurrently([...fresh], atOnce, noteOne, stop.signal);
-  };
-  const note = async (machine: string, watch: number) => {
-    if (healthyIn.get(machine) !== watch) await seen.note(machine, watch);
-    healthyIn.set(machine, watch);
+    guarded(readyEvents.changed(machine, node, before === undefined));
   };
 
   /** Whether a machine has been gone for the whole grace period and is due for a check. */
@@ -214,8 +140,8 @@ export function watchCluster(options: {
     !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.lookAt;
 
   const judge = async () => {
-    if (publishing || unpublished.size > 0) await reportReturns();
-    await remember();
+    if (readyEvents.hasReturns()) await readyEvents.reportReturns();
+    await lastHealthy.remember();
     if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
     const losses: Loss[] = [];
     const check = async (one: Watched) => {
@@ -245,17 +171,17 @@ export function watchCluster(options: {
       if (one.lookAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
       one.lookAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
-      if (!underWay && healthyIn.has(machine)) await note(machine, offOnRequest);
+      if (!underWay && lastHealthy.has(machine)) await lastHealthy.noteOffOnRequest(machine);
       return undefined;
     }
-    if (isAsleep(underWay) || (underWay && healthyIn.get(machine) === offOnRequest) || (await isTakenAway(machine, one))) {
+    if (isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
       one.lookAt = clock.mono() + heldMs;
       return undefined;
     }
     // The picture may be out of date, and a run may just have brought the machine back, so read the Node again.
     const now = await cluster.node(machine).catch(() => "no answer" as const);
     if (now === "no answer" || (now && now.ready !== "unknown")) return undefined;
-    if (one.healthyAt === 0 && !healthyIn.has(machine)) {
+    if (one.healthyAt === 0 && !lastHealthy.has(machine)) {
       await neverHealthy(machine);
       one.settled = true;
       return undefined;
@@ -297,20 +223,11 @@ export function watchCluster(options: {
   const open = async (machine: string, { healthyAt, node }: Watched): Promise<Incident> => {
     const pods = await cluster.pods(machine).catch(() => []);
     const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(graceMs / 1000)} s`;
-    const doubt = doubtOf(machine);
+    const doubt = lastHealthy.doubtOf(machine);
     return runtime.incidents.open(machine, reason, clock.now(), {
       ...{ bootID: node.bootID, healthyAt, ...workloadsOn(pods) },
       ...(doubt === undefined ? {} : { doubt }),
     });
-  };
-
-  /** Why it is unclear how the machine was lost; `undefined` if it is clear. */
-  const doubtOf = (machine: string): string | undefined => {
-    if (healthyIn.get(machine) === offOnRequest)
-      return "it went down while it was meant to be off, and has not come back since somebody wanted it on again";
-    if (!watch || healthyIn.get(machine) === watch.number) return undefined;
-    const [from, to] = [watch.before ?? watch.since, watch.since].map((at) => new Date(at).toISOString());
-    return `Lightsout was not watching when it went down (from ${from} to ${to}): it may have been switched off on purpose`;
   };
 
   const neverHealthy = async (machine: string) => {
