@@ -1,4 +1,5 @@
 import { findInCluster } from "#adapters/cluster/attention.ts";
+import { createIsCovered } from "#adapters/cluster/covered.ts";
 import { watchServing } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
@@ -36,12 +37,12 @@ export async function startWatchers(
     arms: Arms | undefined;
     watchesCluster: boolean;
     watchesTalos: boolean;
-    /** More sources of what needs a person, by name. */
-    sources?: Readonly<Record<string, Source>>;
     /** Intervals that override the defaults. */
     lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
     /** Why a newer configuration is not in use. */
     refused: () => RefusedConfig | undefined;
+    /** Further causes that need a person. */
+    sources?: Readonly<Record<string, Source>>;
     started: (stop: Stop) => void;
     /** Like `started`, but for what is stopped after the worker. */
     stopAfterWorker: (stop: Stop) => void;
@@ -87,9 +88,10 @@ export async function startWatchers(
     started(watchPendingUpgrades(talos, runtime));
   }
   if (arms) started(await watchArms({ arms, runtime, runs }));
+  const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
-  stopAfterWorker(keepAttention({ runtime, placeOf, sources, own: () => refusedConfiguration(refused()) }));
+  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, own: () => refusedConfiguration(refused()) }));
   if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;
