@@ -25,7 +25,7 @@ export const ignored = (why: string): Handled => ({ result: "ignored", why });
 /** Hints are `external` events without an actor, whoever has delivered them. So every guard judges their runs. */
 export function createHints(options: { worker: Worker; inventory: Inventory; readinessOf: ReadinessOf; ingress: string }): SendHint {
   const { ingress, inventory, readinessOf, worker } = options;
-  const { claims, incidents, ledger } = worker.runtime;
+  const { claims, clock, incidents, ledger, settings } = worker.runtime;
 
   /** A needless recovery would not act, but it would hold its machine, and use up the patience for a real loss. */
   const explainLoss = async (machine: string, since = Number.POSITIVE_INFINITY): Promise<Handled | undefined> => {
@@ -44,8 +44,10 @@ export function createHints(options: { worker: Worker; inventory: Inventory; rea
     const entry = await ledger.of(machine);
     if (isAsleep(entry)) return ignored(`${machine} is asleep`);
     if (entry.want === "off") return ignored(`${machine} is meant to be off`);
-    if (type !== nodeLost.type) return undefined;
-    return entry.quarantine ? ignored(`${machine} is quarantined`) : explainLoss(machine, since);
+    // Guards would refuse the run, and a repetition after the release could not start another.
+    if (entry.quarantine) return ignored(`${machine} is quarantined`);
+    if (await settings.holdOn(inventory.machine(machine), clock.now())) return ignored(`${machine} is held`);
+    return type === nodeLost.type ? explainLoss(machine, since) : undefined;
   };
 
   return async (hint) => {

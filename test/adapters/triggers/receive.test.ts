@@ -75,15 +75,15 @@ describe("an alert about a lost machine", () => {
     const box = rig.world.machine("gpu-02");
     box.hang();
     await rig.clock.sleep(minutes);
+    await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "hands in it" });
+    expect(await fire(down())).toEqual([{ result: "ignored", why: "gpu-02 is held" }]);
+    await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
     const [first, second] = await fire(down(), down("gpu-02", "2026-01-01T00:01:10Z"));
     expect([first?.result, second?.result]).toEqual(["accepted", "ignored"]);
     const run = first?.runs?.[0] ?? "";
     await shows(rig, run, "has not seen it disappear");
     expect((await rig.journal(run))[0]).not.toHaveProperty("event.lsactor");
-    await rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "hands in it" });
     await rig.runtime.incidents.open("gpu-02", "seen to go", rig.clock.now());
-    await shows(rig, run, "hands in it");
-    await rig.say("hold-released", { scope: "machine", name: "gpu-02" });
     await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
     expect((await rig.journal(run)).at(-1)).toMatchObject({ ask: expect.stringContaining("trust is ask") });
     expect(box.did).toEqual(untouched);
