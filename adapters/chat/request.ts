@@ -1,7 +1,7 @@
 import { Agent, type Dispatcher, request } from "undici";
 import type { z } from "zod";
 import { type Clock, harmless, LightsoutError } from "#events";
-import { jsonOf } from "../storage/server.ts";
+import { jsonOf } from "../json-of.ts";
 import type { Secret } from "../values.ts";
 import { isConfidential } from "./keys.ts";
 
