@@ -37,6 +37,7 @@ import { openSnapshots } from "./snapshots.ts";
 import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
+import { openTriggers, watchAlerts } from "./triggers.ts";
 import { openSupplies } from "./ups.ts";
 import { startWatchers } from "./watchers.ts";
 
@@ -126,6 +127,8 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
         cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
       },
     });
+    const hinted = { worker, inventory, readinessOf: cluster.readinessOf };
+    const triggers = openTriggers(config, hinted);
     const { arms } = netboot;
     const refused = options.shared?.refused ?? (() => undefined);
     const tokenUses = opened(createTokenUses(store, systemClock, log));
@@ -145,7 +148,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
     const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
     const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
-    const app = createApp(operator, { pages, ...access, log, onUse: tokenUses.note, now: () => clock.now() });
+    const app = createApp(operator, { pages, ...access, log, triggers, onUse: tokenUses.note, now: () => clock.now() });
     const listen = options.listen ?? config.http.listen;
     const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
     const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
@@ -170,7 +173,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       refused,
       started,
       stopAfterWorker,
-      sources: { notify: notifier.troubles },
+      sources: { notify: notifier.troubles, alerts: watchAlerts(config, hinted, started) },
     });
     if (config.autoscaler) {
       const { serveAutoscaler } = await import("./autoscaler.ts");

@@ -3,7 +3,7 @@ import { on } from "node:events";
 import { Agent, ping, WebSocket } from "undici";
 import { z } from "zod";
 import type { Clock } from "#events";
-import { jsonOf } from "../storage/server.ts";
+import { jsonOf } from "../json-of.ts";
 import { isConfidential } from "./keys.ts";
 
 /** Reads the URL of a WebSocket that may carry a token. */

@@ -2,9 +2,10 @@ import type { IncomingMessage } from "node:http";
 import { type Context, Hono } from "hono";
 import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
+import type { Triggers } from "../triggers/port.ts";
 import { type AccessOptions, addressOf, createAccess } from "./access.ts";
 import { guardLoopback } from "./auth.ts";
-import { fields, readJson } from "./body.ts";
+import { fields, readJson, readText } from "./body.ts";
 import { cookieOf, streamWhile } from "./browser.ts";
 import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
@@ -19,6 +20,8 @@ export interface AppOptions extends AccessOptions {
   readonly pages?: readonly PageRoute[];
   /** Default 256 KiB. */
   readonly bodyLimitBytes?: number;
+  /** Where alerts and signed webhooks go. Default: they are refused. */
+  readonly triggers?: Triggers;
   /** Default 30 000. */
   readonly requestTimeoutMs?: number;
   /** How often an idle stream sends a heartbeat. Default 15 000. */
@@ -54,6 +57,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   const shared = {
     operator,
     streams,
+    triggers: options.triggers ?? {},
     clock,
     now: options.now ?? clock.now,
     document: () => {
@@ -83,7 +87,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
           log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
       };
       const handled = async () => {
-        const body = spec.body && fields(spec.body, await readJson(c.req.raw, limits.body));
+        const body = spec.body && fields(spec.body, await readJson(c.req.raw, spec.bodyLimitBytes ?? limits.body));
         const { method, raw } = c.req;
         return spec.handle({
           ...shared,
@@ -94,6 +98,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
           param: (name) => c.req.param(name) ?? "",
           query,
           body,
+          text: () => readText(raw, limits.body),
         });
       };
       try {

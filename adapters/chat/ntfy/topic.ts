@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Clock } from "#events";
-import { jsonOf } from "../../storage/server.ts";
+import { jsonOf } from "../../json-of.ts";
 import { chatError, createServer } from "../request.ts";
 import { type NtfyAddress, topicsOf } from "./address.ts";
 
