@@ -60,6 +60,7 @@ export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
 export {
+  alertsKey,
   type BmcIdentity,
   isPowerKey,
   noteRound,

@@ -35,6 +35,10 @@ const prefix = "power.";
 export const powerKey = (machine: string): string => `${prefix}${encodeToken(machine)}`;
 export const isPowerKey = (key: string): boolean => key.startsWith(prefix);
 
+/** The key of the warnings and critical events that a machine's BMC has sent. */
+export const alertsKey = (machine: string): string => `bmc-alerts.${encodeToken(machine)}`;
+export const isAlertsKey = (key: string): boolean => key.startsWith("bmc-alerts.");
+
 /** Records that a run has read the machine as off. Otherwise nobody would notice a start that comes before the watcher's next reading. */
 export async function noteSeenOff({ kv }: Pick<EventStore, "kv">, machine: string, since: string): Promise<void> {
   await createRecords<PowerSeen>(kv, "seen").change(powerKey(machine), (seen) =>

@@ -41,8 +41,38 @@ export interface Power {
   resetController(permit: Permit): Promise<Receipt>;
   /** Whether a firmware update or a boot is running. A machine is not recovered while this fails, so every driver must answer it. */
   activity(signal?: AbortSignal): Promise<Activity>;
+  /** Absent if the protocol cannot send events. */
+  readonly events?: BmcEvents;
   /** Closes sessions and sockets. */
   close(): Promise<void>;
+}
+
+/**
+ * A BMC that posts its events to the URLs that are subscribed. These calls change the BMC but not the machine, so they need no permit. They
+ * end only with their signal. Those that write check the machine's identity first.
+ */
+export interface BmcEvents {
+  /** The subscriptions of everybody. If events are turned off at the BMC, `off` says how to turn them on. */
+  subscriptions(signal: AbortSignal): Promise<{ readonly subscriptions: readonly Subscription[]; readonly off?: string }>;
+  subscribe(destination: string, signal: AbortSignal): Promise<void>;
+  unsubscribe(id: string, signal: AbortSignal): Promise<void>;
+  /** The events in a body that the BMC has posted. Leaves out what it cannot read, and never throws. */
+  parse(body: string): readonly BmcEvent[];
+}
+
+export interface Subscription {
+  readonly id: string;
+  /** A URL, which may contain a secret. */
+  readonly destination: string;
+  /** False if the BMC has stopped sending to it. */
+  readonly active: boolean;
+  /** The BMC says that it verifies the destination's certificate. */
+  readonly verifies: boolean;
+}
+
+export interface BmcEvent extends LogEntry {
+  /** The vendor's name for this kind of event. */
+  readonly code?: string;
 }
 
 export type Capability =

@@ -15,6 +15,7 @@ import {
   watcherOf,
   workersOf,
 } from "#events";
+import { raceAbort } from "../race-abort.ts";
 import { createMeter } from "./meter.ts";
 import { createPace } from "./pace.ts";
 import type { PowerStatus, Powers } from "./port.ts";
@@ -46,6 +47,12 @@ interface Stored {
   readonly value?: PowerSeen;
 }
 
+/** Stops the watcher when it is called. */
+export interface PowerWatcher extends Stop {
+  /** Reads one machine before its turn, as a poll does. Rejects if the store does not answer. */
+  readNow(machine: string, signal: AbortSignal): Promise<void>;
+}
+
 /**
  * Polls the power state of every machine and publishes changes: `power-changed`, and `machine-found-off` for a machine that went off
  * although nobody requested it and no run holds it. The live workers share the machines between them. BMCs are asked side by side, so those
@@ -62,7 +69,7 @@ export function watchPower(options: {
   isMetered?: (machine: string) => boolean;
   /** Default 1 minute. */
   everyMs?: number;
-}): Stop {
+}): PowerWatcher {
   const { power, runtime, everyMs = 60_000 } = options;
   const { clock, bus, log, picture, store } = runtime;
   const source = `lightsout/${runtime.site}/power`;
@@ -201,8 +208,14 @@ export function watchPower(options: {
     storeUnreachable = failed;
   };
   const stop = startPolling(clock, round, spread(everyMs));
-  return async () => {
+  const readNow = async (machine: string, signal: AbortSignal) => {
+    // A poll that is under way may have read the state before it changed.
+    await raceAbort(asking.get(machine) ?? Promise.resolve(), signal);
+    await look(machine, (await picture.records<PowerSeen>("seen")).get(powerKey(machine)) ?? {}, false, signal);
+  };
+  const stopAll = async () => {
     await stop();
     await Promise.all(asking.values());
   };
+  return Object.assign(stopAll, { readNow });
 }

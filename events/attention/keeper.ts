@@ -5,7 +5,7 @@ import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import { filterAsync } from "../loops.ts";
 import type { Mirrored } from "../mirror.ts";
-import { isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
+import { isAlertsKey, isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/run/control.ts";
@@ -49,7 +49,7 @@ export function keepAttention(options: {
   const control = createControl(clock);
   let changed = false;
   const stopListening = picture.onChange((bucket, key) => {
-    if (!causes.includes(bucket) || (bucket === "seen" && !isPowerKey(key))) return;
+    if (!causes.includes(bucket) || (bucket === "seen" && !isPowerKey(key) && !isAlertsKey(key))) return;
     changed = true;
     control.wake();
   });

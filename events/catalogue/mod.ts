@@ -43,6 +43,7 @@ export {
   trustChanged,
 } from "./operator.ts";
 export {
+  bmcAlerted,
   drillPassed,
   drillRequested,
   machineFoundOff,

@@ -61,6 +61,17 @@ export const powerChanged = defineEvent("power-changed", {
   key: (data) => data.machine,
 });
 
+/** A machine's BMC has sent a warning or a critical event. `code` is the vendor's name for it. Lightsout has not checked that it is true. */
+export const bmcAlerted = defineEvent("bmc-alerted", {
+  schema: z.strictObject({
+    machine: z.string(),
+    severity: z.enum(["warning", "critical"]),
+    message: z.string(),
+    code: z.string().optional(),
+  }),
+  key: (data) => data.machine,
+});
+
 /** A machine is off, and Lightsout did not power it off. Somebody may be working on it. */
 export const machineFoundOff = defineEvent("machine-found-off", {
   schema: z.strictObject({ machine: z.string(), evidence: z.string() }),

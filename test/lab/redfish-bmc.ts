@@ -6,6 +6,7 @@ import type { TlsOptions } from "node:tls";
 import type { Clock } from "#events";
 import type { Host } from "./host.ts";
 import { createLabCertificate, type LabCertificate } from "./kube-cert.ts";
+import type { LabEvents } from "./redfish-events.ts";
 import { type Personality, type PersonalityName, personalities } from "./redfish-personalities.ts";
 import { type Answer, type BmcRequest, createRedfishService } from "./redfish-service.ts";
 
@@ -31,6 +32,7 @@ export interface RedfishBmc {
   ca(): string;
   /** Every request that was read, oldest first. */
   readonly requests: readonly BmcRequest[];
+  readonly events: LabEvents;
   /** Connections accepted so far. */
   connections(): number;
   /** Sessions open now. */
@@ -139,6 +141,7 @@ export async function createRedfishBmc(options: {
     fingerprint: () => new X509Certificate(certificate.cert).fingerprint256,
     ca: () => certificate.ca,
     requests,
+    events: service.events,
     connections: () => connections,
     sessions: () => service.state.sessions.size,
     expireSessions: () => service.state.sessions.clear(),

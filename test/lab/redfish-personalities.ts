@@ -40,6 +40,8 @@ export interface Personality {
   readonly light: "LocationIndicatorActive" | "IndicatorLED";
   readonly log: { readonly owner: "system" | "manager"; readonly id: string; readonly inline: boolean };
   readonly expand: boolean;
+  /** The event types that it offers, the properties that a subscription must not have, and whether a restart forgets them. */
+  readonly events?: { readonly types?: readonly string[]; readonly refuses?: readonly string[]; readonly forgets?: true };
 }
 
 const common = ["On", "ForceOff", "GracefulShutdown", "GracefulRestart", "ForceRestart", "Nmi"];
@@ -74,6 +76,7 @@ export const personalities = {
     meter: "Power",
     light: "LocationIndicatorActive",
     log: { owner: "manager", id: "Sel", inline: true },
+    events: { types: ["Alert", "MetricReport"] },
     expand: true,
   },
   /** iLO 5 before 1.40 in its redirects, later in all else. */
@@ -108,6 +111,7 @@ export const personalities = {
     meter: "Power",
     light: "IndicatorLED",
     log: { owner: "system", id: "IML", inline: false },
+    events: { refuses: ["DeliveryRetryPolicy"] },
     expand: false,
   },
   /** X11 to X13. */
@@ -197,6 +201,7 @@ export const personalities = {
     meter: "EnvironmentMetrics",
     light: "LocationIndicatorActive",
     log: { owner: "system", id: "EventLog", inline: true },
+    events: { refuses: ["EventTypes"], forgets: true },
     expand: true,
   },
   /** MegaRAC SP-X, as on Gigabyte and ASRock Rack boards. */

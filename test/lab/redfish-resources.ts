@@ -86,6 +86,7 @@ export function documents(host: Host, personality: Personality, state: BmcState)
     SessionService: ref(at("SessionService")),
     UpdateService: ref(at("UpdateService")),
     Tasks: ref(at("TaskService")),
+    EventService: ref(at("EventService")),
     AccountService: ref(at("AccountService")),
     Links: { Sessions: ref(paths.sessions) },
     ...(personality.expand ? { ProtocolFeaturesSupported: { ExpandQuery: { Levels: true, NoLinks: true } } } : {}),

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Host, HostAction } from "./host.ts";
+import { createLabEvents, type LabEvents } from "./redfish-events.ts";
 import { onDrive } from "./redfish-media.ts";
 import { type Personality, personalities } from "./redfish-personalities.ts";
 import { type BmcState, documents, etagOf, meant, pathsOf } from "./redfish-resources.ts";
@@ -24,6 +25,7 @@ export interface Answer {
 export interface RedfishService {
   answer(request: BmcRequest): Answer;
   readonly state: BmcState;
+  readonly events: LabEvents;
   changePassword(password: string): void;
 }
 
@@ -63,6 +65,8 @@ export function createRedfishService(options: {
       },
     },
   });
+
+  const events = createLabEvents(personality, error);
 
   const allowed = ({ method, path, headers }: BmcRequest): boolean => {
     if (method === "GET" && [paths.root, "/redfish/v1", "/redfish"].includes(path)) return true;
@@ -150,6 +154,8 @@ export function createRedfishService(options: {
     const { method, path } = request;
     const [bare = path, query = ""] = path.split("?");
     if (!allowed(request)) return error(401, "Base.1.8.InsufficientPrivilege", "Authentication is needed.");
+    const ofEvents = events.answer(request);
+    if (ofEvents) return ofEvents;
     const docs = documents(host, personality, state);
     if (method === "GET") {
       const running = state.tasks.get(bare);
@@ -169,6 +175,7 @@ export function createRedfishService(options: {
     if (method === "POST" && same(bare, paths.reset)) return reset(request.body);
     if (method === "POST" && same(bare, paths.managerReset)) {
       options.restart();
+      if (personality.events?.forgets) events.subscriptions.clear();
       state.sessions.clear();
       return { status: 204 };
     }
@@ -194,6 +201,7 @@ export function createRedfishService(options: {
   return {
     answer,
     state,
+    events,
     changePassword(next) {
       password = next;
       state.sessions.clear();

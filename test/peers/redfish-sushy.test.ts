@@ -3,8 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { describe, expect, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { scaledClock } from "#events";
+import { createRig } from "#test/adapters/power/redfish/rig.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createRedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { peer } from "./peer.ts";
@@ -26,7 +27,29 @@ system.reset_system(sushy.RESET_FORCE_OFF)
 print(json.dumps([before, system.uuid, system.boot["target"].value, root.get_manager_collection().get_members()[0].firmware_version]))
 `;
 
+const ofEvents = `
+import json, sys, sushy
+root = sushy.Sushy("https://" + sys.argv[1] + "/redfish/v1", auth=sushy.auth.BasicAuth("root", "calvin-and-hobbes"), verify=False)
+service = root.get_event_service()
+[ours] = service.subscriptions.get_members()
+service.subscriptions.create({"Destination": "https://127.0.0.1:1/sushy", "Protocol": "Redfish", "EventTypes": ["Alert"]})
+ours.delete()
+print(json.dumps([service.service_enabled, ours.destination, ours.protocol, ours.event_types]))
+`;
+
 describe.skipIf(!installed)("OpenStack's sushy drives our BMC", () => {
+  test("it reads and deletes our event subscription, and we read the one that it creates", async ({ signal }) => {
+    const { bmc, close, power } = await createRig();
+    onTestFinished(close);
+    const { events } = power();
+    await events?.subscribe("https://receiver/ours", signal);
+    const { stdout } = await promisify(execFile)(python, ["-c", ofEvents, `127.0.0.1:${bmc.port}`], { env: {} });
+    expect(JSON.parse(stdout)).toEqual([true, "https://receiver/ours", "Redfish", ["Alert"]]);
+    expect(await events?.subscriptions(signal)).toMatchObject({
+      subscriptions: [{ destination: "https://127.0.0.1:1/sushy", active: true }],
+    });
+  });
+
   test.each([
     ["dell", "session", "6.10.80.00"],
     ["hpe", "session", "iLO 5 v2.78"],

@@ -7,9 +7,9 @@ import { accepted, objectOf, type Reply } from "./reply.ts";
 
 /** A request that changes something. `gate` is the permit's gate, awaited immediately before the request is sent. */
 interface Change {
-  readonly method: "POST" | "PATCH";
+  readonly method: "POST" | "PATCH" | "DELETE";
   readonly path: string;
-  readonly body: Fields;
+  readonly body?: Fields;
   readonly headers?: Readonly<Record<string, string>>;
   readonly gate?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;

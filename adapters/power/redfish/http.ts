@@ -139,7 +139,8 @@ async function read(body: AsyncIterable<Uint8Array>, changes: boolean): Promise<
   }
 }
 
-function parse(body: string): unknown {
+/** Parses JSON from a BMC; `undefined` if it is not valid. */
+export function parse(body: string): unknown {
   try {
     return JSON.parse(body.startsWith("\uFEFF") ? body.slice(1) : body);
   } catch {

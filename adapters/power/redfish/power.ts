@@ -4,6 +4,7 @@ import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
 import type { Service } from "./discovery.ts";
+import { createEvents } from "./events.ts";
 import { at, fields } from "./fields.ts";
 import { identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
@@ -56,6 +57,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const { service, system } = await session.system(reads, signal);
       return readActivity(reads, service, system, signal);
     },
+    events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(reads, await session.service(reads, signal), options.user, signal),
     async close() {
       light.close();

@@ -13,6 +13,10 @@ export interface Quirks {
   readonly mediaByPatch?: true;
   /** Ids of log services that contain power events, best first. */
   readonly logs: readonly string[];
+  /** The EventTypes to subscribe to, whatever the service offers. */
+  readonly eventTypes?: readonly string[];
+  /** What a person does to turn events on. */
+  readonly enableEvents?: string;
   /** Where the system reports the progress of POST, and the vendor's own values for it. */
   readonly post?: { readonly path: readonly string[]; readonly running: readonly string[]; readonly ended: readonly string[] };
   /** Where the UpdateService reports what it is doing, and the values that mean "nothing". */
@@ -28,6 +32,8 @@ export interface Quirks {
  * - `Cd` is the virtual drive from iDRAC9 6.00 on, and the physical drive before (ironic;
  *   github.com/dell/iDRAC-Redfish-Scripting/issues/90).
  * - The SEL is `Sel` under the manager (iDRAC9 4.x to 7.x).
+ * - iDRAC9: a subscription names one event type, and events need the attribute IPMILan.1.AlertEnable (Dell's
+ *   SubscriptionManagementREDFISH.py). After failed deliveries it is disabled (github.com/dell/iDRAC-Redfish-Scripting/issues/370).
  */
 export const dell: Quirks = {
   vendor: "dell",
@@ -36,6 +42,8 @@ export const dell: Quirks = {
   bootSendAll: false,
   cd: ["Cd"],
   logs: ["Sel", "Lclog"],
+  eventTypes: ["Alert"],
+  enableEvents: "Turn on alerts in iDRAC: set its attribute IPMILan.1.AlertEnable to Enabled",
 };
 
 /**
@@ -98,6 +106,7 @@ const lenovo: Quirks = {
  *   redfish-core/lib/systems.hpp).
  * - `LastResetTime` is a property of the system. If-Match compares the exact ETag or `*` and is accepted on PATCH, POST and DELETE.
  * - There is no UefiHttp override target.
+ * - Firmware of 2020 forgets event subscriptions when the BMC restarts (github.com/openbmc/bmcweb/issues/164).
  */
 const openbmc: Quirks = {
   vendor: "openbmc",

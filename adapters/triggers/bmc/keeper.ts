@@ -1,0 +1,160 @@
+import {
+  createRecords,
+  effectOf,
+  explain,
+  forEachConcurrently,
+  LightsoutError,
+  type PowerSeen,
+  powerKey,
+  type RuntimeContext,
+  type Stop,
+  spread,
+  stableId,
+  startPolling,
+  UnsupportedError,
+  watcherOf,
+  workersOf,
+} from "#events";
+import { givingWay } from "../../power/governor.ts";
+import type { BmcEvents, Powers, Subscription } from "../../power/port.ts";
+import { raceAbort } from "../../race-abort.ts";
+import { type Destinations, withoutTokens } from "./destinations.ts";
+import { allSubscribed, type Subscribed, subscribedKey } from "./records.ts";
+
+export interface KeeperOptions {
+  readonly runtime: RuntimeContext;
+  readonly power: Powers;
+  readonly destinations: Destinations;
+  /** Whether the receiver's certificate is one that no BMC can verify. */
+  readonly selfSigned: boolean;
+  /** While this is true, nothing is written to a BMC. */
+  isFrozen(): Promise<boolean>;
+}
+
+const roundMs = 15_000;
+/** The time until a BMC is checked again, and that after a failure. */
+const [againMs, retryMs] = [15 * 60_000, 3 * 60_000];
+/** The longest check of one BMC, in real milliseconds. */
+const withinMs = 120_000;
+const atOnce = 32;
+/** A BMC that does not list what it creates would get one more subscription at each check. */
+const mostUnlisted = 2;
+
+/**
+ * Keeps one subscription on each BMC that should have one, and none on the others. The worker that reads a machine's power does this. It
+ * checks at once when that BMC was silent, because a restart makes some BMCs forget their subscriptions.
+ */
+export function keepSubscriptions(options: KeeperOptions): Stop {
+  const { destinations, power, runtime } = options;
+  const { clock, log, picture, store } = runtime;
+  const able = new Map(destinations.machines.map((machine) => [machine, power.of(machine).events]));
+  const dueAt = new Map<string, number>();
+
+  const round = async (signal: AbortSignal) => {
+    const [seen, workers] = await Promise.all([picture.records<PowerSeen>("seen"), workersOf(store)]);
+    const isMine = (machine: string) => watcherOf(machine, workers) === runtime.worker();
+    for (const { machine } of await allSubscribed(runtime)) {
+      if (able.get(machine) || !isMine(machine)) continue;
+      await recordOf(machine, runtime).remove();
+      log.note("warn", `${machine} or its BMC has left the inventory. Delete its event subscription at the BMC`);
+    }
+    const look = async ([machine, events]: [string, BmcEvents | undefined]) => {
+      const read = seen.get(powerKey(machine))?.value;
+      if (!events || !read || read.silent || !isMine(machine)) return void dueAt.delete(machine);
+      if (clock.mono() < (dueAt.get(machine) ?? 0)) return;
+      const isConcerned = seen.has(subscribedKey(machine)) || destinations.of(machine) !== undefined;
+      const isDone = !isConcerned || (await check(machine, events, options, signal));
+      dueAt.set(machine, clock.mono() + spread(isDone ? againMs : retryMs)(0));
+    };
+    await forEachConcurrently([...able], atOnce, (entry) => look(entry).catch(() => undefined), signal);
+  };
+  // Only the store can fail here, which health reports. The next round tries again.
+  return startPolling(clock, (signal) => round(signal).catch(() => undefined), spread(roundMs));
+}
+
+function recordOf(machine: string, { store }: RuntimeContext) {
+  const [records, key] = [createRecords<Subscribed>(store.kv, "seen"), subscribedKey(machine)];
+  return {
+    get: async () => (await records.get(key))?.value,
+    /** Writes only if something changes. */
+    set: (part: Partial<Subscribed>) =>
+      records.change(key, (now) => {
+        const next = { machine, ...now, ...part };
+        return JSON.stringify(next) === JSON.stringify(now) ? undefined : next;
+      }),
+    remove: () => records.change(key, () => null),
+  };
+}
+
+/** Corrects the subscriptions of one BMC, and records the result. Returns whether nothing is left to do. */
+async function check(machine: string, events: BmcEvents, options: KeeperOptions, stopped: AbortSignal): Promise<boolean> {
+  const record = recordOf(machine, options.runtime);
+  const signal = AbortSignal.any([stopped, AbortSignal.timeout(withinMs)]);
+  try {
+    const kept = await raceAbort(
+      givingWay(() => correct(machine, events, options, signal)),
+      signal,
+    );
+    if (kept === "frozen") return false;
+    await (kept ? record.set({ unlisted: undefined, trouble: undeliverable(machine, kept, options.selfSigned) }) : record.remove());
+    return true;
+  } catch (error) {
+    // A BMC without events is no trouble: it is read every minute like all others.
+    if (error instanceof UnsupportedError) await record.remove();
+    else if (!stopped.aborted) await record.set({ trouble: withoutTokens(explain(error)) });
+    return error instanceof UnsupportedError;
+  }
+}
+
+/** Why no event will arrive although the subscription exists. */
+export const undeliverable = (machine: string, { verifies }: Subscription, selfSigned: boolean): string | undefined =>
+  verifies && selfSigned
+    ? `the BMC of ${machine} verifies the receiver's certificate, so bmcEvents.tls must name one that it trusts`
+    : undefined;
+
+const failure = (message: string, hint: string) => new LightsoutError("LO_BMC_EVENTS", message, { hint });
+
+/** Removes before it creates, and reads both back. Returns the subscription that is left. */
+async function correct(machine: string, events: BmcEvents, { destinations, isFrozen, runtime }: KeeperOptions, signal: AbortSignal) {
+  const destination = destinations.of(machine);
+  const list = async () => {
+    const { subscriptions, off } = await events.subscriptions(signal);
+    if (off !== undefined && destination) throw failure(`events are turned off at the BMC of ${machine}`, off);
+    return destinations.sort(machine, subscriptions);
+  };
+  const { kept, surplus } = await list();
+  for (const { active, id } of surplus) {
+    if (await isFrozen()) return "frozen";
+    await events.unsubscribe(id, signal);
+    if (active) runtime.log.note("info", `an event subscription of ${machine} is removed`);
+    else runtime.log.note("warn", `the BMC of ${machine} had stopped sending events: check that it can reach bmcEvents.url`);
+  }
+  if (surplus.length > 0 && (await list()).surplus.length > 0)
+    throw failure(`the BMC of ${machine} still lists a subscription that it has deleted`, "Restart the BMC");
+  if (kept || !destination) return kept;
+  if (await isFrozen()) return "frozen";
+  await subscribe(machine, events, destination, runtime, signal);
+  const made = (await list()).kept;
+  if (!made) throw notListed(machine);
+  runtime.log.note("info", `subscribed to the events of ${machine}`);
+  return made;
+}
+
+const notListed = (machine: string) =>
+  failure(
+    `the BMC of ${machine} does not list the subscription that it was asked for`,
+    "Check its subscriptions and update its firmware. Lightsout asks twice, and again when bmcEvents.key changes",
+  );
+
+/** Counts the request before it is sent, so that the limit also holds over crashes and lost answers. */
+async function subscribe(machine: string, events: BmcEvents, destination: string, runtime: RuntimeContext, signal: AbortSignal) {
+  const [record, digest] = [recordOf(machine, runtime), stableId(destination)];
+  const { unlisted } = (await record.get()) ?? {};
+  const count = unlisted?.digest === digest ? unlisted.count : 0;
+  if (count >= mostUnlisted) throw notListed(machine);
+  await record.set({ unlisted: { digest, count: count + 1 } });
+  await events.subscribe(destination, signal).catch(async (error: unknown) => {
+    if (effectOf(error) === "none" || (error instanceof LightsoutError && error.code === "LO_BMC_BUSY")) await record.set({ unlisted });
+    throw error;
+  });
+}

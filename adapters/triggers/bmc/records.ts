@@ -1,0 +1,70 @@
+import { alertsKey, byPlace, encodeToken, type Found, listed, type Place, type RuntimeContext, type Source } from "#events";
+
+/** A machine whose BMC may hold a subscription of ours. Written to the bucket `seen` before one is created, and deleted after it is gone. */
+export interface Subscribed {
+  readonly machine: string;
+  /** Requests for the destination with this digest, after which the BMC has listed no subscription. */
+  readonly unlisted?: { readonly digest: string; readonly count: number } | undefined;
+  /** Why the last check failed. */
+  readonly trouble?: string | undefined;
+}
+
+/** The newest alerts of a machine, oldest first. Kept in the bucket `seen`. */
+export interface Alerts {
+  readonly machine: string;
+  readonly alerts: readonly Alert[];
+}
+
+export interface Alert {
+  readonly severity: "warning" | "critical";
+  readonly message: string;
+  readonly code?: string | undefined;
+  /** When Lightsout received it, in milliseconds since the epoch. */
+  readonly at: number;
+}
+
+const prefix = "subscribed.";
+export const subscribedKey = (machine: string): string => `${prefix}${encodeToken(machine)}`;
+
+/** Reads all records of subscriptions from the fleet picture. */
+export async function allSubscribed({ picture }: Pick<RuntimeContext, "picture">): Promise<Subscribed[]> {
+  const found: Subscribed[] = [];
+  for (const { key, value } of (await picture.records<Subscribed>("seen")).values()) if (key.startsWith(prefix)) found.push(value);
+  return found;
+}
+
+/** How long an alert is listed. BMCs do not say reliably when its cause is over. */
+const listedMs = 24 * 3_600_000;
+
+/** Finds the alerts of the last day, and the subscriptions that cannot be kept. */
+export const findInBmcEvents =
+  (runtime: Pick<RuntimeContext, "clock" | "picture">, placeOf: (machine: string) => Place | undefined): Source =>
+  async () => {
+    const subscribed = (await allSubscribed(runtime)).filter(({ machine }) => placeOf(machine));
+    const seen = await runtime.picture.records<Alerts>("seen");
+    const ofSeverity = (severity: Alert["severity"]): Found[] => {
+      const counts = (alert: Alert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
+      const found = subscribed.flatMap(({ machine }) => {
+        const alerts = seen.get(alertsKey(machine))?.value.alerts.filter(counts) ?? [];
+        return alerts.length === 0 ? [] : { machine, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };
+      });
+      return byPlace(`bmc-${severity}`, "pdu:", found, placeOf).map(({ first, id, machines }) => ({
+        ...{ id, machines, severity: severity === "critical" ? "normal" : "news" },
+        what:
+          machines.length === 1
+            ? `The BMC of ${first.machine} reports (${severity}): ${first.messages[0]}`
+            : `The BMCs of ${listed(machines)} report ${severity === "critical" ? "critical events" : "warnings"}`,
+        ...(machines.length + first.messages.length > 2 && { why: `${first.machine}, newest first: ${first.messages.join(" · ")}` }),
+        commands: [`lightsout why ${first.machine}`, `lightsout identify ${first.machine}`],
+      }));
+    };
+    return [...ofSeverity("critical"), ...ofSeverity("warning"), ...ofTroubles(subscribed.filter(({ trouble }) => trouble))];
+  };
+
+function ofTroubles(troubled: readonly Subscribed[]): Found[] {
+  const why = troubled[0]?.trouble;
+  if (why === undefined) return [];
+  const machines = troubled.map(({ machine }) => machine);
+  const what = `The event subscription of ${listed(machines)} is not as configured, so warnings of the BMC may be missed`;
+  return [{ id: "bmc-subscriptions", severity: "normal", what, why, machines, commands: ["lightsout doctor"], afterMs: 5 * 60_000 }];
+}
