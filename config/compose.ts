@@ -15,6 +15,7 @@ import { createOperatorApi } from "#functions/operator/operator.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { checkAttestation } from "./attested.ts";
+import { startBmcEvents } from "./bmc-events.ts";
 import { openCluster } from "./cluster.ts";
 import { createDeclared } from "./declared.ts";
 import { writableByOthers } from "./file-access.ts";
@@ -151,7 +152,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const stopAfterWorker = (stop: Stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop);
     const notifier = tellPeople(config, { runtime: worker.runtime, operator, chats, inventory });
     stopAfterWorker(notifier.stop);
-    await startWatchers(config, {
+    const { readNow } = await startWatchers(config, {
       worker,
       ports,
       arms,
@@ -165,6 +166,11 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     if (config.autoscaler) {
       const { serveAutoscaler } = await import("./autoscaler.ts");
       await serveAutoscaler(config.autoscaler, { runtime: worker.runtime, ports, operator, listeners, started });
+    }
+    await startBmcEvents(config, { runtime: worker.runtime, power: powers, operator, listeners, readNow, started });
+    if (config.mqtt) {
+      const { startMqtt } = await import("./mqtt.ts");
+      stopAfterWorker(startMqtt(config.mqtt, { runtime: worker.runtime, operator, dashboard: config.http.url }));
     }
     const close = () => closeAll(stops, log);
     return {

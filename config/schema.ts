@@ -3,11 +3,13 @@ import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import type { Duration } from "#events";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autoscaler.ts";
+import { type BmcEventsConfig, bmcEvents } from "./schema/bmc-events.ts";
 import { findings } from "./schema/findings.ts";
 import { guards } from "./schema/guards.ts";
 import { http } from "./schema/http.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
+import { type MqttConfig, mqtt } from "./schema/mqtt.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
 import { type NightwatchConfig, nightwatch } from "./schema/nightwatch.ts";
 import { checkPeople, type NotifyConfig, notify, type PeopleConfig, people } from "./schema/people.ts";
@@ -55,6 +57,8 @@ export const writtenConfig = section({
   autoscaler: autoscaler.optional().describe("Lets cluster-autoscaler decide about the pools with scale."),
   snapshots: snapshots.optional().describe("Snapshots of etcd."),
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
+  mqtt: mqtt.optional().describe("Shows the machines in Home Assistant, through its MQTT broker."),
+  bmcEvents: bmcEvents.optional().describe("Subscribes to the events of BMCs. This writes to them."),
   ...policies,
   timezone: timezone.prefault("UTC").describe("Time zone of schedules and quiet hours."),
   defaults: machineDefaults.prefault({}).describe("Keys for every machine that does not set them itself."),
@@ -91,6 +95,8 @@ export interface Config extends Policies {
   readonly netboot?: NetbootConfig;
   readonly snapshots?: SnapshotsConfig;
   readonly ups?: UpsConfig | undefined;
+  readonly mqtt?: MqttConfig | undefined;
+  readonly bmcEvents?: BmcEventsConfig | undefined;
   /** The time zone of schedules. */
   readonly timezone: string;
   /** The folder with the user's own functions. */
@@ -167,10 +173,11 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
       const fix = "Give a second person a token of the role operator or admin in http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two tokens may", fix);
     }
-    for (const { pool, index } of elsewhere ? [] : unknownPools(rest.coldStart, used)) {
-      const near = nearest(pool, used, 1)[0];
-      report(["coldStart", "pools", index], "No machine is in this pool", near ? `Did you mean ${near}?` : "Remove it");
-    }
+    for (const key of ["coldStart", "mqtt", "bmcEvents"] as const)
+      for (const { pool, index } of elsewhere ? [] : unknownPools(rest[key]?.pools ?? [], used)) {
+        const near = nearest(pool, used, 1)[0];
+        report([key, "pools", index], "No machine is in this pool", near ? `Did you mean ${near}?` : "Remove it");
+      }
     return {
       ...rest,
       machines,

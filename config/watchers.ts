@@ -6,7 +6,8 @@ import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { watchArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import { watchPendingUpgrades, watchTalos } from "#adapters/os/watcher.ts";
-import { watchPower } from "#adapters/power/watcher.ts";
+import { type PowerWatcher, watchPower } from "#adapters/power/watcher.ts";
+import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
 import {
   type Incident,
   keepAttention,
@@ -47,7 +48,7 @@ export async function startWatchers(
     /** Like `started`, but for what is stopped after the worker. */
     stopAfterWorker: (stop: Stop) => void;
   },
-): Promise<void> {
+): Promise<Pick<PowerWatcher, "readNow">> {
   const { arms, lookMs, ports, refused, started, stopAfterWorker, watchesCluster, watchesTalos, worker } = options;
   const { runtime, runs } = worker;
   const placeOf = (name: string) => (ports.inventory.has(name) ? ports.inventory.machine(name) : undefined);
@@ -55,6 +56,9 @@ export async function startWatchers(
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
+    "bmc-events": findInBmcEvents(runtime, placeOf),
+    // Ends the entry of a broker that was removed from the configuration.
+    ...(!config.mqtt && { mqtt: async () => [] }),
     // Ends the entries of scaling when no pool scales any more.
     capacity: async () => [],
     // Ends the entries of a UPS that was removed from the configuration.
@@ -79,7 +83,8 @@ export async function startWatchers(
   }
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
-  started(watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
+  const powerWatcher = watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) });
+  started(powerWatcher);
   started(watchAttested({ power: ports.power, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;
@@ -96,6 +101,7 @@ export async function startWatchers(
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));
+  return { readNow: powerWatcher.readNow };
 }
 
 /**

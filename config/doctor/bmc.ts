@@ -3,14 +3,15 @@ import type { BmcAbout, BmcIdentity, Capability } from "#adapters/power/port.ts"
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
 import { judgeIdentity } from "#functions/guards/mod.ts";
 import type { MachineConfig } from "../schema.ts";
+import type { SubscriptionCheck } from "./bmc-events.ts";
 import { type BmcScene, checkCertificate, unanswered } from "./certificate.ts";
-import { broken, type Finding, failure, judgeClock, ok, tryWithin, warning } from "./check.ts";
+import { broken, type Finding, failure, findings, judgeClock, ok, tryWithin, warning } from "./check.ts";
 
 /** The result if there is no certificate to check. */
 const noCertificate = { findings: [], trusted: true };
 
-/** Checks a machine's BMC: certificate, login, power, identity, abilities and account. Only reads. */
-export async function checkBmc(machine: MachineConfig, scene: BmcScene): Promise<readonly Finding[]> {
+/** Checks a machine's BMC: certificate, login, power, identity, abilities, account and events. Only reads. */
+export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEvents: SubscriptionCheck): Promise<readonly Finding[]> {
   const { bmc, name } = machine;
   if (!bmc) return [ok("BMC", "none: Lightsout watches, cordons and drains this machine, and asks a person to switch its power")];
   const { powers, withinMs } = scene;
@@ -52,7 +53,7 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene): Promise
     (signal) => powers.about(name, signal),
     (about) => checkAbout("user" in bmc ? bmc.user : undefined, about, scene.now()),
   );
-  return [...certificate.findings, ...found];
+  return [...certificate.findings, ...found, ...(await findings("events", withinMs, (signal) => checkEvents(powers.of(name), signal)))];
 }
 
 function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {

@@ -9,9 +9,11 @@ import type { Environment } from "../secret.ts";
 import { gateNames } from "../storage.ts";
 import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
+import { checkReceiver, type SubscriptionCheck, subscriptionCheck } from "./bmc-events.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
+import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
@@ -71,6 +73,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   const runs = servesSite(running, config.site);
   const asleep = runs && Object.keys(config.scale).length > 0 ? await readSleepers(running, env.LIGHTSOUT_TOKEN) : undefined;
   const sleepers = findSleepers(config, cluster, asleep);
+  const events = subscriptionCheck(config, runs);
   const talos = openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
   try {
     return [
@@ -84,10 +87,12 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),
       ...of("talos", talos.findings),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
+      ...of("mqtt", await findings("broker", withinMs, (signal) => checkMqtt(config, signal))),
+      ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
-      ...(await checkMachines(machines, { pinned, cluster, sleepers, talos: talos.talos, withinMs, now })).flatMap(({ found, name }) =>
-        of(name, found),
+      ...(await checkMachines(machines, { pinned, cluster, sleepers, events, talos: talos.talos, withinMs, now })).flatMap(
+        ({ found, name }) => of(name, found),
       ),
     ];
   } finally {
@@ -110,6 +115,7 @@ async function checkMachines(
     pinned: ReadonlyMap<string, string> | undefined;
     cluster: ClusterSeen;
     sleepers: ReadonlyMap<string, Finding>;
+    events: SubscriptionCheck;
     talos: ReturnType<typeof openTalosFor>["talos"];
     withinMs: number;
     now: () => number;
@@ -128,7 +134,7 @@ async function checkMachines(
       const [index, machine] = next;
       const sleeps = scene.sleepers.get(machine.name);
       const [bmc, os] = await Promise.all([
-        checkBmc(machine, bmcs).catch((error: unknown) => [broken("BMC", error)]),
+        checkBmc(machine, bmcs, scene.events).catch((error: unknown) => [broken("BMC", error)]),
         talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
       ]);
       results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os] };

@@ -5,11 +5,10 @@ import type { BmcTls } from "#adapters/power/tls.ts";
 import { hasTls } from "../api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "../file-access.ts";
 import type { Config } from "../schema.ts";
-import type { AutoscalerConfig } from "./autoscaler.ts";
 import type { ApiTls } from "./http.ts";
 import type { Finding } from "./problem.ts";
 import type { SnapshotsConfig } from "./snapshots.ts";
-import { present, type StoreConfig } from "./store.ts";
+import { present } from "./store.ts";
 import type { MachineTalos } from "./talos-merge.ts";
 
 type Absolute = (path: string) => string;
@@ -26,7 +25,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
   const ofStore = (path: string) => (existsSync(given(path)) && !existsSync(kept(path)) ? given : kept)(path);
   return {
     ...config,
-    store: config.store.kind === "embedded" ? { ...config.store, path: ofStore(config.store.path) } : ofNats(config.store, given),
+    store: config.store.kind === "embedded" ? { ...config.store, path: ofStore(config.store.path) } : withTlsFiles(config.store, given),
     http: { ...config.http, tls: ofApi(config, { given, kept }) },
     machines: config.machines.map(({ bmc, talos, ...machine }) => ({
       ...machine,
@@ -34,7 +33,9 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     })),
     ...present({
       talos: config.talos && withFile(config.talos, "talosconfig", given),
-      autoscaler: config.autoscaler && ofAutoscaler(config.autoscaler, given),
+      autoscaler: config.autoscaler && withTlsFiles(config.autoscaler, given),
+      mqtt: config.mqtt && withTlsFiles(config.mqtt, given),
+      bmcEvents: config.bmcEvents && withTlsFiles(config.bmcEvents, given),
       netboot: config.netboot && { ...withFile(config.netboot, "programs", given), assets: kept(config.netboot.assets) },
       snapshots: config.snapshots && { ...config.snapshots, to: ofTarget(config.snapshots.to, kept) },
       cni: config.cni && ("manifests" in config.cni ? { manifests: config.cni.manifests.map(given) } : config.cni),
@@ -47,9 +48,10 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
   };
 }
 
-function ofNats(store: Extract<StoreConfig, { kind: "nats" }>, absolute: Absolute): StoreConfig {
-  if (!store.tls) return store;
-  return { ...store, tls: Object.fromEntries(Object.entries(store.tls).map(([key, path]) => [key, absolute(path)])) };
+/** For a section whose `tls` has only paths. */
+function withTlsFiles<Section extends { readonly tls?: object | undefined }>(section: Section, absolute: Absolute): Section {
+  if (!section.tls) return section;
+  return { ...section, tls: Object.fromEntries(Object.entries(section.tls).map(([key, path]) => [key, absolute(path)])) };
 }
 
 function ofApi({ http: { tls }, store }: Config, { given, kept }: { given: Absolute; kept: Absolute }): ApiTls {
@@ -79,11 +81,6 @@ const ofTalos = ({ base, patches, ...talos }: MachineTalos, absolute: Absolute):
   ...talos,
   ...(base !== undefined && { base: absolute(base) }),
   patches: patches.map(absolute),
-});
-
-const ofAutoscaler = ({ tls, ...rest }: AutoscalerConfig, absolute: Absolute): AutoscalerConfig => ({
-  ...rest,
-  ...(tls && { tls: { cert: absolute(tls.cert), key: absolute(tls.key), ca: absolute(tls.ca) } }),
 });
 
 function withFile<Key extends string, T extends { readonly [K in Key]?: string | undefined }>(section: T, key: Key, absolute: Absolute): T {
@@ -131,8 +128,9 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   else
     for (const [key, path] of Object.entries(store.tls ?? {}))
       add(["store", "nats", "tls", key], path, `store.tls.${key}`, { secret: key === "key", needed: "start" });
-  for (const [key, path] of Object.entries(config.autoscaler?.tls ?? {}))
-    add(["autoscaler", "tls", key], path, `autoscaler.tls.${key}`, { secret: key === "key", needed: "start" });
+  for (const part of ["autoscaler", "mqtt", "bmcEvents"] as const)
+    for (const [key, path] of Object.entries(config[part]?.tls ?? {}))
+      add([part, "tls", key], path, `${part}.tls.${key}`, { secret: key === "key", needed: "start" });
   add(["netboot", "programs"], netboot?.programs, "the folder of boot programs", tree);
   add(["netboot", "assets"], netboot?.assets, "the folder of kernels", { kind: "folder", needed: "made" });
   if (snapshots && "folder" in snapshots.to)

@@ -85,8 +85,8 @@ export type Policies = { readonly [Key in Exclude<keyof typeof policies, "cni" |
   readonly cni?: NonNullable<z.output<(typeof policies)["cni"]>>;
 };
 
-/** Names in `coldStart.pools` that are not a pool of this site. */
-export const unknownPools = ({ pools }: Policies["coldStart"], known: ReadonlySet<string>) =>
+/** Names in a list of pools that are not a pool of this site. */
+export const unknownPools = (pools: readonly string[], known: ReadonlySet<string>) =>
   pools.flatMap((pool, index) => (known.has(pool) ? [] : [{ pool, index }]));
 
 /** The kinds of approval that need a second person although fewer than two of these tokens may approve. */

@@ -75,7 +75,14 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   mkdirSync(join(folder, "own"));
   writeFileSync(join(folder, "workers.seed"), "a secret");
-  const env = { NIGHTWATCH_API_TOKEN: "token", TRUENAS_KEY: "key", GATE_TOKEN: "token", BMC_PASSWORD: "c0rrect-horse" };
+  const env = {
+    MQTT_PASSWORD: "password",
+    BMC_EVENTS_KEY: "key",
+    NIGHTWATCH_API_TOKEN: "token",
+    TRUENAS_KEY: "key",
+    GATE_TOKEN: "token",
+    BMC_PASSWORD: "c0rrect-horse",
+  };
   const shown = pages.flatMap((page) => [...read(page).matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({ page, yaml })));
   const ofChats = "SAM_NTFY NTFY_TOKEN TELEGRAM_BOT DISCORD_BOT SLACK_APP SLACK_BOT PAGERDUTY_KEY PAGERDUTY_EU ALERTS_PASSWORD";
   for (const name of [...ofChats.split(" "), "HOOK_URL", "HOOK_SECRET", "HEARTBEAT_URL"])

@@ -1,0 +1,25 @@
+import { isLoopback } from "#adapters/http/loopback.ts";
+import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
+import type { Config } from "../schema.ts";
+import { type Finding, ok, warning } from "./check.ts";
+
+/** Logs in to the broker and tries the right to publish. Retains nothing, and does not disturb a running Lightsout. */
+export async function checkMqtt({ mqtt, scale, site }: Config, signal: AbortSignal): Promise<Finding[]> {
+  if (!mqtt) return [];
+  const { withBroker } = await import("#adapters/triggers/mqtt/broker.ts");
+  await withBroker(mqtt, { signal }, async ({ publish }) => {
+    for (const topic of topicsOf(site, mqtt.discovery).probes) await publish(topic, "", { retain: false });
+  });
+  const found = [ok("broker", `${mqtt.url} lets ${mqtt.user ?? "Lightsout"} publish`)];
+  const { hostname, protocol } = new URL(mqtt.url);
+  if (protocol === "mqtt:" && !isLoopback(hostname.replace(/[[\]]/g, "")))
+    found.push(warning("encryption", "others on the network can read the login, and press the buttons", "Write mqtts:// in mqtt.url"));
+  if (!mqtt.wake && !mqtt.sleep) return found;
+  if (mqtt.user === undefined && mqtt.tls?.cert === undefined)
+    found.push(warning("login", "the broker needs no login, so anybody who reaches it can press the buttons", "Give the broker users"));
+  if (Object.keys(scale).length === 0)
+    found.push(
+      warning("buttons", "no pool scales, so no machine sleeps or wakes", "Write scale: { by: orders } in a pool, or mqtt.wake: false"),
+    );
+  return found;
+}

@@ -1,0 +1,57 @@
+import { z } from "zod";
+import { choice, duration, flag, like, path, Refused, secret, section, text, user, value, word } from "#adapters/values.ts";
+
+const urlForm = /^mqtts?:\/\/[A-Za-z0-9.:[\]-]+$/;
+const url = value(
+  "a URL such as mqtts://broker.home.example",
+  (given) =>
+    urlForm.test(given) && URL.canParse(given)
+      ? given
+      : new Refused(
+          "is not the URL of a broker",
+          "Write mqtts://host:port, or mqtt://host:port without TLS; user and password have their own keys",
+        ),
+  like(urlForm, "mqtts://broker.home.example"),
+);
+
+const topicForm = /^[\w-]+(\/[\w-]+)*$/;
+const topic = value(
+  "a topic such as homeassistant",
+  (given) => (topicForm.test(given) ? given : new Refused("is not a topic", "Write letters, digits, _ and -, with / between levels")),
+  word(topicForm, "homeassistant"),
+);
+
+const tls = section({
+  ca: path.optional().describe("File with the authority that signed the broker's certificate; default: those that Node.js trusts."),
+  cert: path.optional().describe("File with a client certificate, PEM."),
+  key: path.optional().describe("File with the key of the client certificate, PEM."),
+}).refine(({ cert, key }) => (cert === undefined) === (key === undefined), {
+  message: "A certificate and its key belong together",
+  params: { fix: "Give both cert and key" },
+});
+
+/** `mqtt`: the broker of Home Assistant. */
+export const mqtt = section({
+  url: url.describe("The broker: mqtts:// with TLS, mqtt:// without."),
+  user: user.optional().describe("The user at the broker."),
+  password: secret.optional().describe("Reference to the user's password."),
+  tls: tls.optional().describe("Certificates for mqtts://."),
+  discovery: topic.prefault("homeassistant").describe("The discovery prefix of Home Assistant."),
+  pools: z.array(text("the name of a pool")).optional().describe("The pools whose machines become devices; default all."),
+  wake: flag.prefault("true").describe("Whether machines have a Wake button."),
+  awakeFor: duration("7d").prefault("1h").describe("How long a machine does not fall asleep by itself after Wake."),
+  sleep: choice(["empty", "drain"]).optional().describe("Adds a Sleep button: for empty machines only, or one that evicts pods first."),
+  offlineAfter: duration("10m").prefault("15s").describe("How long Lightsout may be disconnected before its devices are unavailable."),
+})
+  .refine((given) => !given.tls || given.url.startsWith("mqtts:"), {
+    path: ["tls"],
+    message: "This has no effect, because mqtt:// is not encrypted",
+    params: { fix: "Write mqtts:// in url" },
+  })
+  .refine((given) => !given.password || given.user !== undefined, {
+    path: ["password"],
+    message: "A password needs a user",
+    params: { fix: "Write user too" },
+  });
+
+export type MqttConfig = z.output<typeof mqtt>;
