@@ -16,6 +16,7 @@ import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { checkAttestation } from "./attested.ts";
+import { startBmcEvents } from "./bmc-events.ts";
 import { openCluster } from "./cluster.ts";
 import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
@@ -164,7 +165,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
     const stopAfterWorker = (stop: Stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop);
     const notifier = tellPeople(config, { runtime: worker.runtime, operator, chats, inventory });
     stopAfterWorker(notifier.stop);
-    await startWatchers(config, {
+    const { readNow } = await startWatchers(config, {
       worker,
       ports,
       arms,
@@ -180,6 +181,11 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
       await serveAutoscaler(config.autoscaler, { runtime: worker.runtime, ports, operator, listeners, started });
     }
     await sessions.sweep().catch((error) => log.note("warn", `sessions that have ended stay in the store: ${String(error)}`));
+    await startBmcEvents(config, { runtime: worker.runtime, power: powers, operator, listeners, readNow, started });
+    if (config.mqtt) {
+      const { startMqtt } = await import("./mqtt.ts");
+      stopAfterWorker(startMqtt(config.mqtt, { runtime: worker.runtime, operator, dashboard: config.http.url }));
+    }
     const close = () => closeAll(stops, log);
     return {
       worker,

@@ -44,6 +44,7 @@ export {
   trustChanged,
 } from "./operator.ts";
 export {
+  bmcAlerted,
   drillPassed,
   drillRequested,
   machineFoundOff,
