@@ -1,7 +1,9 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { rackLines } from "#adapters/cli/mod.ts";
-import { explain, LightsoutError, listed, type RuntimeLog, type Trust } from "#events";
+import { createPause, explain, LightsoutError, listed, type RuntimeLog, type Trust } from "#events";
+import { viewFleet } from "#functions/operator/fleet-view.ts";
+import { trustedNow } from "#functions/operator/machines.ts";
 import type { Lightsout } from "./compose.ts";
 import { type FileVersions, followConfig, noteVersions, toCompare } from "./follow.ts";
 import { startServing } from "./live-reload.ts";
@@ -29,16 +31,19 @@ export async function serve(options: {
   const serving = await startServing(first, { log, listen, drills: true, choose });
   const stopFollowing = followConfig(options.config, serving, { log, read });
   printAddress(serving.lightsout, out);
-  for (const [trust, meaning] of Object.entries(meanings)) {
-    const names = serving.lightsout.inventory.machines().flatMap((machine) => (machine.trust === trust ? machine.name : []));
-    if (names.length > 0) out(`${trust}: ${listed(names)} (${meaning})`);
-  }
-  const printed = printFirstSteps(serving.lightsout, out).catch((error) => out(`The rack cannot be shown: ${explain(error)}`));
+  const printed = printTrust(serving.lightsout, out)
+    .then(() => printFirstSteps(serving.lightsout, out))
+    .catch((error) => out(`The rack cannot be shown: ${explain(error)}`));
   await Promise.race([printed, stopping]);
   await stopping;
   out("stopping after the acts in progress");
   await stopFollowing();
   await serving.close();
+  // Everything is stored by now. A connection that opened during the stop, or a timer of a site's function, must not keep the process.
+  setTimeout(() => {
+    log.note("warn", `ending with these still open: ${listed(process.getActiveResourcesInfo())}`);
+    process.exit();
+  }, 2000).unref();
 }
 
 const meanings: Readonly<Record<Trust, string>> = {
@@ -46,6 +51,23 @@ const meanings: Readonly<Record<Trust, string>> = {
   ask: "Lightsout asks a person before it acts",
   auto: "Lightsout acts by itself",
 };
+
+/** Prints the trust in force. It differs from the file after `lightsout trust`, and for `auto` without a valid drill. */
+async function printTrust({ inventory, ports, worker: { runs, runtime } }: Lightsout, out: (line: string) => void): Promise<void> {
+  const fleet = await viewFleet({ runtime, runs, ports }, []);
+  const pause = createPause();
+  const rows = [];
+  for (const machine of inventory.machines()) {
+    rows.push({ name: machine.name, ...(await trustedNow(machine, fleet, true)) });
+    await pause();
+  }
+  for (const [trust, meaning] of Object.entries(meanings)) {
+    const names = rows.flatMap(({ name, trustInForce }) => (trustInForce === trust ? name : []));
+    if (names.length > 0) out(`${trust}: ${listed(names)} (${meaning})`);
+  }
+  const lowered = rows.flatMap(({ name, trust, trustInForce }) => (trust === trustInForce ? [] : name));
+  if (lowered.length > 0) out(`auto is set for ${listed(lowered)}, but counts as ask without a valid drill`);
+}
 
 /**
  * If all machines are still on trust `observe`, nobody has approved the rack yet. Then this prints the rack and the next steps for a

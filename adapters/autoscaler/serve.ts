@@ -93,7 +93,7 @@ async function listenAt({ host, port }: Listen, first: MutualTls | undefined) {
         for (const socket of sockets) socket.destroy();
       }, deadlineMs);
       for (const session of sessions) session.close();
-      await once(server.close(), "close");
+      await new Promise((closed) => server.close(closed));
       clearTimeout(late);
     },
   };

@@ -1,6 +1,6 @@
 import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { type Clock, LightsoutError, systemClock } from "#events";
 import type { App } from "./app.ts";
@@ -49,6 +49,9 @@ export async function serveHttp(
   const times = { headersTimeout: 10_000, requestTimeout: 60_000, keepAliveTimeout: 60_000, connectionsCheckingInterval: 5000 };
   const secure = certificate && createTlsServer({ ...times, ...tlsOptions, ...certificate });
   const server = secure ?? createServer(times);
+  // Node's `closeAllConnections` misses those that are in their TLS handshake, and those that have asked for a tunnel.
+  const sockets = new Set<Socket>();
+  server.on("connection", (socket: Socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
   answerBroken(server);
   // Without this, a connection that was busy when the server closed would stay open for seconds.
   server.on("request", (_, outgoing) =>
@@ -60,7 +63,7 @@ export async function serveHttp(
   return {
     url: `${secure ? "https" : "http"}://${family === "IPv6" ? `[${address}]` : address}:${bound}`,
     renew: (next) => secure?.setSecureContext({ ...tlsOptions, ...next }),
-    close: () => end(server, app, clock),
+    close: () => end(server, sockets, app, clock),
   };
 }
 
@@ -85,13 +88,15 @@ const begin = (server: Server, host: string, port: number): Promise<void> =>
     server.listen({ host, port }, resolve);
   });
 
-async function end(server: Server, app: Pick<App, "endStreams">, clock: Clock): Promise<void> {
+async function end(server: Server, sockets: ReadonlySet<Socket>, app: Pick<App, "endStreams">, clock: Clock): Promise<void> {
   const done = new AbortController();
   const closed = new Promise<void>((resolve) => server.close(() => resolve()));
   app.endStreams();
   server.closeIdleConnections();
   const late = clock.sleep(graceMs, done.signal).then(
-    () => server.closeAllConnections(),
+    () => {
+      for (const socket of sockets) socket.destroy();
+    },
     () => undefined,
   );
   await closed;

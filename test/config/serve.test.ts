@@ -7,12 +7,15 @@ import { expect, onTestFinished, test } from "vitest";
 const main = new URL("../../config/main.ts", import.meta.url).pathname;
 
 /** Serves a file with two unreachable machines until the output contains `until`. Returns all output after the server has ended. */
-async function served(more: string, until: RegExp): Promise<{ said: string; code: number | null }> {
+async function served(more: string, until: RegExp, flags: string[] = []): Promise<{ said: string; code: number | null }> {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-serve-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const machines = "machines: [{ name: desk-01, serial: CZC8257XNL }, { name: desk-02, serial: CZC8257XNM }]";
   writeFileSync(join(folder, "lightsout.yaml"), `site: home\nstore: { embedded: { path: ./l.db } }\n${more}\n${machines}\n`);
-  const child = spawn(process.execPath, [main, "serve"], { cwd: folder, env: { ...process.env, LIGHTSOUT_LISTEN: "127.0.0.1:0" } });
+  const child = spawn(process.execPath, [...flags, main, "serve"], {
+    cwd: folder,
+    env: { ...process.env, LIGHTSOUT_LISTEN: "127.0.0.1:0" },
+  });
   onTestFinished(() => void child.kill("SIGKILL"));
   let said = "";
   const ended = new Promise<number | null>((resolve) => child.once("exit", resolve));
@@ -40,6 +43,14 @@ test("while trust is observe, the rack is shown at the start, with the next step
 
 test("with more trust, the next steps are not shown", { timeout: 120_000 }, async () => {
   const { code, said } = await served("trust: ask", /ask: desk-01, desk-02/);
-  expect(said).not.toContain("What to do next");
+  expect(said).not.toContain("Next steps");
   expect(code).toBe(0);
+});
+
+test("the start shows the trust in force, and the process ends although a socket opens during the stop", { timeout: 120_000 }, async () => {
+  const opens = 'process.once("SIGTERM", () => process.getBuiltinModule("net").createServer().listen(0, "127.0.0.1"))';
+  const { code, said } = await served("trust: auto", /^auto\b/m, ["--import", `data:text/javascript,${opens}`]);
+  expect(said).toMatch(/^ask: desk-01, desk-02 .*^auto is set for desk-01, desk-02, but counts as ask/ms);
+  expect(said).not.toContain("acts by itself");
+  expect([code, said]).toEqual([0, expect.stringContaining("still open")]);
 });
