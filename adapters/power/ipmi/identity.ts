@@ -16,14 +16,19 @@ export function readGuid(raw: Buffer): string[] {
   const smbios = Buffer.concat([group(0, 4), group(4, 6), group(6, 8), raw.subarray(8, 16)]);
   const reversed = group(0, 16);
   const orders = [smbios, raw.subarray(0, 16), reversed];
-  const sorted = orders.toSorted((a, b) => Number(plausible(b)) - Number(plausible(a)));
+  const sorted = orders.toSorted((a, b) => likelihood(b) - likelihood(a));
   return [...new Set(sorted.map(dashed))];
 }
 
-const plausible = (bytes: Buffer): boolean => {
+/** Half of all uuids have a valid version in a wrong byte order too, so the kinds that makers use come first. */
+function likelihood(bytes: Buffer): number {
   const version = bytes.readUInt8(6) >> 4;
-  return version >= 1 && version <= 8 && bytes.readUInt8(8) >> 6 === 2;
-};
+  // Dell's begin with its name, and have a character of the service tag in place of a version.
+  if (bytes.toString("hex", 0, 4) === "4c4c4544") return 3;
+  if (version < 1 || version > 8 || bytes.readUInt8(8) >> 6 !== 2) return 0;
+  // Random, or version 1 with a time before 2039.
+  return version === 4 || bytes.readUInt8(6) === 0x11 ? 2 : 1;
+}
 
 const dashed = (bytes: Buffer): string => bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, "$1-$2-$3-$4-$5");
 

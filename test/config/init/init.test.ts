@@ -30,9 +30,9 @@ async function redfish(personality: PersonalityName = "dell", identity: Partial<
   return { host, bmc, fingerprint: bmc.fingerprint().replaceAll(":", "").toLowerCase() };
 }
 
-async function ipmi() {
-  const host = createHost({ name: "m-ipmi", clock: systemClock });
-  const bmc = await createIpmiBmc({ ...login, host, clock: systemClock, userPrivilege: 3 });
+async function ipmi(identity: Partial<HostIdentity> = {}, guidOrder: "smbios" | "rfc" | "ipmi" = "smbios") {
+  const host = createHost({ name: "m-ipmi", clock: systemClock, identity });
+  const bmc = await createIpmiBmc({ ...login, host, clock: systemClock, userPrivilege: 3, guidOrder });
   onTestFinished(() => bmc.close());
   return { host, bmc };
 }
@@ -96,6 +96,17 @@ test.each(Object.keys(personalities) as PersonalityName[])(
     expect(readdirSync(join(file, ".."))).toEqual(["lightsout.yaml"]);
   },
 );
+
+test.each([
+  ["9b0c1c5e-5d0f-4a6e-8c93-0d0a5d7c2f11", "rfc"],
+  ["9b0c1c5e-5d0f-4a6e-8c93-0d0a5d7c2f11", "smbios"],
+  ["4c4c4544-0056-3510-8033-b7c04f4a4e32", "rfc"],
+  ["d41f8a00-8c2b-11e9-8000-3cecef4a0401", "ipmi"],
+] as const)("writes the uuid %s as dmidecode shows it, from a BMC with the byte order %s", async (uuid, order) => {
+  const file = newFile();
+  await run(file, (await ipmi({ uuid }, order)).bmc.port, { name: "ws-01", kind: "ipmi" }).made;
+  expect(readFileSync(file, "utf8")).toContain(uuid);
+});
 
 test("writes a valid file for IPMI, and the doctor finds no failures", async () => {
   const { bmc, host } = await ipmi();
