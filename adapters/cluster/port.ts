@@ -7,6 +7,8 @@ import type { Load } from "../scheduling/port.ts";
  * refused the request.
  */
 export interface Cluster {
+  /** Set if no cluster is configured. No machine ever has a Node then. */
+  readonly absent?: true;
   /** Reads the machine's Node from the API; `undefined` when there is no such Node. */
   node(machine: string, signal?: AbortSignal): Promise<NodeView | undefined>;
   /** All Nodes, including those that belong to no inventory machine. */
@@ -22,7 +24,7 @@ export interface Cluster {
    * Evicts pods through the eviction API until the Node is empty or the deadline has passed. Reports the remaining pods with the reason,
    * and never deletes them by force.
    */
-  drain(machine: string, options: { deadlineMs: number }, signal?: AbortSignal): Promise<DrainReport>;
+  drain(machine: string, options: DrainRequest, signal?: AbortSignal): Promise<DrainReport>;
   /** Pods bound to the Node now, DaemonSet and mirror pods marked. */
   pods(machine: string, signal?: AbortSignal): Promise<PodView[]>;
   /**
@@ -162,11 +164,18 @@ export interface PodView {
   readonly phase: string;
   /** Its priority is below -10, so it keeps no machine awake. */
   readonly expendable?: true;
-  /** Why the pod cannot be replaced elsewhere: no controller, node-local volumes, or labelled/annotated `lightsout.dev/pet=true`. */
+  /** Why the pod cannot be replaced elsewhere: no controller, a hostPath or local volume, or labelled/annotated `lightsout.dev/pet=true`. */
   readonly irreplaceable?: "unmanaged" | "local-volume" | "pet";
   /** Why the pod could take its machine down: it uses GPUs, has access to the host, or is bound to this machine by name. */
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService: boolean;
+}
+
+/** How long a drain may take, and who hears of its progress. */
+export interface DrainRequest {
+  readonly deadlineMs: number;
+  /** Called again and again while pods hold the drain up, with their names and the reasons. */
+  readonly onBlocked?: (reason: string) => Promise<void>;
 }
 
 export interface DrainReport {

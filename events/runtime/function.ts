@@ -119,11 +119,14 @@ export interface Step {
       readonly brief?: boolean;
     },
   ): Promise<Result>;
-  /** Does something that may be done twice, such as an idempotent write. The result is recorded once. A plan does not do it. */
+  /**
+   * Does something that may be done twice, such as an idempotent write. The result is recorded once. A plan does not do it. Long work
+   * awaits `showWait` with what holds it up: lists and the journal show each new reason.
+   */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   run<Result extends StepResult | void>(
     name: string,
-    work: (signal: AbortSignal) => Promise<Result> | Result,
+    work: (signal: AbortSignal, showWait: (reason: string) => Promise<void>) => Promise<Result> | Result,
     options?: RunOptions<Result>,
   ): Promise<Result>;
   /**

@@ -109,9 +109,9 @@ export async function shutDown(machine: string, unneeded: Condition, step: Step,
 
 /** Evicts the machine's pods. Nobody is asked about a pod that stays: the machine stays awake instead. */
 export async function evict({ machine, planned }: Order, step: Step, ports: Sleeping): Promise<void> {
-  const drain = async (signal: AbortSignal) => {
+  const drain = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
     if (planned) demandRoom(machine, ports);
-    const { evicted, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000 }, signal);
+    const { evicted, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
     if (left.length > 0) throw staysAwake(machine, `it still runs ${listed(left.map(({ pod, why }) => `${pod} (${why})`))}`);
     return evicted;
   };

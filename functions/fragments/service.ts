@@ -113,7 +113,11 @@ export async function empty(machine: string, step: Step, ports: Serving): Promis
 
 /** Drains a cordoned machine. A person is asked about pods that cannot be moved. */
 export async function drain(machine: string, step: Step, ports: Serving): Promise<void> {
-  const report = await step.run("drain", (signal) => drained(machine, ports, signal), {
+  const evict = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
+    const { evicted, irreplaceable, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
+    return { left: left.map(({ pod, why }) => `${pod} (${why})`), irreplaceable, evicted: evicted.length };
+  };
+  const report = await step.run("drain", evict, {
     timeout: "11m",
     attempts: 2,
     guarded: true,
@@ -138,19 +142,6 @@ export async function orBackInService<Result>(machine: string, step: Step, ports
     if (isCalledOff && !step.self.marks.includes("cordon")) await uncordon(machine, step, ports);
     throw error;
   }
-}
-
-async function drained(
-  machine: string,
-  ports: Serving,
-  signal: AbortSignal,
-): Promise<{ left: string[]; irreplaceable: readonly string[]; evicted: number }> {
-  const report = await ports.cluster.drain(machine, { deadlineMs: 600_000 }, signal);
-  const left = [
-    ...report.left.map(({ pod, why }) => `${pod} (${why})`),
-    ...report.irreplaceable.map((pod) => `${pod} (cannot be replaced elsewhere)`),
-  ];
-  return { left: [...new Set(left)], irreplaceable: report.irreplaceable, evicted: report.evicted.length };
 }
 
 type Reading = Pick<Ports, "cluster">;
@@ -203,6 +194,8 @@ export async function proveReturned(
   bootBefore: string | null,
   systemBefore: string | null = null,
 ): Promise<void> {
+  if (ports.cluster.absent)
+    throw new TerminalError(`No cluster is configured, so no Node can show that ${machine} is back`, { hint: "Write cluster.kubeconfig" });
   const within = bootPatience(machine, ports);
   const isNew = bootBefore === null ? renewing() : (node: NodeView) => node.bootID !== bootBefore;
   const booted = await step.until("a new boot id", (signal) => newBoot(machine, ports, isNew, signal), { every: "2s", within });

@@ -72,12 +72,14 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       node.cordonedBy = undefined;
       return "ours";
     },
-    async drain(name, { deadlineMs }, signal) {
+    async drain(name, { deadlineMs, onBlocked }, signal) {
       const machine = withNode(name, "drain");
       machine.did.drain += 1;
       const here = machine.pods.filter((pod) => !pod.daemonSet && !pod.mirror);
       const stays = here.filter((pod) => pod.blockedBy !== undefined || pod.irreplaceable !== undefined);
-      await clock.sleep(here.some((pod) => pod.blockedBy !== undefined) ? deadlineMs : api.drainMs, signal);
+      const blocked = here.find((pod) => pod.blockedBy !== undefined);
+      if (blocked) await onBlocked?.(`${nameOf(blocked)} (PodDisruptionBudget ${blocked.blockedBy})`);
+      await clock.sleep(blocked ? deadlineMs : api.drainMs, signal);
       of(name, "drain");
       const evicted = here.filter((pod) => !stays.includes(pod));
       machine.pods = machine.pods.filter((pod) => !evicted.includes(pod));

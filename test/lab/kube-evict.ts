@@ -47,7 +47,8 @@ export function evict(
           nodes.ready(one.spec.nodeName ?? ""),
       ).length;
       const needs = budget.spec.minAvailable;
-      if (healthy - 1 < needs) {
+      // A pod that is not ready does not count, so it may go as long as the others meet the budget.
+      if (healthy - Number(nodes.ready(pod.spec.nodeName ?? "")) < needs) {
         const message = `The disruption budget ${budget.metadata.name} needs ${needs} healthy pods and has ${healthy} currently`;
         return refuse(429, "TooManyRequests", "Cannot evict pod as it would violate the pod's disruption budget.", {
           causes: [{ reason: "DisruptionBudget", message }],

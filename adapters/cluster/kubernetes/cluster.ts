@@ -101,7 +101,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     },
     cordon: (machine, by, signal) => cordon(access, machine, by, signal),
     uncordon: (machine, by, signal) => uncordon(access, machine, by, signal),
-    drain: (machine, { deadlineMs }, signal) => drain(access, machine, { deadlineMs, clock, everyMs: drainEvery, signal }),
+    drain: (machine, asked, signal) => drain(access, machine, { ...asked, clock, everyMs: drainEvery, signal }),
     pods: async (machine, signal) => (await readPods(access, machine, signal)).map(podView),
     replicas: (workloads, signal) => countReplicas(access, workloads, signal),
     attachments: createAttachments(access, clock),

@@ -1,16 +1,18 @@
-import { type Clock, DeviceError } from "#events";
-import type { DrainReport } from "../port.ts";
+import { type Clock, DeviceError, listed } from "#events";
+import type { DrainReport, DrainRequest } from "../port.ts";
 import { refusal } from "./failures.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { type PodRead, readPods } from "./pods.ts";
 
-interface DrainOptions {
-  readonly deadlineMs: number;
+interface DrainOptions extends DrainRequest {
   readonly clock: Clock;
   /** Time between two checks of the Node. */
   readonly everyMs: number;
   readonly signal?: AbortSignal | undefined;
 }
+
+/** A pod that takes longer than the default grace period to end is reported, like one whose eviction is refused. */
+const usualMs = 30_000;
 
 const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
 
@@ -21,7 +23,8 @@ const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
  * for the very first read.
  */
 export async function drain(access: NodeAccess, machine: string, options: DrainOptions): Promise<DrainReport> {
-  const { clock, deadlineMs, everyMs, signal } = options;
+  const { clock, deadlineMs, everyMs, onBlocked, signal } = options;
+  const slowAt = clock.mono() + usualMs;
   const end = clock.mono() + deadlineMs;
   const asked = new Map<string, string>();
   const why = new Map<string, string>();
@@ -54,6 +57,8 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
       const evicted = [...asked].filter(([uid]) => !still.has(uid)).map(([, name]) => name);
       return { evicted, left: left([...irreplaceable, ...going]), irreplaceable: irreplaceable.map(nameOf) };
     }
+    const blocking = left(going.filter((pod) => !asked.has(pod.uid) || clock.mono() >= slowAt));
+    if (blocking.length > 0) await onBlocked?.(listed(blocking.map((one) => `${one.pod} (${one.why})`)));
     await clock.sleep(Math.min(everyMs, Math.max(0, end - clock.mono())), signal);
     pods = await readPods(access, machine, signal).catch((error: unknown) => {
       if (signal?.aborted || !(error instanceof DeviceError) || error.code !== "LO_CLUSTER_UNREACHABLE") throw error;

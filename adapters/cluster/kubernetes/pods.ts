@@ -1,6 +1,6 @@
 import type { PodView } from "../port.ts";
 import { workloadOf } from "../workloads.ts";
-import { field, items, strings, text } from "./json.ts";
+import { field, items, strings, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { gpus, OUT_OF_SERVICE } from "./view.ts";
 
@@ -127,17 +127,24 @@ function whyIrreplaceable(
   const labels = strings(field(pod, "metadata", "labels"));
   if (labels["lightsout.dev/pet"] === "true" || annotations["lightsout.dev/pet"] === "true") return "pet";
   if (owner === undefined) return "unmanaged";
-  // Many charts already use the cluster autoscaler's annotations to mark a pod or its scratch volumes as safe to evict:
-  // https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/FAQ.md
-  if (annotations["cluster-autoscaler.kubernetes.io/safe-to-evict"] === "true") return undefined;
-  const scratch = (annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"] ?? "").split(",").map((one) => one.trim());
-  const onNode = items(field(pod, "spec", "volumes")).some(
-    (volume) =>
-      (field(volume, "emptyDir") !== undefined || field(volume, "hostPath") !== undefined) &&
-      !scratch.includes(text(field(volume, "name")) ?? ""),
-  );
+  if (annotations[safeToEvict] === "true") return undefined;
   const namespace = text(field(pod, "metadata", "namespace")) ?? "";
-  return onNode || claims(pod).some((claim) => local.has(`${namespace}/${claim}`)) ? "local-volume" : undefined;
+  // An emptyDir does not count: it ends with its pod, also in every rollout.
+  return hasDataIn("hostPath", pod) || claims(pod).some((claim) => local.has(`${namespace}/${claim}`)) ? "local-volume" : undefined;
+}
+
+// Many charts already use the cluster autoscaler's annotations to mark a pod or its scratch volumes as safe to evict:
+// https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/FAQ.md
+const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict";
+
+/** Whether a pod has a volume of this kind that is not marked as safe to lose. */
+export function hasDataIn(kind: "emptyDir" | "hostPath", pod: unknown): boolean {
+  const scratch = textAt(pod, "metadata", "annotations", `${safeToEvict}-local-volumes`)
+    .split(",")
+    .map((one) => one.trim());
+  return items(field(pod, "spec", "volumes")).some(
+    (volume) => field(volume, kind) !== undefined && !scratch.includes(textAt(volume, "name")),
+  );
 }
 
 /** Names of the claims that a pod mounts. The claim of a generic ephemeral volume is called `<pod>-<volume>`. */

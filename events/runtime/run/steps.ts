@@ -13,7 +13,7 @@ import { judge, wouldHold } from "./ask-guards.ts";
 import { RunEnd } from "./control.ts";
 import type { StepMemory } from "./memory.ts";
 import { gateDeadlineMs } from "./perform.ts";
-import { countdown, deadline, limited, outage, outageMs, probeOnce, retryStore } from "./waits.ts";
+import { countdown, deadline, limited, outage, outageMs, probeOnce, retryStore, showWait } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const awayEveryMs = 10_000;
@@ -31,7 +31,7 @@ export function createStep(pass: StepMemory): Step {
       marks: inheritedMarks(journal.entries),
       position: context.position,
     },
-    read: (name, work, options) => step.run(name, work, options),
+    read: (name, work, options) => step.run(name, (signal) => work(signal), options),
 
     run: (name, work, options = {}) =>
       pass.enter(name, async () => {
@@ -194,7 +194,7 @@ async function underGuard<Result>(context: RunContext, step: string, work: (halt
 async function attempted<Result>(
   context: RunContext,
   step: string,
-  work: (signal: AbortSignal) => Promise<Result> | Result,
+  work: (signal: AbortSignal, showWait: (reason: string) => Promise<void>) => Promise<Result> | Result,
   how: { attempts: number; timeoutMs: number; marks: boolean; halt: AbortSignal | undefined },
 ): Promise<Result> {
   const { attempts, timeoutMs, marks, halt } = how;
@@ -206,7 +206,10 @@ async function attempted<Result>(
     try {
       return await runtime.slots.with(context.spec.on.lane, async () => {
         if (marks) await asOwner(context);
-        return limited(context, timeoutMs, (signal) => work(halt ? AbortSignal.any([signal, halt]) : signal));
+        const nextWake = runtime.clock.now() + timeoutMs;
+        return limited(context, timeoutMs, (signal) =>
+          work(halt ? AbortSignal.any([signal, halt]) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal)),
+        );
       });
     } catch (error) {
       control.boundary();
@@ -238,7 +241,7 @@ async function waitsForCluster(context: RunContext, step: string, error: unknown
   const away = outage(context, error);
   if (away === undefined) return false;
   const last = context.journal.entries.at(-1);
-  if (last?.is !== "waiting" || last.step !== step)
+  if (last?.is !== "waiting" || last.step !== step || !last.paused)
     await context.journal.append({ is: "waiting", step, reason: away, paused: true, outage: true });
   else if (context.runtime.clock.now() - last.at > outageMs) throw error;
   return true;

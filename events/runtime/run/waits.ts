@@ -67,6 +67,19 @@ export async function countdown(context: RunContext, step: string, withinMs: num
 export const deadline = async (context: RunContext, step: string, withinMs: number, since?: string): Promise<() => number> =>
   (await countdown(context, step, withinMs, since)).left;
 
+/** Records and shows what holds up the work of a step, if that is new. Work that has outlived its step records nothing. */
+export async function showWait(
+  context: RunContext,
+  wait: { step: string; reason: string; nextWake: number },
+  signal: AbortSignal,
+): Promise<void> {
+  const { reason, step } = wait;
+  const last = context.journal.entries.at(-1);
+  if (signal.aborted || (last?.is === "waiting" && last.reason === reason)) return;
+  context.show({ ...wait, status: "waiting", reason: `${step}: ${reason}` });
+  await context.journal.append({ is: "waiting", step, reason });
+}
+
 /** Calls `probe` once. Returns what it found, or the error, which means "not yet". */
 export async function probeOnce<Result>(
   context: RunContext,

@@ -1,7 +1,7 @@
 import { isDuration, milliseconds } from "#events";
 import type { BoundPod, PendingPod, Shape } from "../../../scheduling/port.ts";
 import { field, items, textAt } from "../json.ts";
-import { claims, isLocal, type PodRead, podRead } from "../pods.ts";
+import { claims, hasDataIn, isLocal, type PodRead, podRead } from "../pods.ts";
 import type { Claim, DeviceClass } from "./devices.ts";
 import { shapeOf, sharedShape, termsOf } from "./shape.ts";
 
@@ -76,6 +76,7 @@ function whyUnmovable(pod: unknown, { irreplaceable, owner }: PodRead): string |
   if (irreplaceable) return { pet: "it is a pet", unmanaged: "it has no controller", "local-volume": localStorage }[irreplaceable];
   const safe = annotation(pod, "safe-to-evict");
   if (safe === "true") return undefined;
+  if (hasDataIn("emptyDir", pod)) return localStorage;
   if (safe !== "") return "it is marked as not safe to evict";
   const ends = owner?.startsWith("Job/") || ["Never", "OnFailure"].includes(textAt(pod, "spec", "restartPolicy"));
   return ends ? "it is a job that would lose its work" : undefined;

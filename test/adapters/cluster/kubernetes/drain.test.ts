@@ -5,10 +5,10 @@ const web = { app: "web" };
 /** Half a minute of real time, for drains that end by themselves. */
 const enough = 3_600_000;
 
-test("evicts replaceable pods, and skips DaemonSet, mirror and finished pods", async () => {
+test("evicts replaceable pods, also with an emptyDir, and skips DaemonSet, mirror and finished pods", async () => {
   const { cluster, api } = await createRack();
   await cluster.cordon("m1", owner("r1"));
-  api.addPod({ name: "web-1", node: "w1" });
+  api.addPod({ name: "web-1", node: "w1", volumes: [{ name: "tmp", emptyDir: {} }] });
   api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet" });
   api.addPod({ name: "cni", node: "w1", owner: "DaemonSet" });
   api.addPod({ name: "etcd-w1", node: "w1", owner: "mirror" });
@@ -23,7 +23,7 @@ test("lists irreplaceable pods with their reason and never evicts them", async (
   await cluster.cordon("m1", owner("r1"));
   api.addPod({ name: "bare", node: "w1", owner: "none" });
   api.addPod({ name: "pet", node: "w1", annotations: { "lightsout.dev/pet": "true" } });
-  api.addPod({ name: "scratch", node: "w1", volumes: [{ name: "tmp", emptyDir: {} }] });
+  api.addPod({ name: "scratch", node: "w1", volumes: [{ name: "tmp", hostPath: { path: "/data" } }] });
   api.addPod({
     name: "local",
     node: "w1",
@@ -36,7 +36,7 @@ test("lists irreplaceable pods with their reason and never evicts them", async (
     node: "w1",
     annotations: { "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes": "tmp, cache" },
     volumes: [
-      { name: "tmp", emptyDir: {} },
+      { name: "tmp", hostPath: { path: "/tmp" } },
       { name: "net", persistentVolumeClaim: { claimName: "remote" } },
     ],
   });
@@ -79,6 +79,29 @@ test("lists the pods that remain at the deadline with their budget, webhook or g
     { pod: "default/kept", why: expect.stringContaining("keep.example.com") },
     { pod: "default/stuck", why: expect.stringContaining("still terminating") },
   ]);
+});
+
+test("tells which budget blocks it while it still tries", async () => {
+  const { cluster, api } = await createRack();
+  await cluster.cordon("m1", owner("r1"));
+  api.addPod({ name: "web-1", node: "w1", labels: web });
+  api.addPdb({ name: "web-pdb", minAvailable: 1, matchLabels: web });
+  const told: string[] = [];
+  const onBlocked = async (reason: string) => {
+    told.push(reason);
+    api.addPdb({ name: "web-pdb", minAvailable: 0, matchLabels: web });
+  };
+  expect((await cluster.drain("m1", { deadlineMs: enough, onBlocked })).evicted).toEqual(["default/web-1"]);
+  expect(told[0]).toMatch(/^default\/web-1 .*budget web-pdb needs 1 healthy pods/);
+});
+
+test("a budget that the other pods meet does not block the pod of a lost Node", async () => {
+  const { cluster, api, hosts } = await createRack();
+  for (const node of ["w1", "w2"]) api.addPod({ name: `web-${node}`, node, labels: web, owner: "StatefulSet" });
+  api.addPdb({ name: "web-pdb", minAvailable: 1, matchLabels: web });
+  if (hosts[0]) hosts[0].faults.hang = true;
+  await expect.poll(() => api.ready("w1"), { timeout: 30_000 }).toBe(false);
+  expect((await cluster.drain("m1", { deadlineMs: 60_000 })).left).toMatchObject([{ why: expect.stringContaining("still terminating") }]);
 });
 
 test("respects Retry-After", async () => {
