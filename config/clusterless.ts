@@ -11,6 +11,7 @@ export const noCluster = async (target: string): Promise<never> => {
 
 /** Used if no cluster is configured: machines have no Nodes, and calls that need a cluster fail. */
 export const clusterless: Cluster = {
+  absent: true,
   node: async () => undefined,
   nodes: async () => [],
   cordon: noCluster,

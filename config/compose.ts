@@ -22,7 +22,7 @@ import { ingressName, openNatsIngress } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
-import { addressesOf, createOs, openTalos } from "./os.ts";
+import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
 import { createPowers, earlyLogin } from "./powers.ts";
@@ -111,6 +111,7 @@ export async function compose(config: Config, options: ComposeOptions): Promise<
         scheduling: cluster.scheduling,
         os,
         talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
+        etcd: await openEtcd(config, addressOf),
         netboot: netboot.port,
         snapshots: await openSnapshots(config, clock),
         storage: openStorage(config, cluster, inventory, createPins(store)),

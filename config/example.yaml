@@ -24,6 +24,9 @@ cluster:
   kubeconfig: ~/.kube/config
   # context: admin@home
 
+# Without Talos, Lightsout asks etcd itself whether a control plane may go down:
+# etcd: { ca: ./etcd/ca.crt, cert: ./etcd/client.crt, key: ./etcd/client.key }
+
 trust: observe                   # observe: only show; ask: a person decides; auto: act
 patience: 5m                     # how long a lost machine may take to come back by itself
 # grace: 2m                      # how long machines are only watched after a start
@@ -172,4 +175,5 @@ machines:                        # or, for many, a CSV file with these keys as c
     macs: [52:54:00:aa:05:01]
     address: 10.0.20.51
     bootTime: 2m
+    # alive: tcp:22              # without a cluster, this proves that it is back; or ping, or a URL
     disposable: true             # may be wiped without asking

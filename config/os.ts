@@ -1,4 +1,6 @@
+import type { Etcd } from "#adapters/etcd/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import { probeAlive } from "#adapters/os/alive.ts";
 import type { Os, TalosMachines } from "#adapters/os/port.ts";
 import { createTalos } from "#adapters/os/talos/mod.ts";
 import { createTlsProbe, type ProbeAddress } from "#adapters/os/tls-probe.ts";
@@ -13,8 +15,15 @@ export const addressesOf =
     return address === undefined ? undefined : { host: address };
   };
 
-export const createOs = (addressOf: (machine: string) => ProbeAddress | undefined, clock: Clock): Os =>
-  createTlsProbe({ addressOf, clock });
+export const createOs = (addressOf: (machine: string) => ProbeAddress | undefined, clock: Clock): Os => ({
+  ...createTlsProbe({ addressOf, clock }),
+  probe: probeAlive,
+});
+
+/** The members of etcd as the key `etcd` describes them; `undefined` without that key. */
+export async function openEtcd({ etcd }: Config, addressOf: (machine: string) => ProbeAddress | undefined): Promise<Etcd | undefined> {
+  return etcd && (await import("#adapters/etcd/gateway.ts")).createEtcdGateway(etcd, (machine) => addressOf(machine)?.host);
+}
 
 /**
  * Opens the Talos API with the configured talosconfig, or with `text` if given. Without either, every call throws an error that says so.
@@ -40,6 +49,7 @@ export function openTalos(
 const hint = "Write talos.talosconfig in lightsout.yaml, with a certificate of the role os:admin";
 
 const talosless: TalosMachines = {
+  absent: true,
   of(machine) {
     const about = { target: machine, operation: "talos", effect: "none" } as const;
     throw new DeviceError("LO_TALOS_UNREACHABLE", about, "no talosconfig is configured", { hint });

@@ -3,6 +3,7 @@ import { nearest, type Trust } from "#adapters/inventory/mod.ts";
 import { duration, path, Refused, section, text, value, word } from "#adapters/values.ts";
 import type { Duration } from "#events";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autoscaler.ts";
+import { etcd } from "./schema/etcd.ts";
 import { findings } from "./schema/findings.ts";
 import { guards } from "./schema/guards.ts";
 import { http } from "./schema/http.ts";
@@ -46,6 +47,7 @@ export const writtenConfig = section({
   })
     .optional()
     .describe("The Kubernetes cluster."),
+  etcd: etcd.optional().describe("Without Talos: how to ask etcd whether a control plane may go down."),
   trust: trust.prefault("observe").describe("How much Lightsout may do: observe shows, ask asks a person, auto acts."),
   patience: duration("24h").prefault("5m").describe("How long a lost machine may take to come back by itself."),
   grace: duration("2h").prefault("2m").describe("How long machines are only watched after a start, a resume or a clock jump."),
@@ -76,6 +78,7 @@ export interface Config extends Policies {
   readonly notify: NotifyConfig;
   readonly nightwatch?: NightwatchConfig | undefined;
   readonly cluster?: { readonly kubeconfig: string; readonly context?: string };
+  readonly etcd?: z.output<typeof etcd> | undefined;
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;
   readonly patience: Duration;

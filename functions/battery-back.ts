@@ -1,5 +1,6 @@
 import { batteryBackRequested, nodeReady, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { powerOn, stayOffSince, switchOn } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
@@ -19,15 +20,19 @@ export default defineFunction(
     const answers = async (signal: AbortSignal) => (await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered);
     const end = () => step.run("it is no longer shed", () => ports.shed.end(machine));
     await clearNextStart(machine, step, ports);
+    const whileOff = await lookWhileOff(machine, step, ports);
+    let isStarted = false;
     if (!(await step.read("see whether it has started by itself", answers))) {
       await stayOffSince(machine, step, ports);
       // After a blackout the BMC has to start too.
-      if (ports.inventory.machine(machine).bmc) await step.act("power on", { ...powerOn(machine, ports), patient: true });
+      if (ports.inventory.machine(machine).bmc)
+        isStarted = (await step.act("power on", { ...powerOn(machine, ports), patient: true })).result === "done";
       else await switchOn(machine, step, ports);
     }
     try {
       await untilTheClusterAnswers(step, ports);
-      await proveReturned(machine, step, ports, null);
+      if (ports.cluster.absent) await proveAlive(machine, isStarted ? whileOff : null, step, ports);
+      else await proveReturned(machine, step, ports, null);
     } catch (error) {
       // The battery no longer explains why the machine is away, so it is reported like any other.
       if (error instanceof TerminalError) await end();

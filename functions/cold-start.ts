@@ -7,7 +7,7 @@ export default defineFunction(
   {
     id: "cold-start",
     on: coldStartRequested,
-    uses: ["inventory", "power", "os", "talos", "restrictions", "childRuns", "policy", "cluster", "capacity"],
+    uses: ["inventory", "power", "os", "talos", "etcd", "restrictions", "childRuns", "policy", "cluster", "capacity"],
     timeout: "24h",
   },
   async ({ step, ports }) => {

@@ -1,5 +1,6 @@
 import type { Cluster, Kubeconfig } from "#adapters/cluster/port.ts";
 import type { Cni } from "#adapters/cni/port.ts";
+import type { Etcd } from "#adapters/etcd/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
 import type { Netboot } from "#adapters/netboot/port.ts";
@@ -26,6 +27,8 @@ export interface Ports {
   readonly scheduling: Scheduling;
   readonly os: Os;
   readonly talos: TalosMachines;
+  /** Set if etcd is asked directly, and not through Talos. */
+  readonly etcd?: Etcd | undefined;
   readonly configs: MachineConfigs;
   readonly netboot: Netboot;
   readonly snapshots: Snapshots;

@@ -1,6 +1,7 @@
 import { drillPassed, drillRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { hardwareOf } from "./drills.ts";
+import { demandSign, lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
@@ -21,6 +22,7 @@ export default defineFunction(
       "inventory",
       "power",
       "cluster",
+      "os",
       "storage",
       "talos",
       "netboot",
@@ -38,6 +40,7 @@ export default defineFunction(
   async ({ event, step: first, ports }) => {
     const { machine } = event.data;
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
+    await demandSign(machine, first, ports);
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
     await first.approve("agree", { ask, plan: { machine, hardware }, within: "24h" });
     const sleep = await noteSleep(machine, first, ports);
@@ -54,8 +57,10 @@ export default defineFunction(
     const off = await step.run("note when it was off", () => ports.drills.now());
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
+    const whileOff = await lookWhileOff(machine, step, ports);
     await step.act("power on", powerOn(machine, ports));
-    await proveReturned(machine, step, ports, before.bootId, before.system);
+    if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
+    else await proveReturned(machine, step, ports, before.bootId, before.system);
     const back = await step.run("note when it was back", () => ports.drills.now());
     await uncordon(machine, step, ports);
 

@@ -1,5 +1,6 @@
+import type { Etcd } from "#adapters/etcd/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { EtcdAlarm, EtcdMember, EtcdStatus, TalosEtcd, TalosMachines } from "#adapters/os/port.ts";
+import type { EtcdAlarm, EtcdMember, EtcdStatus } from "#adapters/os/port.ts";
 import { LightsoutError } from "#events";
 import type { Ports } from "./define.ts";
 import { plainAddress } from "./rules/addresses.ts";
@@ -33,11 +34,17 @@ export interface EtcdPicture {
   readonly statuses: readonly EtcdStatus[];
 }
 
+/** Whether anything is configured through which etcd can be asked. */
+export const canAskEtcd = ({ etcd, talos }: Pick<Ports, "etcd" | "talos">): boolean => etcd !== undefined || !talos.absent;
+
+/** The members of etcd: asked directly if that is configured, else through Talos. */
+export const etcdOf = ({ etcd, talos }: Pick<Ports, "etcd" | "talos">): Etcd => etcd ?? { of: (machine) => talos.of(machine).etcd };
+
 /** Asks all these control planes at once for the members, the alarms and their own status. */
-export async function pictureOf(names: readonly string[], talos: TalosMachines, signal?: AbortSignal): Promise<EtcdPicture> {
+export async function pictureOf(names: readonly string[], source: Etcd, signal?: AbortSignal): Promise<EtcdPicture> {
   const told = await Promise.all(
     names.map(async (name) => {
-      const ask = async <Value>(read: (etcd: TalosEtcd) => Promise<Value>) => read(talos.of(name).etcd);
+      const ask = async <Value>(read: (etcd: ReturnType<Etcd["of"]>) => Promise<Value>) => read(source.of(name));
       const [members, alarms, status] = await Promise.allSettled([
         ask((etcd) => etcd.members(signal)),
         ask((etcd) => etcd.alarms(signal)),

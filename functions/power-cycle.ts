@@ -1,5 +1,6 @@
 import { powerCycle, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { lookWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { powerOn, stayOff } from "./fragments/power.ts";
@@ -16,7 +17,7 @@ export default defineFunction(
   {
     id: "power-cycle",
     on: powerCycle,
-    uses: ["inventory", "power", "cluster", "storage", "talos", "netboot", "history", "policy", "capacity", "scheduling"],
+    uses: ["inventory", "power", "cluster", "os", "storage", "talos", "netboot", "history", "policy", "capacity", "scheduling"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "boot-once", "power-on"],
     aim: "on",
     timeout: "2h",
@@ -27,7 +28,8 @@ export default defineFunction(
     const before = await noteBefore(machine, step, ports, { unlessAway: true });
     const since = startedSince(machine, { position: step.self.position, bootId: before.bootId }, ports);
     const fulfilled = await step.read("see whether it was started anew since", since);
-    const message = fulfilled ?? (await cycle(machine, hard, since, step, ports));
+    const { message, whileOff = null }: Cycled = fulfilled ? { message: fulfilled } : await cycle(machine, hard, since, step, ports);
+    if (ports.cluster.absent) return [message, await proveAlive(machine, whileOff, step, ports)].filter(Boolean).join(". ");
     if (before.bootId === null) await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, before.bootId, before.system);
     await uncordon(machine, step, ports);
@@ -35,18 +37,23 @@ export default defineFunction(
   },
 );
 
-type Switching = Pick<Ports, "inventory" | "power" | "cluster" | "storage" | "talos" | "netboot" | "policy" | "capacity" | "scheduling">;
+type Switching = Pick<
+  Ports,
+  "inventory" | "power" | "cluster" | "os" | "storage" | "talos" | "netboot" | "policy" | "capacity" | "scheduling"
+>;
 
-/**
- * Returns what the person who gave the order should know: what could not be done, or who restarted the machine while a guard or a drain
- * delayed this run.
- */
-async function cycle(machine: string, hard: boolean, since: StartedSince, step: Step, ports: Switching): Promise<string | undefined> {
+interface Cycled {
+  /** For the person who gave the order: what could not be done, or who restarted the machine while a guard or a drain delayed this run. */
+  readonly message: string | undefined;
+  readonly whileOff?: WhileOff;
+}
+
+async function cycle(machine: string, hard: boolean, since: StartedSince, step: Step, ports: Switching): Promise<Cycled> {
   const { power, undone } = await takeOutOfService(machine, step, ports, hard);
   if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {
     const { result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since) : since);
-    if (isFulfilled(seen)) return seen;
+    if (isFulfilled(seen)) return { message: seen };
     if (result === "already" && power === "on") {
       const ask = `Somebody else switched ${machine} off in the meantime and may be working on it. Switch it on?`;
       await step.approve("switch it on again", { ask, plan: { machine }, within: "24h" });
@@ -55,6 +62,7 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   await restoreIfAsleep(machine, step, ports);
   await clearNextStart(machine, step, ports);
   await stayOff(machine, step, ports);
+  const whileOff = await lookWhileOff(machine, step, ports);
   await step.act("power on", powerOn(machine, ports));
-  return undone;
+  return { message: undone, whileOff };
 }

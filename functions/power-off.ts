@@ -1,5 +1,6 @@
 import { powerOffRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { proveGone } from "./fragments/alive.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
@@ -11,7 +12,7 @@ export default defineFunction(
   {
     id: "power-off",
     on: powerOffRequested,
-    uses: ["inventory", "power", "cluster", "storage", "talos"],
+    uses: ["inventory", "power", "cluster", "os", "storage", "talos"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off"],
     aim: "off",
     keeps: ["cordon"],
@@ -23,6 +24,7 @@ export default defineFunction(
     if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
     // If the machine is off and the cluster does not answer, skip the act: its guards would wait for the cluster.
     if (power !== "off" || undone === undefined) await switchOff(machine, hard, step, ports);
+    await proveGone(machine, step, ports);
     return undone;
   },
 );

@@ -1,5 +1,6 @@
 import { powerOnRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { stayOffSince, switchOn } from "./fragments/power.ts";
@@ -11,7 +12,7 @@ export default defineFunction(
   {
     id: "power-on",
     on: powerOnRequested,
-    uses: ["inventory", "power", "cluster", "talos", "netboot", "history", "restrictions", "policy", "capacity", "scheduling"],
+    uses: ["inventory", "power", "cluster", "os", "talos", "netboot", "history", "restrictions", "policy", "capacity", "scheduling"],
     acts: ["power-on", "boot-once"],
     aim: "on",
     timeout: "3h",
@@ -22,7 +23,9 @@ export default defineFunction(
     await restoreIfAsleep(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
+    const whileOff = await lookWhileOff(machine, step, ports);
     const result = await switchOn(machine, step, ports);
+    if (ports.cluster.absent) return await proveAlive(machine, result === "already" ? null : whileOff, step, ports);
     await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, result === "already" ? null : before.bootId, before.system);
     await uncordon(machine, step, ports);

@@ -33,6 +33,8 @@ export interface Machine {
   readonly node: string;
   /** Address of the Talos API and the kubelet, if given. */
   readonly address?: string;
+  /** What proves its return if no cluster is configured: `ping://host`, `tcp://host:port`, or an HTTP URL. */
+  readonly alive?: string;
   readonly gpus: number;
   /** Expected time from power on to Ready. */
   readonly bootTime: Duration;

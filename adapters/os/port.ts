@@ -9,10 +9,16 @@ export interface Os {
    * does not. An unreachable address counts as no response. The result is empty when no address is known, because then nothing was checked.
    */
   signsOfLife(machine: string, signal?: AbortSignal): Promise<SignOfLife[]>;
+  /** Tries a machine's `alive` once. Throws `LO_ALIVE` if it cannot be tried, which is not silence. */
+  probe(sign: string, signal?: AbortSignal): Promise<Probed>;
 }
 
-export interface SignOfLife {
+export interface SignOfLife extends Probed {
   readonly service: "kubelet" | "talos";
+}
+
+/** The result of one try to reach a machine. */
+export interface Probed {
   readonly answered: boolean;
   /** What was seen: `"TLS, CN=…"`, `"ECONNREFUSED"`, `"no answer in 3s"`. */
   readonly seen: string;

@@ -15,6 +15,8 @@ import type {
 
 /** Clients for the Talos machine API, with a direct connection to each machine. */
 export interface TalosMachines {
+  /** Set if no talosconfig is configured. Every call fails then. */
+  readonly absent?: true;
   /**
    * Throws `LO_TALOS_UNREACHABLE` for a machine without a known address. Sends no request.
    *

@@ -1,7 +1,7 @@
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { Clock } from "#events";
-import type { Os, SignOfLife } from "./port.ts";
+import type { Os, Probed, SignOfLife } from "./port.ts";
 
 /** Address and ports of a machine's services. */
 export interface ProbeAddress {
@@ -32,7 +32,7 @@ export interface TlsProbeOptions {
  * The certificate is deliberately not verified, because any response means that the machine is not lost. Only the TLS hello is sent, and no
  * received data is trusted. Throws only when the caller's signal aborts the probe.
  */
-export function createTlsProbe(options: TlsProbeOptions): Os {
+export function createTlsProbe(options: TlsProbeOptions): Pick<Os, "signsOfLife"> {
   const { addressOf, clock, timeoutMs = 3000 } = options;
   /** The certificate name first read at each address. It is cached because every read of a certificate retains native memory (Node 24). */
   const names = new Map<string, string>();
@@ -54,13 +54,11 @@ export function createTlsProbe(options: TlsProbeOptions): Os {
   };
 }
 
-type Answer = Pick<SignOfLife, "answered" | "seen">;
-
 function probe(
   host: string,
   port: number,
   { clock, timeoutMs, signal, names }: { clock: Clock; timeoutMs: number; signal: AbortSignal | undefined; names: Map<string, string> },
-): Promise<Answer> {
+): Promise<Probed> {
   return new Promise((resolve, reject) => {
     const done = new AbortController();
     let accepted = false;

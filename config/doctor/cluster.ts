@@ -15,6 +15,8 @@ import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, 
 /** The state of the cluster. `nodes` is absent if the cluster did not answer. */
 export interface ClusterSeen {
   readonly findings: readonly Finding[];
+  /** No cluster is configured. */
+  readonly absent?: true;
   readonly nodes?: readonly NodeView[];
   /** The time of the API server, or of this host if the server did not report it. */
   readonly now: number;
@@ -26,7 +28,11 @@ export async function checkCluster(config: Config, scene: { withinMs: number; no
   const now = scene.now();
   if (file === undefined) {
     const seen = "none is configured: Lightsout does not see which machines are lost, and drains nothing";
-    return { findings: [warning("kubeconfig", seen, "Write cluster.kubeconfig, for the account in deploy/kubernetes/rbac.yaml")], now };
+    return {
+      findings: [warning("kubeconfig", seen, "Write cluster.kubeconfig, for the account in deploy/kubernetes/rbac.yaml")],
+      absent: true,
+      now,
+    };
   }
   const kubeconfig = { file, ...(context !== undefined && { context }) };
   const nodeOf = new Map(config.machines.map(({ name, node }) => [name, node]));

@@ -7,11 +7,13 @@ import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { gateNames } from "../storage.ts";
+import { checkAlive } from "./alive.ts";
 import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
+import { checkEtcd } from "./etcd.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
@@ -83,6 +85,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("autoscaler", await checkAutoscaler(config, now())),
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),
       ...of("talos", talos.findings),
+      ...of("etcd", await checkEtcd(config, inventory, cluster, withinMs)),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
@@ -127,11 +130,12 @@ async function checkMachines(
     for (let next = waiting.shift(); next; next = waiting.shift()) {
       const [index, machine] = next;
       const sleeps = scene.sleepers.get(machine.name);
-      const [bmc, os] = await Promise.all([
+      const [bmc, os, alive] = await Promise.all([
         checkBmc(machine, bmcs).catch((error: unknown) => [broken("BMC", error)]),
         talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
+        checkAlive(machine, !cluster.absent),
       ]);
-      results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os] };
+      results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive] };
     }
   };
   try {

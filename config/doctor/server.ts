@@ -1,4 +1,5 @@
 import { createServer } from "node:net";
+import { inspectStore } from "#adapters/embedded/mod.ts";
 import { fingerprintOf } from "#adapters/http/certificate.ts";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
@@ -58,7 +59,7 @@ export async function findRunning(
     if (typeof brief.ok !== "boolean") return undefined;
     // Many programs give a similar response without a token. Only send the token if the API refuses a request in the way that only
     // Lightsout does.
-    const guarded = brief.site === undefined;
+    const guarded = brief.site === undefined || brief.version === undefined;
     if (guarded && (await ask("/v1/freeze")).code !== "LO_HTTP_UNAUTHORIZED") return undefined;
     const { site, store, upToDate, version } = guarded ? await ask("/healthz", bearer(token)) : brief;
     const about = site !== undefined && version !== undefined && { site, version, store, upToDate: upToDate !== false };
@@ -135,7 +136,7 @@ export async function checkServer(
       "Renew or add a second token",
     ),
   );
-  return [who, ...ending, ...alone, await checkTls(tls, at, now()), await checkListener(at, running, config.site)];
+  return [who, ...ending, ...alone, await checkTls(tls, at, now()), await checkListener(at, running, config)];
 }
 
 async function checkTls(tls: ApiTls, { host, port }: Listen, now: number): Promise<Finding> {
@@ -155,8 +156,8 @@ async function checkTls(tls: ApiTls, { host, port }: Listen, now: number): Promi
   return judgeExpiry("TLS", what, certificate.validToDate.getTime(), now, renew);
 }
 
-async function checkListener(at: Listen, running: Running | undefined, site: string): Promise<Finding> {
-  if (running) return running.about ? checkRunning(running, running.about, site) : checkSilent(running);
+async function checkListener(at: Listen, running: Running | undefined, config: Config): Promise<Finding> {
+  if (running) return running.about ? checkRunning(running, running.about, config.site) : checkSilent(running, config);
   const trouble = await bindable(at);
   if (trouble === undefined) return ok("listener", `no Lightsout runs here; ${at.host}:${at.port} is free`);
   return failure("listener", `Lightsout cannot listen on ${at.host}:${at.port} (${trouble})`, listenHint(trouble, "http.listen"));
@@ -177,7 +178,11 @@ function checkRunning({ ok: well, url }: Running, about: NonNullable<Running["ab
 }
 
 /** Without a valid token, Lightsout only reveals whether it is healthy. */
-function checkSilent({ ok: well, url }: Running): Finding {
+function checkSilent({ ok: well, url }: Running, { site, store }: Config): Finding {
+  if (store.kind === "embedded" && ["absent", "free"].includes(inspectStore(store.path, { site, keys: [] }).is)) {
+    const todo = "Set a token in LIGHTSOUT_TOKEN to see its site. If that is another, give one of the two another http.listen";
+    return warning("listener", `another Lightsout runs at ${url}: no process has ${store.path} open`, todo);
+  }
   const seen = `a Lightsout runs at ${url} and is ${well ? "" : "not "}healthy`;
   const todo = "Set a token in LIGHTSOUT_TOKEN to see its site and what is wrong";
   return well ? ok("listener", `${seen}; set a token in LIGHTSOUT_TOKEN to see more`) : warning("listener", seen, todo);

@@ -1,6 +1,7 @@
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { Duration } from "#events";
+import { signAt } from "./alive.ts";
 import { completeBmc } from "./bmc.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import type { Finding } from "./problem.ts";
@@ -22,6 +23,8 @@ export interface MachineConfig {
   readonly bmc?: AnyBmc;
   readonly node: string;
   readonly address?: string;
+  /** Its sign of life, as a URL. */
+  readonly alive?: string;
   readonly gpus: number;
   readonly bootTime: Duration;
   readonly offFor: Duration;
@@ -70,9 +73,13 @@ export function mergeMachine(
     report,
   );
   const { uuid, serial, rack, address } = written;
+  const sign = written.alive ?? shared?.alive ?? defaults.alive;
+  const alive = sign && signAt(sign, address);
+  if (sign && !alive) report({ path: ["address"], message: `alive: ${sign} needs the machine's address`, fix: "Write its address" });
   return {
     name: written.name,
     ...present({ uuid, serial, rack, address, bmc, talos, watts: written.watts ?? shared?.watts ?? defaults.watts }),
+    ...present({ alive }),
     macs: written.macs,
     role,
     pool,

@@ -34,6 +34,7 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     })),
     ...present({
       talos: config.talos && withFile(config.talos, "talosconfig", given),
+      etcd: config.etcd && { ...config.etcd, ca: given(config.etcd.ca), cert: given(config.etcd.cert), key: given(config.etcd.key) },
       autoscaler: config.autoscaler && ofAutoscaler(config.autoscaler, given),
       netboot: config.netboot && { ...withFile(config.netboot, "programs", given), assets: kept(config.netboot.assets) },
       snapshots: config.snapshots && { ...config.snapshots, to: ofTarget(config.snapshots.to, kept) },
@@ -118,6 +119,7 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   add(["functions"], functions, "the folder of functions", tree);
   add(["cluster", "kubeconfig"], cluster?.kubeconfig, "the kubeconfig", { secret: true, needed: "made" });
   add(["talos", "talosconfig"], talos?.talosconfig, "the talosconfig", { secret: true });
+  for (const key of ["ca", "cert", "key"] as const) add(["etcd", key], config.etcd?.[key], `etcd.${key}`, { secret: key === "key" });
   if (http.tls.kind === "files") {
     add(["http", "tls", "cert"], http.tls.cert, "the certificate of the API", { needed: "start" });
     add(["http", "tls", "key"], http.tls.key, "the key of the API's certificate", { secret: true, needed: "start" });

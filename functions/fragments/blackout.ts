@@ -12,7 +12,9 @@ import {
   wakeRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { canAskEtcd } from "../etcd-picture.ts";
 import { bootPatience } from "../lost.ts";
+import type { EtcdHealth } from "../rules/etcd.ts";
 import { type Stage, stagesOf } from "../rules/stages.ts";
 import { endsOf } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
@@ -20,7 +22,7 @@ import { sleepNow } from "./sleeper.ts";
 
 type ColdStartPorts = Pick<
   Ports,
-  "inventory" | "power" | "os" | "talos" | "restrictions" | "childRuns" | "policy" | "cluster" | "capacity"
+  "inventory" | "power" | "os" | "talos" | "etcd" | "restrictions" | "childRuns" | "policy" | "cluster" | "capacity"
 >;
 
 /** What to do after a blackout, as shown to a person. */
@@ -130,6 +132,7 @@ type Progress = { readonly settled: boolean; readonly seen: string };
 async function progressOf(machine: string, step: Step, ports: ColdStartPorts, signal: AbortSignal): Promise<Progress> {
   const ended = await ports.childRuns.ended(step.self.run, childOf(machine), powerOnRequested);
   if (ended && ended.status !== "ok") return { settled: true, seen: `${ended.status}: ${ended.reason}` };
+  if (ended && ports.cluster.absent) return { settled: true, seen: `${ended.reason}` };
   const answering = (await ports.os.signsOfLife(machine, signal)).find(({ answered }) => answered);
   if (answering) return { settled: true, seen: `${answering.service} answers` };
   const power = ports.power.of(machine).state(signal);
@@ -141,10 +144,12 @@ async function progressOf(machine: string, step: Step, ports: ColdStartPorts, si
  * person is asked.
  */
 export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<void> {
+  const isAsked = canAskEtcd(ports);
+  if (!isAsked && ports.cluster.absent) return;
   const within = longest(
     ports.inventory.machines().flatMap(({ name, role }) => (role === "control-plane" ? bootPatience(name, ports) : [])),
   );
-  const health = async (signal: AbortSignal) => ({ ...(await etcdNow(ports, signal)) });
+  const health = async (signal: AbortSignal) => ({ ...(await (isAsked ? etcdNow : etcdByApi)(ports, signal)) });
   const serves = (name: string, enough: readonly string[]) => {
     const probe = async (signal: AbortSignal) => {
       const now = await health(signal);
@@ -152,7 +157,7 @@ export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<voi
     };
     return step.until(name, probe, { every: "15s", within, planned: { is: "whole", why: "planned" } });
   };
-  if (await serves("all etcd voters serve", ["whole"])) return;
+  if (await (isAsked ? serves("all etcd voters serve", ["whole"]) : serves("etcd serves the API", ["majority"]))) return;
   const { is, why } = await step.read("how etcd is", health);
   if (is !== "none") return;
   const ask = `etcd has no majority: ${why}. No more machines are switched on. Repair the control planes first. Check etcd again now?`;
@@ -162,6 +167,13 @@ export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<voi
     hint: "Repair the control planes, then start the cold start again: it continues from there",
   });
 }
+
+/** The API lists Nodes only while etcd has a majority. It does not tell which members serve. */
+const etcdByApi = ({ cluster }: ColdStartPorts, signal: AbortSignal): Promise<EtcdHealth> =>
+  cluster.nodes(signal).then(
+    () => ({ is: "majority", why: "the cluster's API lists its Nodes" }),
+    (error: unknown) => ({ is: "none", why: explain(error) }),
+  );
 
 /** Waits for all machines that were switched on. Throws and names those that have not come back. */
 export async function allBack(started: readonly string[], woken: readonly string[], step: Step, ports: ColdStartPorts): Promise<void> {

@@ -1,7 +1,7 @@
 import type { EtcdMember } from "#adapters/os/port.ts";
 import { type Act, DeviceError, explain, type Observation, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf, memberNameOf, pictureOf } from "../etcd-picture.ts";
+import { controlPlanesOf, etcdOf, memberNameOf, pictureOf } from "../etcd-picture.ts";
 import { type EtcdHealth, judgeEtcd } from "../rules/etcd.ts";
 import { mustBeOff } from "./off.ts";
 
@@ -122,5 +122,5 @@ async function etcdOn(machine: string, ports: Asking & Pick<Ports, "power">, sig
 }
 
 /** Asks every control plane of the inventory for its etcd status, all at once. One that does not answer counts as not serving. */
-export const etcdNow = async (ports: Pick<Ports, "inventory" | "talos">, signal?: AbortSignal): Promise<EtcdHealth> =>
-  judgeEtcd(await pictureOf(controlPlanesOf(ports), ports.talos, signal));
+export const etcdNow = async (ports: Pick<Ports, "inventory" | "talos" | "etcd">, signal?: AbortSignal): Promise<EtcdHealth> =>
+  judgeEtcd(await pictureOf(controlPlanesOf(ports), etcdOf(ports), signal));

@@ -112,7 +112,7 @@ export function createGuards(
     capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.
-    quorumGuard({ inventory: ports.inventory, talos: ports.talos, node, reservations, runs, now }),
+    quorumGuard({ ...ports, ledger: runtime.ledger, node, reservations, runs, now }),
     // It holds back only `power-on`, for which no run takes that slot.
     ...((watts.limit ?? watts.perRack) === undefined ? [] : [wattsGuard(watts, runtime, ports)]),
   ];

@@ -1,10 +1,10 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
-import type { Inventory } from "#adapters/inventory/port.ts";
-import type { EtcdMember, TalosMachines } from "#adapters/os/port.ts";
+import type { EtcdMember } from "#adapters/os/port.ts";
 import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs } from "#events";
-import { controlPlanesOf, type EtcdPicture, memberNameOf, pictureOf } from "../etcd-picture.ts";
+import type { Ports } from "../define.ts";
+import { canAskEtcd, controlPlanesOf, type EtcdPicture, etcdOf, memberNameOf, pictureOf } from "../etcd-picture.ts";
 import { byOperator, isHardOrder, isNamedAgain, mayStopWork } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
+import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
 export interface QuorumAnswer {
@@ -64,10 +64,7 @@ const nameOf = (members: readonly EtcdMember[], id: string): string => members.f
 /** How long the control planes have to answer questions about etcd. */
 const askMs = 5000;
 
-interface QuorumOptions {
-  readonly inventory: Inventory;
-  readonly talos: TalosMachines;
-  readonly node: (machine: string) => Promise<NodeView | undefined>;
+interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd"> {
   readonly reservations: Reservations;
   readonly runs: Runs;
   readonly now: () => number;
@@ -77,21 +74,21 @@ interface QuorumOptions {
  * Only one control plane may go down at a time, across all functions, and only while etcd keeps a healthy majority without it. A run
  * reserves the only slot before it checks etcd, so that two runs cannot each rely on the other's machine. It keeps the slot until it ends
  * or has to wait. If etcd does not answer, the act is not allowed. A person who confirms the machine's name may take down the only control
- * plane of a cluster, and with `--hard` may cut the power of any control plane, whatever the state of etcd.
+ * plane of a cluster, and with `--hard` may cut the power of any control plane, whatever the state of etcd. If neither Talos nor `etcd`
+ * is configured, a person is asked whether etcd keeps its majority.
  */
 export function quorumGuard(options: QuorumOptions): Guard {
-  const { inventory, runs } = options;
+  const { runs } = options;
   const slot = createSlot("control-plane", options);
   // This is a separate slot, because a run that held the control-plane slot when etcd was lost keeps it until etcd is back.
   const starting = createSlot("etcd-start", options);
 
   const judged = async (intent: ActIntent): Promise<Answer> => {
-    const consent = isNamedAgain(intent);
-    const picture = await pictureWithout(intent.machine, options);
-    const self = memberNameOf(inventory.machine(intent.machine), picture.members);
-    const { safe, why } = judgeQuorum(picture, self, { consent });
-    if (safe) return allow(why);
-    if (consent && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+    const answer = await (canAskEtcd(options) ? judgeByEtcd : judgeUnknownEtcd)(intent, options);
+    if (answer.says === "allow") return answer;
+    const why = answer.says === "ask" ? "etcd cannot be asked" : answer.reason;
+    if (isNamedAgain(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+    if (answer.says === "ask") return answer;
     // Refuse a person's request at once. An automatic run waits, because etcd may recover, and so does a run that has already acted.
     const said = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
     return intent.first && byOperator(intent) !== undefined ? refuse(said) : wait(isHardOrder(intent) ? said : why);
@@ -173,10 +170,16 @@ async function exemption(intent: ActIntent, { inventory, node }: QuorumOptions):
 }
 
 /**
- * The state of etcd as the other control planes report it. The only control plane is asked itself: nobody else can tell that it is the only
+ * Judges etcd as the other control planes report it. The only control plane is asked itself: nobody else can tell that it is the only
  * member.
  */
-function pictureWithout(machine: string, { inventory, talos }: QuorumOptions): Promise<EtcdPicture> {
-  const others = controlPlanesOf({ inventory }).filter((name) => name !== machine);
-  return pictureOf(others.length === 0 ? [machine] : others, talos, AbortSignal.timeout(askMs));
+async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<Answer> {
+  const { machine } = intent;
+  const others = controlPlanesOf(options).filter((name) => name !== machine);
+  const picture = await pictureOf(others.length === 0 ? [machine] : others, etcdOf(options), AbortSignal.timeout(askMs));
+  // Whatever its name is, the member that answers on this machine does not stay.
+  const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
+  const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
+  const { safe, why } = judgeQuorum(picture, self, { consent: isNamedAgain(intent) });
+  return safe ? allow(why) : wait(why);
 }

@@ -1,5 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { TalosEtcd, TalosMachines } from "#adapters/os/port.ts";
+import type { Etcd } from "#adapters/etcd/port.ts";
+import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import {
   type Clock,
@@ -16,6 +17,7 @@ import {
   remembered,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { canAskEtcd, etcdOf } from "../etcd-picture.ts";
 import { cached } from "../guards/cached.ts";
 
 /** The sources that guards and lists read: live, or as `viewFleet` returns them. */
@@ -91,7 +93,7 @@ export async function viewFleet(
     ports: {
       ...ports,
       power: { of: powerOf },
-      talos: etcdForAWhile(ports.talos, clock),
+      etcd: canAskEtcd(ports) ? etcdForAWhile(ports, clock) : undefined,
       cluster: {
         ...ports.cluster,
         node: recent(async (machine) => {
@@ -206,14 +208,14 @@ function withoutStack(create: () => Error): Error {
 
 /** How long an answer of etcd is shown. */
 const etcdMs = 30_000;
-const etcdAnswers = new WeakMap<TalosMachines, TalosMachines>();
+const etcdAnswers = new WeakMap<TalosMachines, Etcd>();
 
-/** The same machines, but what etcd says is asked at most twice a minute, so that a silent control plane does not delay every list. */
-function etcdForAWhile(talos: TalosMachines, clock: Clock): TalosMachines {
-  const known = etcdAnswers.get(talos);
+/** Asks etcd at most twice a minute, so that a silent control plane does not delay every list. */
+function etcdForAWhile(ports: Ports, clock: Clock): Etcd {
+  const known = etcdAnswers.get(ports.talos);
   if (known) return known;
   const of = remembered((machine) => {
-    const etcd = (): TalosEtcd => talos.of(machine).etcd;
+    const etcd = () => etcdOf(ports).of(machine);
     const signal = () => AbortSignal.timeout(patienceMs);
     return {
       members: cached(clock, async () => etcd().members(signal()), etcdMs),
@@ -221,15 +223,8 @@ function etcdForAWhile(talos: TalosMachines, clock: Clock): TalosMachines {
       status: cached(clock, async () => etcd().status(signal()), etcdMs),
     };
   });
-  const shown: TalosMachines = {
-    ...talos,
-    of(machine, at) {
-      const one = talos.of(machine, at);
-      return { ...one, etcd: { ...one.etcd, ...of(machine) } };
-    },
-  };
-  etcdAnswers.set(talos, shown);
-  return shown;
+  etcdAnswers.set(ports.talos, { of });
+  return { of };
 }
 
 /** Returns the answer, or fails after `patienceMs`, even if `ask` ignores its signal. */

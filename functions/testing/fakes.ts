@@ -153,6 +153,10 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     patience: () => patience,
   };
   const os: Os = {
+    async probe(sign) {
+      const answered = machines.some((machine) => machine.facts.alive === sign && machine.up());
+      return { answered, seen: answered ? "connected" : "no answer in 3s" };
+    },
     async signsOfLife(name) {
       const machine = find(name);
       const kubelet = machine.up() || machine.host.kubeletAnswers;

@@ -130,11 +130,11 @@ test("a control plane that the inventory calls a worker may be switched on", asy
 
 test("the role of a machine is unknown while the cluster does not answer", async () => {
   const rig = await startRig({ machines: rack });
-  const { inventory, cluster, talos } = rig.world.ports;
-  const { reservations } = rig.runtime;
+  const { cluster } = rig.world.ports;
+  const { ledger, reservations } = rig.runtime;
   rig.world.api.reachable = false;
   const node = (machine: string) => cluster.node(machine);
-  const { check } = quorumGuard({ inventory, talos, node, reservations, runs: rig.worker.runs, now: rig.clock.now });
+  const { check } = quorumGuard({ ...rig.ports, ledger, node, reservations, runs: rig.worker.runs, now: rig.clock.now });
   const intent = (verb: "force-off" | "power-on") =>
     ({ machine: "gpu-02", verb, function: powerCycle, event: { data: {} } }) as unknown as ActIntent;
   await expect(check(intent("force-off"))).rejects.toThrow("connection refused");

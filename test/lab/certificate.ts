@@ -32,7 +32,7 @@ export function makeCertificate(parts: {
   readonly issuerKey: KeyObject;
   readonly days: Days;
   /** Absent for a CA. */
-  readonly usage?: "client" | "server";
+  readonly usage?: "client" | "server" | "both";
   /** Of a server. @default 127.0.0.1 and localhost */
   readonly names?: CertificateNames;
 }): string {
@@ -45,8 +45,9 @@ export function makeCertificate(parts: {
     extension("2.5.29.14", false, der(0x04, keyId(parts.subjectKey))),
     extension("2.5.29.35", false, seq(der(0x80, keyId(createPublicKey(issuerKey))))),
   ];
-  if (usage) extensions.push(extension("2.5.29.37", false, seq(oid(`1.3.6.1.5.5.7.3.${usage === "server" ? 1 : 2}`))));
-  if (usage === "server") {
+  const purposes = { server: [1], client: [2], both: [1, 2] };
+  if (usage) extensions.push(extension("2.5.29.37", false, seq(...purposes[usage].map((one) => oid(`1.3.6.1.5.5.7.3.${one}`)))));
+  if (usage && usage !== "client") {
     const dns = names.dnsNames.map((text) => der(0x82, Buffer.from(text)));
     const addresses = names.addresses.map((text) => der(0x87, Buffer.from(text.split(".").map(Number))));
     extensions.push(extension("2.5.29.17", false, seq(...dns, ...addresses)));

@@ -142,7 +142,9 @@ test("the plan of maintenance goes on after the wake, and does not print the sav
   expect(await cli("wake gpu-2 --plan")).toContain("see that it sleeps: reads true");
   expect(await cli("drill gpu-2 --plan")).toMatch(/it sleeps: reads true.*wake: power on.*\(now: off\).*drain.*would complete/s);
   for (const machine of ["gpu-1", "gpu-2"])
-    expect(await cli(`emit upgrade-requested machine=${machine} version=v1.14.0 --plan`)).toMatch(/install beside.*would complete/s);
+    expect(await cli(`emit upgrade-requested machine=${machine} version=v1.14.0 --plan`)).toMatch(
+      /^(?!.*undefined).*install beside.*would complete/s,
+    );
   expect(site.on()).toEqual(["gpu-1"]);
 });
 

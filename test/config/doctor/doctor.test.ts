@@ -2,7 +2,7 @@ import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createKey, signOwn } from "#adapters/http/certificate.ts";
-import { createToken } from "#adapters/http/mod.ts";
+import { createToken, serveHttp } from "#adapters/http/mod.ts";
 import { compose } from "#config/compose.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { loadConfig } from "#config/load.ts";
@@ -98,6 +98,29 @@ test("with a token the doctor reads site and store from a running Lightsout that
   const known = await ask({ listen, env: { ...rack.env, LIGHTSOUT_TOKEN: token } });
   expect(one(known, "server", "listener").seen).toMatch(/^Lightsout \S+ runs at .* and is healthy$/);
   expect(one(known, "store", "file")).toMatchObject({ result: "ok", seen: expect.stringContaining("says: embedded: SQLite") });
+  write({ store: "{ embedded: { path: ./other.db } }" });
+  expect(one(await ask({ listen }), "server", "listener")).toMatchObject({
+    result: "warning",
+    seen: expect.stringContaining("another Lightsout"),
+  });
+});
+
+test.each([{ ok: true }, { ok: true, site: "lab" }])("another program that answers %j is not taken for Lightsout", async (body) => {
+  const { ask } = await examine([]);
+  const { close, url } = await serveHttp(
+    { fetch: () => Response.json(body), guarded: false, endStreams: () => undefined },
+    { listen: "127.0.0.1:0" },
+  );
+  onTestFinished(close);
+  expect(one(await ask({ listen: new URL(url).host }), "server", "listener").result).toBe("failure");
+});
+
+test("says what is missing without Talos and without a cluster", async () => {
+  const { ask, write } = await examine();
+  write({ more: { talos: undefined, cluster: undefined } });
+  const checks = await ask();
+  expect(one(checks, "etcd", "health")).toMatchObject({ result: "warning", todo: expect.stringContaining("talos.talosconfig") });
+  expect(one(checks, "gpu-01", "sign of life")).toMatchObject({ result: "warning", todo: expect.stringContaining("tcp:22") });
 });
 
 test("reports a damaged store, and a store of another site", async () => {

@@ -1,0 +1,18 @@
+import { isIPv6 } from "node:net";
+import { Refused, value } from "#adapters/values.ts";
+
+const form = "ping, a port such as tcp:22, or a URL without login and query such as http://10.0.20.31/health";
+
+/** `alive` as written. */
+export const alive = value(form, (given) => {
+  const isPort = /^tcp:[1-9]\d{0,4}$/.test(given) && Number(given.slice(4)) <= 65_535;
+  // Journals show the URL, so it has no place for a secret.
+  const isUrl = /^https?:\/\/[^\s@?#]{1,200}$/.test(given) && URL.canParse(given);
+  return given === "ping" || isPort || isUrl ? given : new Refused("is not a sign of life", `Write ${form}`);
+});
+
+/** A written sign as a URL. `undefined` if it needs the machine's address, and there is none. */
+export function signAt(written: string, address: string | undefined): string | undefined {
+  if (written.startsWith("http")) return written;
+  return address && written.replace(/^\w+/, (scheme) => `${scheme}://${isIPv6(address) ? `[${address}]` : address}`);
+}

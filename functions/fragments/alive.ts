@@ -1,0 +1,79 @@
+import { explain, RefusedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../define.ts";
+import { bootPatience } from "../lost.ts";
+
+// Without a cluster no Node shows that a machine has gone or returned. The sign of life that its owner has named does.
+
+type Probing = Pick<Ports, "inventory" | "cluster" | "os">;
+
+/** What a sign did while its machine was off; `null` if nobody looked. */
+export type WhileOff = { readonly gone: boolean; readonly seen: string } | null;
+
+/** A sign is gone after so many tries without an answer, because a single packet may be lost. */
+const tries = 3;
+
+const nameOne = "Name a sign of life in lightsout.yaml, such as alive: tcp:22";
+const nameAnother = "Check that its BMC and its address belong to the same machine, and name a sign that only its operating system gives";
+
+const signOf = (machine: string, { cluster, inventory }: Probing) => (cluster.absent ? inventory.machine(machine).alive : undefined);
+
+/** Refuses a machine whose return nothing could prove. */
+export async function demandSign(machine: string, step: Step, ports: Probing): Promise<void> {
+  if (!ports.cluster.absent) return;
+  await step.read("see that it gives its sign of life", async (signal) => {
+    const sign = signOf(machine, ports);
+    if (sign === undefined)
+      throw new RefusedError(`No cluster is configured, so nothing could prove that ${machine} is back`, { hint: nameOne });
+    const { gone, seen } = await look(sign, ports, signal);
+    if (gone) throw new RefusedError(`${machine} gives no sign of life now: ${seen}`, { hint: "Switch it on, or correct its key alive" });
+    return seen;
+  });
+}
+
+/** Notes whether the sign of a machine that reads off is gone. No result ends the run, because the machine must not stay off for it. */
+export async function lookWhileOff(machine: string, step: Step, ports: Probing): Promise<WhileOff> {
+  const sign = signOf(machine, ports);
+  if (sign === undefined) return null;
+  const read = (signal: AbortSignal) =>
+    look(sign, ports, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      return { gone: false, seen: explain(error) };
+    });
+  return await step.read("see whether its sign of life is gone", read, { planned: { gone: true, seen: sign } });
+}
+
+/** Fails unless the sign of a machine that reads off goes away. */
+export async function proveGone(machine: string, step: Step, ports: Probing): Promise<void> {
+  if (signOf(machine, ports) === undefined) return;
+  // Some BMCs report Off seconds before the power is gone.
+  await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
+  const found = await lookWhileOff(machine, step, ports);
+  if (found?.gone === false) throw new TerminalError(`The BMC of ${machine} reports off, but ${found.seen}`, { hint: nameAnother });
+}
+
+/** Waits for the sign of a machine that is on, and returns what is proven. Fails if it does not come, or if it never went away. */
+export async function proveAlive(machine: string, whileOff: WhileOff, step: Step, ports: Probing): Promise<string> {
+  const sign = signOf(machine, ports);
+  if (sign === undefined) return `${machine} is on. No cluster is configured, so nothing proves that it has booted. ${nameOne}`;
+  if (whileOff?.gone === false) {
+    const what = `${machine} is on, but its sign of life proves nothing, because it was not seen to go away: ${whileOff.seen}`;
+    throw new TerminalError(what, { hint: nameAnother });
+  }
+  const answers = async (signal: AbortSignal) => {
+    const { answered, seen } = await ports.os.probe(sign, signal);
+    return answered && seen;
+  };
+  if (!(await step.until("its sign of life", answers, { every: "2s", within: bootPatience(machine, ports), planned: sign }))) {
+    throw new TerminalError(`${machine} is on, but ${sign} has not answered in time. It is not cycled again`, {
+      hint: "Look at its console",
+    });
+  }
+  return whileOff ? `${sign} was silent while ${machine} was off, and answers now` : `${sign} answers; this run did not start ${machine}`;
+}
+
+async function look(sign: string, { os }: Probing, signal: AbortSignal): Promise<NonNullable<WhileOff>> {
+  for (let tried = 1; ; tried += 1) {
+    const { answered, seen } = await os.probe(sign, signal);
+    if (answered || tried === tries) return { gone: !answered, seen: `${sign} ${answered ? "answers" : "is silent"} (${seen})` };
+  }
+}

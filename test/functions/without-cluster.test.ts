@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { clusterless } from "#config/clusterless.ts";
+import drill from "#functions/drill.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import powerOff from "#functions/power-off.ts";
+import powerOn from "#functions/power-on.ts";
+import { crashEverywhere, createFakeWorld, type FakeMachineOptions, type FakeWorld } from "#functions/testing/mod.ts";
+import { notTheSameLookAgain } from "./everywhere.ts";
+import { lastOf, startRig } from "./rig.ts";
+
+const machine = "nas";
+const alive = "tcp://10.0.0.5:22";
+
+async function start(facts: Omit<FakeMachineOptions, "name">) {
+  const rig = await startRig({ machines: [{ name: machine, ...facts }], functions: [powerOn, powerOff, powerCycle, drill] });
+  Object.assign(rig.ports.cluster, clusterless);
+  const order = async (type: string, { agree = false } = {}) => {
+    const run = await rig.say(type, { machine });
+    if (agree) await rig.answer(run, true);
+    await rig.ended(run);
+    return await lastOf(rig, run);
+  };
+  return { rig, order, box: rig.world.machine(machine) };
+}
+
+test.each(["power-on-requested", "power-cycle"])("%s ends when the sign that was gone is back", async (type) => {
+  const { box, order } = await start({ alive, off: type !== "power-cycle" });
+  expect(await order(type)).toMatch(/ok.*was silent while nas was off, and answers now/);
+  expect(box.up()).toBe(true);
+  expect(await order("power-on-requested")).toMatch(/ok.*this run did not start nas/);
+  expect(await order("power-off-requested")).toBe("finished ok");
+});
+
+test("with no sign, power on does not wait for the boot and says what is missing, and a drill is refused", async () => {
+  const { box, order } = await start({ off: true });
+  expect(await order("power-on-requested")).toMatch(/ok.*nothing proves that it has booted.*alive: tcp:22/);
+  expect([box.power(), box.up()]).toEqual(["on", false]);
+  expect(await order("drill-requested")).toMatch(/refused.*nothing could prove/);
+  expect(box.writes).toHaveLength(1);
+});
+
+test("a drill is passed with a sign", async () => {
+  const { order, rig } = await start({ alive });
+  await order("drill-requested", { agree: true });
+  expect(await rig.runtime.settings.drill(machine)).toBeDefined();
+});
+
+test.each([
+  ["drill-requested", "on", /failed.*proves nothing/],
+  ["power-cycle", "on", /failed.*proves nothing/],
+  ["power-off-requested", "off", /failed.*reports off, but tcp:.* answers/],
+])("a sign that never goes away fails %s, also if every second packet is lost", async (type, power, end) => {
+  const { box, order, rig } = await start({ alive });
+  let tries = 0;
+  rig.ports.os.probe = async () => ({ answered: ++tries % 2 === 0, seen: "its BMC" });
+  expect(await order(type, { agree: type === "drill-requested" })).toMatch(end);
+  expect([box.power(), await rig.runtime.settings.drill(machine)]).toEqual([power, undefined]);
+});
+
+test.each([
+  ["cannot be tried", () => Promise.reject(new Error("no ping")), /failed.*proves nothing.*no ping/],
+  ["does not return", async () => ({ answered: false, seen: "silent" }), /failed.*has not answered in time/],
+])("a sign that %s fails the cycle, and the machine is on", async (_, probe, end) => {
+  const { box, order, rig } = await start({ alive });
+  rig.ports.os.probe = probe;
+  expect(await order("power-cycle")).toMatch(end);
+  expect(box.power()).toBe("on");
+});
+
+test("a cycle is done once and proven, wherever its worker is killed", async () => {
+  const histories = await crashEverywhere<FakeWorld>(
+    powerCycle,
+    {
+      world: (clock) => createFakeWorld(clock, { machines: [{ name: machine, alive }] }),
+      ports: ({ ports }) => ({ ...ports, cluster: clusterless }),
+      data: { machine, hard: true },
+    },
+    () => undefined,
+    { at: notTheSameLookAgain() },
+  );
+  expect(histories.length).toBeGreaterThan(20);
+  for (const { reason, world } of histories) {
+    expect(reason).toContain("was silent while nas was off");
+    expect(world.machine(machine).writes.map(({ verb }) => verb)).toEqual(["force-off", "power-on"]);
+  }
+});
