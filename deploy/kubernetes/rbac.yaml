@@ -1,6 +1,4 @@
-# What Lightsout may do in the cluster, and nothing more. Make a kubeconfig for this account with:
-#   kubectl apply -f rbac.yaml
-#   kubectl -n kube-system create token lightsout --duration=8760h
+# What Lightsout may do in the cluster, and nothing more. docs/first-rack.md has the commands that make a kubeconfig for this account.
 # With `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too, and with `scale:` in a pool rbac-scale.yaml.
 #
 # The manifests of a new cluster's network are applied as its administrator, with the kubeconfig that Talos hands out: no role of this cluster can

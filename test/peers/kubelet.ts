@@ -1,6 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { refusal } from "#adapters/cluster/kubernetes/failures.ts";
 import { explain, systemClock } from "#events";
+import { isOutage } from "#events/runtime/run/waits.ts";
 import type { Host } from "#test/lab/host.ts";
 import { resourceSlice } from "#test/lab/kube-devices.ts";
 import { lease, newNode, reported } from "#test/lab/kube-node.ts";
@@ -14,16 +15,17 @@ export interface StandIn {
   readonly labels?: Record<string, string>;
   /** Published in a ResourceSlice. The host's own GPUs are reported as a device plugin does. */
   readonly devices?: readonly object[];
+  /** How often it renews its lease. @default 5000 */
+  readonly renewMs?: number;
 }
 
 const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
-const RENEW_MS = 5000;
 
 /**
  * Acts as a kubelet while the host's operating system is up: registers or adopts the Node once for each boot, reports its status, renews
  * its lease, marks its pods as running and finishes their deletion. Returns a function that stops it.
  */
-export function startKubelet(call: Call, { devices, host, labels = {} }: StandIn): () => Promise<void> {
+export function startKubelet(call: Call, { devices, host, labels = {}, renewMs = 5000 }: StandIn): () => Promise<void> {
   const path = `/api/v1/nodes/${host.name}`;
   const kubelet = () => plainKubelet({ host, node: host.name, labels });
   const create = (collection: string, object: object) =>
@@ -57,7 +59,7 @@ export function startKubelet(call: Call, { devices, host, labels = {} }: StandIn
       await create("/api/v1/nodes", newNode(kubelet()));
       registered = host.bootId();
       await report();
-    } else if (systemClock.mono() - renewedAt > RENEW_MS) await report();
+    } else if (systemClock.mono() - renewedAt > renewMs) await report();
     const { items } = (await call("GET", `/api/v1/pods?fieldSelector=spec.nodeName=${host.name}`)) as { items: SimPod[] };
     for (const { metadata, status } of items) {
       const pod = `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`;
@@ -67,10 +69,12 @@ export function startKubelet(call: Call, { devices, host, labels = {} }: StandIn
     }
   };
 
+  // A test may stop the API.
+  const warn = (error: unknown) => isOutage(error) || console.warn(`kubelet of ${host.name}: ${explain(error)}`);
   let stopped = false;
   const running = (async () => {
     for (; !stopped; await pause(200)) {
-      if (host.osUp()) await tick().catch((error: unknown) => console.warn(`kubelet of ${host.name}: ${explain(error)}`));
+      if (host.osUp()) await tick().catch(warn);
     }
   })();
   return async () => {

@@ -11,7 +11,7 @@ import type { ApiCall } from "#adapters/cluster/kubernetes/failures.ts";
 import { textAt } from "#adapters/cluster/kubernetes/json.ts";
 import { systemClock } from "#events";
 import { kubeconfig } from "#test/lab/kube-api.ts";
-import { createLabCertificate } from "#test/lab/kube-cert.ts";
+import { createLabAuthority } from "#test/lab/kube-cert.ts";
 import { freePort } from "./free-port.ts";
 import { type StandIn, startKubelet } from "./kubelet.ts";
 import { peer } from "./peer.ts";
@@ -29,8 +29,14 @@ export type Call = (method: ApiCall["method"], path: string, body?: unknown) => 
 
 /** A real control plane on loopback. */
 export interface Kubernetes {
-  /** Of the account in `deploy/kubernetes`, with rbac.yaml and rbac-scale.yaml. */
+  /** Of the account in `deploy/kubernetes`, with the roles that were asked for. */
   readonly accountKubeconfig: string;
+  /** The file with the login of an administrator. */
+  readonly adminKubeconfig: string;
+  /** As the kubelet of a Node. */
+  callAs(node: string): Call;
+  /** Kills the API server, and returns a function that starts it again. */
+  killApi(): Promise<() => Promise<void>>;
   /** As an administrator. */
   readonly call: Call;
   /** Applies objects as an administrator. */
@@ -38,8 +44,16 @@ export interface Kubernetes {
   close(): Promise<void>;
 }
 
-/** Starts etcd, kube-apiserver, kube-scheduler and kube-controller-manager, and a stand-in kubelet for each machine. */
-export async function startKubernetes(machines: readonly StandIn[]): Promise<Kubernetes> {
+/**
+ * Starts etcd, kube-apiserver, kube-scheduler and kube-controller-manager, and a stand-in kubelet for each machine.
+ * @param options.roles files of `deploy/kubernetes`
+ * @param options.lostAfter from a Node's last lease until it turns Unknown
+ */
+export async function startKubernetes(
+  machines: readonly StandIn[],
+  options: { roles?: readonly string[]; lostAfter?: string } = {},
+): Promise<Kubernetes> {
+  const { lostAfter = "50s", roles = ["rbac.yaml", "rbac-scale.yaml"] } = options;
   const folder = mkdtempSync(join(tmpdir(), "lightsout-kubernetes-"));
   const closers: (() => unknown)[] = [() => rmSync(folder, { recursive: true, force: true })];
   const close = async () => {
@@ -60,9 +74,11 @@ export async function startKubernetes(machines: readonly StandIn[]): Promise<Kub
     const gone = once(child, "close")
       .catch(String)
       .then((how) => {
-        ended ??= `${program} has ended (${how}): ${log}`;
+        if (!child.killed) ended ??= `${program} has ended (${how}): ${log}`;
       });
-    closers.push(() => child.kill("SIGKILL") && gone);
+    const kill = () => child.kill("SIGKILL") && gone;
+    closers.push(kill);
+    return kill;
   };
   const until = async (work: () => Promise<unknown>) => {
     for (let tries = 0; ; tries += 1) {
@@ -75,7 +91,7 @@ export async function startKubernetes(machines: readonly StandIn[]): Promise<Kub
     }
   };
 
-  const { ca, cert, key } = createLabCertificate("kube-apiserver");
+  const { ca, caKey, cert, key } = createLabAuthority("kube-apiserver");
   const [store, members, port] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`, await freePort()];
   const secret = randomUUID();
   const configFor = (token: string) => kubeconfig(`https://127.0.0.1:${port}`, ca, token);
@@ -95,7 +111,7 @@ export async function startKubernetes(machines: readonly StandIn[]): Promise<Kub
     });
     const keyFile = file("key.pem", key);
     const kubelets = machines.map(({ host: { name } }) => `${secret}${name},system:node:${name},${name},system:nodes`);
-    start(apiserver ?? "", {
+    const apiFlags = {
       "etcd-servers": store,
       "bind-address": "127.0.0.1",
       "advertise-address": "127.0.0.1",
@@ -110,9 +126,11 @@ export async function startKubernetes(machines: readonly StandIn[]): Promise<Kub
       "authorization-mode": "Node,RBAC",
       "enable-admission-plugins": "NodeRestriction",
       "endpoint-reconciler-type": "none",
-    });
+    };
+    let kill = start(apiserver ?? "", apiFlags);
     const { apply, call } = login(secret);
-    await until(() => call("GET", "/api/v1/namespaces/kube-node-lease"));
+    const answers = () => until(() => call("GET", "/api/v1/namespaces/kube-node-lease"));
+    await answers();
     const common = { kubeconfig: file("kubeconfig", configFor(secret)), "secure-port": 0, "leader-elect": false, "kube-api-qps": 200 };
     const programs = dirname(apiserver ?? "");
     start(join(programs, "kube-scheduler"), common);
@@ -121,19 +139,31 @@ export async function startKubernetes(machines: readonly StandIn[]): Promise<Kub
       // A Node without a status turns Unknown after a second instead of a minute.
       "node-startup-grace-period": "1s",
       "node-monitor-period": "1s",
+      "node-monitor-grace-period": lostAfter,
+      "cluster-signing-cert-file": file("ca.pem", ca),
+      "cluster-signing-key-file": file("ca-key.pem", caKey),
       "allocate-node-cidrs": true,
       "cluster-cidr": "10.244.0.0/16",
       "flex-volume-plugin-dir": join(folder, "plugins"),
     });
     // The controller manager creates this account, and no pod is admitted before.
     await until(() => call("GET", "/api/v1/namespaces/default/serviceaccounts/default"));
-    for (const name of ["rbac.yaml", "rbac-scale.yaml"])
-      await apply(readFileSync(new URL(`../../deploy/kubernetes/${name}`, import.meta.url), "utf8"));
+    for (const name of roles) await apply(readFileSync(new URL(`../../deploy/kubernetes/${name}`, import.meta.url), "utf8"));
     const token = await call("POST", "/api/v1/namespaces/kube-system/serviceaccounts/lightsout/token", { spec: {} });
-    for (const machine of machines) closers.push(startKubelet(login(`${secret}${machine.host.name}`).call, machine));
+    const callAs = (node: string) => login(`${secret}${node}`).call;
+    for (const machine of machines) closers.push(startKubelet(callAs(machine.host.name), machine));
     return {
       accountKubeconfig: configFor(textAt(token, "status", "token")),
+      adminKubeconfig: common.kubeconfig,
       call,
+      callAs,
+      async killApi() {
+        await kill();
+        return async () => {
+          kill = start(apiserver ?? "", apiFlags);
+          await answers();
+        };
+      },
       apply: (...objects) => apply(objects.map((one) => JSON.stringify(one)).join("\n---\n")),
       close,
     };
