@@ -7,6 +7,7 @@ import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { gateNames } from "../storage.ts";
+import { checkAlive } from "./alive.ts";
 import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
 import { checkReceiver, type SubscriptionCheck, subscriptionCheck } from "./bmc-events.ts";
@@ -14,6 +15,7 @@ import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
 import { checkMqtt } from "./mqtt.ts";
+import { checkEtcd } from "./etcd.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
@@ -89,6 +91,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("scale", [...checkScale(config, inventory), ...(await checkNightwatch(config, { host: at.host, runs }))]),
       ...of("alerts", await findings("rules", withinMs, (signal) => checkTriggers(config, signal))),
       ...of("talos", talos.findings),
+      ...of("etcd", await checkEtcd(config, inventory, cluster, withinMs)),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
       ...of("people", await checkTelling(config, withinMs)),
       ...of("mqtt", await findings("broker", withinMs, (signal) => checkMqtt(config, signal))),
@@ -137,11 +140,12 @@ async function checkMachines(
     for (let next = waiting.shift(); next; next = waiting.shift()) {
       const [index, machine] = next;
       const sleeps = scene.sleepers.get(machine.name);
-      const [bmc, os] = await Promise.all([
+      const [bmc, os, alive] = await Promise.all([
         checkBmc(machine, bmcs, scene.events).catch((error: unknown) => [broken("BMC", error)]),
         talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
+        checkAlive(machine, !cluster.absent),
       ]);
-      results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os] };
+      results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive] };
     }
   };
   try {
