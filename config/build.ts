@@ -6,6 +6,9 @@ rmSync("dist", { recursive: true, force: true });
 execFileSync("tsc", ["--project", "tsconfig.build.json"], { stdio: "inherit" });
 for (const read of ["config/lightsout.schema.json", "deploy/kubernetes"]) cpSync(read, `dist/${read}`, { recursive: true });
 
+// The tables of Talos's keys are read as files, when they are first needed.
+cpSync("adapters/machineconfig/gen", "dist/adapters/machineconfig/gen", { recursive: true });
+
 // Compiled files still import `#config/load.ts`. Node looks that up in the nearest package.json, and this one names the JavaScript.
 const { imports, type, version } = JSON.parse(readFileSync("package.json", "utf8")) as Readonly<Record<string, unknown>>;
 const compiled = (_: string, value: unknown) => (typeof value === "string" ? value.replace(/\.ts$/, ".js") : value);

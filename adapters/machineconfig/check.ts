@@ -1,22 +1,36 @@
 import { LightsoutError } from "#events";
 import { at, type Document, mainOf, parseDocuments } from "./documents.ts";
-import { clusterRule, documentRule } from "./rules/documents.ts";
+import { decodeDocuments } from "./decode.ts";
+import { type Release, releaseOf } from "./release.ts";
+import { valueRule } from "./rules/values.ts";
+import { clusterRule, conflictRule, documentRule, kubeSpanRule, versionRule } from "./rules/documents.ts";
 import { installRule, nvidiaRule } from "./rules/install.ts";
 import { hostnameRule, networkRule, nodeRule } from "./rules/network.ts";
-import { type ConfigProblem, type Expected, error, type Rule } from "./rules/rule.ts";
+import { type ConfigProblem, type Expected, error, softened, type Rule } from "./rules/rule.ts";
 import { secretRule } from "./rules/secrets.ts";
 
-const rules: readonly Rule[] = [clusterRule, documentRule, secretRule, installRule, nvidiaRule, hostnameRule, networkRule, nodeRule];
+const ownRules: readonly Rule[] = [clusterRule, versionRule, secretRule, installRule, nvidiaRule, hostnameRule, networkRule, nodeRule];
+/** What Talos refuses today, and a later release may take. */
+const talosRules: readonly Rule[] = [documentRule, conflictRule, kubeSpanRule, valueRule];
 
 /**
  * Returns the problems of a machine configuration, errors first; empty when none is found. A machine whose configuration has an error is
- * not armed. The rules cover known mistakes that make an install fail. They do not replace `talosctl validate`. Messages contain no
- * secrets.
+ * not armed. Every key and type is checked, and so are the common mistakes in values. Messages contain no secrets.
  */
 export function checkMachineConfig(config: string | readonly Document[], expected: Expected = {}): ConfigProblem[] {
   const read = typeof config === "string" ? attempt(config) : config;
   if ("code" in read) return [read];
-  const main = mainOf(read);
+  const release = releaseOf(expected.version);
+  const { documents, problems } = decodeDocuments(read, release);
+  const judged = judge(documents, release, expected);
+  // A rule says more about a value than its type does.
+  const explained = new Set(judged.filter(({ level }) => level === "error").map(({ path }) => path));
+  const all = [...problems.filter(({ code, path }) => code !== "wrong-type" || !explained.has(path)), ...judged];
+  return all.toSorted((a, b) => (a.level === b.level ? 0 : a.level === "error" ? -1 : 1));
+}
+
+function judge(documents: readonly Document[], release: Release, expected: Expected): ConfigProblem[] {
+  const main = mainOf(documents);
   if (!main)
     return [error("incomplete", "", "There is no v1alpha1 document: the machine would stay in maintenance", "Render the base again")];
   const type = at(main, "machine", "type");
@@ -26,7 +40,8 @@ export function checkMachineConfig(config: string | readonly Document[], expecte
   }
   const role = worker ? "worker" : "control-plane";
   const other = expected.role !== undefined && expected.role !== role;
-  const problems = [
+  const subject = { documents, main, worker, release, expected };
+  return [
     ...(other
       ? [
           error(
@@ -37,9 +52,9 @@ export function checkMachineConfig(config: string | readonly Document[], expecte
           ),
         ]
       : []),
-    ...rules.flatMap((rule) => rule({ documents: read, main, worker, expected })),
+    ...ownRules.flatMap((rule) => rule(subject)),
+    ...talosRules.flatMap((rule) => softened(rule(subject), release)),
   ];
-  return problems.toSorted((a, b) => (a.level === b.level ? 0 : a.level === "error" ? -1 : 1));
 }
 
 function attempt(text: string): readonly Document[] | ConfigProblem {

@@ -1,5 +1,7 @@
-import { LightsoutError } from "#events";
-import { at, type Document, kindOf, maps, parseDocuments, printDocuments } from "./documents.ts";
+import { decodeDocuments } from "./decode.ts";
+import { applyPatch } from "./patch.ts";
+import { releaseOf } from "./release.ts";
+import { at, type Document, kindOf, mainOf, maps, parseDocuments, printDocuments } from "./documents.ts";
 import { patchDocuments } from "./merge.ts";
 import { isProtectedLabel } from "./protected.ts";
 
@@ -57,9 +59,10 @@ export function composeMachineConfig(options: {
   names?: { readonly base: string; readonly patches: readonly string[] };
 }): ComposedConfig {
   const { facts, names } = options;
+  const release = releaseOf(facts.installer?.version);
   const patched = (options.patches ?? []).reduce(
-    (documents, patch, index) => applyPatch(documents, patch, names?.patches[index] ?? `patch ${index + 1}`),
-    parseDocuments(options.base, names?.base ?? "the base configuration"),
+    (documents, patch, index) => applyPatch(documents, patch, names?.patches[index] ?? `patch ${index + 1}`, release),
+    decodeDocuments(parseDocuments(options.base, names?.base ?? "the base configuration"), release).documents,
   );
   const worker = facts.role === "worker";
   const labels = Object.entries(facts.labels ?? {});
@@ -72,7 +75,7 @@ export function composeMachineConfig(options: {
       labels.filter(([key]) => !worker || !isProtectedLabel(key)),
       worker ? [] : taints,
     ),
-  ].reduce<Document[]>((now, makePatch) => patchDocuments(now, makePatch(now, facts)), patched);
+  ].reduce<Document[]>((now, makePatch) => patchDocuments(now, makePatch(now, facts), release), patched);
   return {
     text: printDocuments(documents),
     documents,
@@ -96,28 +99,20 @@ const hostname: MakePatch = (now, facts) =>
 
 const install: MakePatch = (now, { disk, installer }) => {
   const image = installer && installerImage(installer);
-  if (kindOf(now, "UnattendedInstallConfig")) {
-    const match =
-      disk && ("serial" in disk ? `disk.serial == ${JSON.stringify(disk.serial)}` : `disk.wwid == ${JSON.stringify(disk.wwid)}`);
-    const content = { ...(image && { installer: { image } }), ...(match && { provisioning: { diskSelector: { match } } }) };
-    return Object.keys(content).length > 0 ? [document("UnattendedInstallConfig", content)] : [];
+  const unattended = kindOf(now, "UnattendedInstallConfig");
+  if (unattended) {
+    const own = disk && ("serial" in disk ? `disk.serial == ${JSON.stringify(disk.serial)}` : `disk.wwid == ${JSON.stringify(disk.wwid)}`);
+    // A patch that does not repeat the selector removes it.
+    const match = own ?? at(unattended, "provisioning", "diskSelector", "match");
+    const content = { ...(image && { installer: { image } }), ...(match !== undefined && { provisioning: { diskSelector: { match } } }) };
+    return [document("UnattendedInstallConfig", content)];
   }
-  // Remove the base's disk, which would be misleading, and its selector, which would be merged with ours. Only the selector for this
-  // machine's own disk stays.
-  const only = disk && { diskSelector: { serial: deletion, wwid: deletion, ...cleared(now), ...disk }, disk: deletion };
-  return image || only ? [main({ install: { ...(image && { image }), ...only } })] : [];
+  // Remove the base's disk, which would be misleading, and its selector, which would be merged with ours.
+  const cleared = disk && at(mainOf(now), "machine", "install") ? [main({ install: { disk: deletion, diskSelector: deletion } })] : [];
+  return image || disk ? [...cleared, main({ install: { ...(image && { image }), ...(disk && { diskSelector: disk }) } })] : [];
 };
 
 const deletion = { $patch: "delete" };
-const cleared = (now: readonly Document[]) => {
-  const selector = at(
-    now.find((one) => one.kind === undefined),
-    "machine",
-    "install",
-    "diskSelector",
-  );
-  return Object.fromEntries(Object.keys(typeof selector === "object" && selector !== null ? selector : {}).map((key) => [key, deletion]));
-};
 
 const modules: MakePatch = (now, facts) => {
   const documents = now.filter((one) => one.kind === "KernelModuleConfig").map(({ name }) => name);
@@ -145,19 +140,4 @@ function nodeSettings(labels: readonly [string, string][], taints: readonly [str
       ? [document("KubeNodeConfig", given("labels", "taints"))]
       : [main(given("nodeLabels", "nodeTaints"))];
   };
-}
-
-function applyPatch(documents: Document[], text: string, name: string): Document[] {
-  if (/^\s*(#[^\n]*\n\s*)*(\[|-\s+op:)/.test(text)) {
-    throw new LightsoutError("LO_CONFIG_PATCH", `${name} is a JSON patch`, {
-      hint: "Write it as a strategic merge patch: JSON patches cannot change configurations of several documents",
-    });
-  }
-  const patch = parseDocuments(text, name);
-  try {
-    return patchDocuments(documents, patch);
-  } catch (error) {
-    if (!(error instanceof LightsoutError)) throw error;
-    throw new LightsoutError(error.code, `${name}: ${error.message}`, { hint: error.hint ?? "Correct the patch", cause: error });
-  }
 }

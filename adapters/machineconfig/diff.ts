@@ -1,4 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
+import { decodeDocuments } from "./decode.ts";
+import { releaseOf } from "./release.ts";
+import { meaningOf } from "./scalars.ts";
 import { type Document, identityOf, isMap, parseDocuments } from "./documents.ts";
 import { hidden, isHiddenKey, isHiddenKind, withoutSecrets } from "./hide.ts";
 
@@ -30,10 +33,10 @@ export function diffConfig(declared: string | readonly Document[], running: stri
   );
 }
 
-const read = (config: string | readonly Document[], name: string) =>
-  new Map(
-    (typeof config === "string" ? parseDocuments(config, name) : config).map((document) => [identityOf(document), document] as const),
-  );
+function read(config: string | readonly Document[], name: string): ReadonlyMap<string, Document> {
+  const { documents } = decodeDocuments(typeof config === "string" ? parseDocuments(config, name) : config, releaseOf());
+  return new Map(documents.map((document) => [identityOf(document), document]));
+}
 
 interface Place {
   readonly document: string;
@@ -79,7 +82,7 @@ function keyed(list: readonly unknown[]): ReadonlyMap<string, unknown> | undefin
   const found = new Map<string, unknown>();
   for (const item of list) {
     const name = isMap(item) ? names.find((key) => own(item, key) !== undefined) : undefined;
-    const key = name === undefined || !isMap(item) ? undefined : `${name}=${JSON.stringify(item[name])}`;
+    const key = name === undefined || !isMap(item) ? undefined : `${name}=${json(item[name])}`;
     if (key === undefined || found.has(key)) return undefined;
     found.set(key, item);
   }
@@ -87,12 +90,13 @@ function keyed(list: readonly unknown[]): ReadonlyMap<string, unknown> | undefin
 }
 
 /** The value as text, without the secrets in it. */
-const text = (value: unknown, secret: boolean): string => (secret ? hidden : (JSON.stringify(withoutSecrets(value)) ?? ""));
+const text = (value: unknown, secret: boolean): string => (secret ? hidden : json(withoutSecrets(value)));
+const json = (value: unknown): string => JSON.stringify(value, (_, item) => meaningOf(item)) ?? "";
 
 /** The value without its empty members, so that a key set to null equals an absent one. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
-  if (!isMap(value)) return value;
+  if (!isMap(value)) return meaningOf(value);
   return Object.fromEntries(
     Object.entries(value)
       .flatMap(([key, item]) => (isEmpty(item) ? [] : [[key, plain(item)]]))

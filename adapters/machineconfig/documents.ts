@@ -1,16 +1,9 @@
-import { isScalar, LineCounter, type ParsedNode, parseAllDocuments, type ScalarTag, stringify } from "yaml";
+import { isScalar, LineCounter, type ParsedNode, parseAllDocuments, type Scalar, type ScalarTag, visit, Document as Yaml } from "yaml";
 import { LightsoutError } from "#events";
+import { meaningOf, needsQuotes, readScalar, textOf, Unquoted } from "./scalars.ts";
 
 /** One document of a machine configuration. The document without a `kind` is the v1alpha1 configuration. */
 export type Document = Readonly<Record<string, unknown>>;
-
-/** Go reads `0644` as octal, YAML 1.2 as decimal. Without this tag, parsing and printing a configuration would change file permissions. */
-const octal: ScalarTag = {
-  tag: "tag:yaml.org,2002:int",
-  default: true,
-  test: /^0[0-7]+$/,
-  resolve: (text) => Number.parseInt(text, 8),
-};
 
 /** Longest configuration that is read, in characters. A configuration with inline manifests has some hundred thousand. */
 const longest = 1024 * 1024;
@@ -36,11 +29,16 @@ function sameKey(): (a: ParsedNode, b: ParsedNode) => boolean {
  * Parses the documents of a machine configuration and leaves out empty ones. Throws `LO_MACHINE_CONFIG` for invalid YAML (with the line), a
  * document that is not a map, a key that is given twice, and two documents with the same kind and name: Talos refuses each of these.
  */
-export function parseDocuments(text: string, name = "the machine configuration"): Document[] {
+export const parseDocuments = (text: string, name = "the machine configuration"): Document[] => asDocuments(parseYaml(text, name), name);
+
+/** The values of a YAML text's documents, without the empty ones. No scalar loses its spelling. Throws `LO_MACHINE_CONFIG`. */
+export function parseYaml(text: string, name: string): unknown[] {
   if (text.length > longest) throw wrong(name, `it has ${text.length} characters, and at most ${longest} are read`);
   const lines = new LineCounter();
   const parsed = parseAllDocuments(text, {
-    customTags: (tags) => [octal, ...tags],
+    schema: "failsafe",
+    resolveKnownTags: false,
+    merge: true,
     // Keys that are maps themselves take seconds to convert if they are nested some hundred levels deep. Talos has no such keys.
     stringKeys: true,
     uniqueKeys: sameKey(),
@@ -49,24 +47,45 @@ export function parseDocuments(text: string, name = "the machine configuration")
     lineCounter: lines,
     logLevel: "silent",
   });
-  const documents: Document[] = [];
-  const seen = new Set<string>();
-  for (const one of Array.isArray(parsed) ? parsed : []) {
+  const values = parsed.map((one) => {
     const [error] = one.errors;
     if (error) throw wrong(name, `line ${lines.linePos(error.pos[0]).line}: ${error.code}`);
-    const value: unknown = asValue(one, name);
-    if (value === null || value === undefined) continue;
-    if (!isMap(value)) throw wrong(name, "a document is not a map");
-    const id = identityOf(value);
-    if (seen.has(id)) throw wrong(name, `there are two documents ${id}`);
-    seen.add(id);
-    documents.push(value);
-  }
-  return documents;
+    return asValue(one, name);
+  });
+  return values.filter((value) => value !== null && value !== undefined);
 }
 
-function asValue(document: { toJS(options: { maxAliasCount: number }): unknown }, name: string): unknown {
+/** Throws `LO_MACHINE_CONFIG` unless all values are maps. Only with `repeats` may two have the same kind and name. */
+export function asDocuments(values: readonly unknown[], name: string, { repeats = false } = {}): Document[] {
+  const seen = new Set<string>();
+  return values.map((value) => {
+    if (!isMap(value)) throw wrong(name, "a document is not a map");
+    const id = identityOf(value);
+    if (seen.has(id) && !repeats) throw wrong(name, `there are two documents ${id}`);
+    seen.add(id);
+    return value;
+  });
+}
+
+function resolve({ tag, type, value }: Scalar, name: string): unknown {
+  const text = String(value ?? "");
+  if (tag === undefined) return type === "PLAIN" ? readScalar(text) : text;
+  const wanted = tag.replace("tag:yaml.org,2002:", "");
+  if (wanted === "binary") return Buffer.from(text, "base64").toString();
+  const sort = at({ int: "number", float: "number", bool: "boolean", null: "object", timestamp: "object" }, wanted);
+  if (sort === undefined) return text;
+  const read = readScalar(text);
+  if (typeof meaningOf(read) !== sort) throw wrong(name, `a value does not fit its tag !!${wanted}`);
+  return read;
+}
+
+function asValue(document: Yaml, name: string): unknown {
   try {
+    visit(document, {
+      Scalar(place, node) {
+        if (place !== "key") node.value = resolve(node, name);
+      },
+    });
     const value = document.toJS({ maxAliasCount: 100 });
     checkDepth(value, name);
     return value;
@@ -79,24 +98,41 @@ function checkDepth(value: unknown, name: string, depth = 0): void {
   if (depth > 64) throw wrong(name, "it is nested too deeply");
   if (value === null || typeof value !== "object") return;
   for (const [key, item] of Object.entries(value)) {
-    if (key === "__proto__") throw wrong(name, "a key is __proto__");
+    if (key === "__proto__" || key === "toString") throw wrong(name, `a key is ${key}`);
     checkDepth(item, name, depth + 1);
   }
 }
 
+const asWritten: ScalarTag = {
+  tag: "unquoted",
+  default: true,
+  identify: (value) => value instanceof Unquoted,
+  resolve: readScalar,
+  stringify: ({ value }) => String(value),
+};
+
 /** The documents as text that Talos and talosctl read. */
-export const printDocuments = (documents: readonly Document[]): string =>
-  documents
-    .map((document) =>
-      stringify(document, { indent: 4, lineWidth: 0, customTags: (tags) => [octal, ...tags], aliasDuplicateObjects: false }),
-    )
-    .join("---\n");
+export const printDocuments = (documents: readonly Document[]): string => documents.map(print).join("---\n");
+
+function print(document: Document): string {
+  const yaml = new Yaml(document, { customTags: [asWritten], aliasDuplicateObjects: false });
+  visit(yaml, {
+    Scalar(_, node) {
+      if (typeof node.value === "string" && needsQuotes(node.value)) node.type = "QUOTE_DOUBLE";
+    },
+  });
+  return yaml.toString({ indent: 4, lineWidth: 0 });
+}
 
 /** The name by which Talos identifies a document: `v1alpha1`, `HostnameConfig`, `RegistryMirrorConfig/docker.io`. */
 export function identityOf({ apiVersion, kind, name }: Document): string {
   if (kind === undefined && apiVersion === undefined) return "v1alpha1";
-  return [String(kind), ...(name === undefined ? [] : [String(name)])].join("/");
+  return [textOf(kind) || "(no kind)", textOf(name)].filter(Boolean).join("/");
 }
+
+/** How problems name a place: `machine.install.disk` in the v1alpha1 document, `LinkConfig/eth0.mtu` in another. */
+export const pathIn = (document: Document, ...keys: readonly string[]): string =>
+  [identityOf(document), ...keys].filter((part) => part !== "v1alpha1").join(".");
 
 /** The v1alpha1 document, if there is one. */
 export const mainOf = (documents: readonly Document[]): Document | undefined =>
@@ -116,7 +152,17 @@ export function at(value: unknown, ...keys: readonly (string | number)[]): unkno
 }
 
 export const isMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
+  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Unquoted);
+
+/** The map without one key. */
+export const without = (map: Document, key: string): Document => Object.fromEntries(Object.entries(map).filter(([name]) => name !== key));
+
+/** Whether this part of a patch is `$patch: delete`. */
+export const isDeletion = (value: unknown): boolean => at(value, "$patch") === "delete";
+
+/** The error for a patch that Talos would refuse. */
+export const unpatchable = (what: string, hint = "Correct the patch"): LightsoutError =>
+  new LightsoutError("LO_CONFIG_PATCH", `The machine configuration cannot be patched: ${what}`, { hint });
 
 /** The items of a list that are maps; empty if the value is not a list. */
 export const maps = (value: unknown): readonly Readonly<Record<string, unknown>>[] => (Array.isArray(value) ? value.filter(isMap) : []);

@@ -61,6 +61,14 @@ function imagesIn(documents: readonly Document[], component: KubernetesComponent
   return { before, after: imageOf(before, repository, version, component === "kubelet"), own: own !== undefined };
 }
 
+/** The images whose version a machine checks, with their places. It does not check that of kube-proxy in the v1alpha1 document. */
+export const imagesOf = (documents: readonly Document[]): { image: string; path: string }[] =>
+  kubernetesComponents.flatMap((component) => {
+    const { before: image, own } = imagesIn(documents, component, "") ?? {};
+    const { kind, path } = places[component];
+    return image && (own || component !== "kube-proxy") ? [{ image, path: `${own ? kind : path.join(".")}.image` }] : [];
+  });
+
 /** The image that a configuration would name for a component in this version; `undefined` if the machine does not run the component. */
 export function kubernetesImage(running: string, component: KubernetesComponent, version: string): string | undefined {
   return imagesIn(parseDocuments(running, "the running configuration"), component, version)?.after;

@@ -1,6 +1,7 @@
 import { LightsoutError } from "#events";
 import { at, isMap, maps, parseDocuments } from "./documents.ts";
-import { type Schematic, schematicId } from "./schematic.ts";
+import { flagOf, textOf } from "./scalars.ts";
+import { readSchematic, type Schematic, schematicId } from "./schematic.ts";
 
 /** A cluster as `talconfig.yaml` declares it. */
 export interface ImportedCluster {
@@ -50,7 +51,7 @@ export function importTalhelper(text: string): ImportedCluster {
   const kubernetesVersion = word(config.kubernetesVersion);
   const shared = patchesOf(config.patches, "patches", notes);
   const machines = config.nodes.map((node: unknown, index) => {
-    const controls = at(node, "controlPlane") === true;
+    const controls = flagOf(at(node, "controlPlane")) === true;
     const group = at(config, controls ? "controlPlane" : "worker");
     return machineOf(node, { index, controls, group, shared, clusterName, notes });
   });
@@ -82,14 +83,14 @@ function machineOf(node: unknown, context: NodeContext): ImportedMachine {
   const of = (key: string) => at(node, key) ?? at(group, key);
   const installDisk = word(at(node, "installDisk"));
   const selector = at(node, "installDiskSelector");
-  if (at(node, "ignoreHostname") === true) notes.push(`${name}: ignoreHostname is set; Lightsout names machines itself`);
+  if (flagOf(at(node, "ignoreHostname")) === true) notes.push(`${name}: ignoreHostname is set; Lightsout names machines itself`);
   return {
     name,
     role: controls ? "control-plane" : "worker",
     addresses,
     macs: macsOf(of("networkInterfaces")),
     ...(installDisk !== undefined && { installDisk }),
-    ...(isMap(selector) && { installDiskSelector: selector }),
+    ...(isMap(selector) && { installDiskSelector: texts(selector) }),
     ...schematicOf(name, of("schematic"), word(of("imageSchematic")), notes),
     labels: texts(of("nodeLabels")),
     taints: texts(of("nodeTaints")),
@@ -99,7 +100,7 @@ function machineOf(node: unknown, context: NodeContext): ImportedMachine {
     patches: [
       ...context.shared,
       ...patchesOf(at(node, "patches"), `${name}: patches`, notes),
-      ...(at(node, "overridePatches") === true ? [] : patchesOf(at(group, "patches"), `${name}: the group's patches`, notes)),
+      ...(flagOf(at(node, "overridePatches")) === true ? [] : patchesOf(at(group, "patches"), `${name}: the group's patches`, notes)),
     ],
     file: `clusterconfig/${clusterName}-${name}.yaml`,
   };
@@ -114,13 +115,13 @@ function schematicOf(
   if (id !== undefined && /^[0-9a-f]{64}$/.test(id)) return { schematicId: id };
   if (id !== undefined) notes.push(`${name}: imageSchematic is not a schematic id`);
   if (!isMap(given)) return {};
-  const schematic = given as Schematic;
   try {
+    const schematic = readSchematic(given);
     return { schematic, schematicId: schematicId(schematic) };
   } catch (error) {
     if (!(error instanceof LightsoutError)) throw error;
     notes.push(`${name}: ${error.message}; ask the Image Factory for it`);
-    return { schematic };
+    return {};
   }
 }
 
@@ -145,6 +146,6 @@ const texts = (value: unknown): Record<string, string> =>
   Object.fromEntries(
     Object.entries(isMap(value) ? value : {}).flatMap(([key, one]) => (isMap(one) || Array.isArray(one) ? [] : [[key, String(one ?? "")]])),
   );
-const word = (value: unknown): string | undefined => (typeof value === "string" && value.trim() !== "" ? value.trim() : undefined);
+const word = (value: unknown): string | undefined => textOf(value)?.trim() || undefined;
 const wrong = (what: string) =>
   new LightsoutError("LO_TALHELPER", `This is not a talconfig.yaml: ${what}`, { hint: "Give the file that `talhelper genconfig` reads" });

@@ -30,7 +30,7 @@ const customization = section({
   })
     .optional()
     .describe("Extensions in the image."),
-  bootloader: choice(["auto", "dual-boot", "grub", "sd-boot"])
+  bootloader: choice(["dual-boot", "grub", "sd-boot"], { auto: "Remove bootloader: then the Image Factory chooses" })
     .optional()
     .describe("The boot loader in the image; by default the Image Factory chooses."),
   secureboot: section({
@@ -57,6 +57,7 @@ export const schematic = z
     (input) => (typeof input === "string" ? { id: input } : input),
     section({
       id: id.optional().describe("The schematic's id, 64 hexadecimal digits."),
+      kernelArgs: z.array(text("a kernel argument")).optional().describe("Beside id: tells Lightsout the kernel arguments of that schematic."),
       owner: text("the owner").optional().describe("Who owns the schematic at the Image Factory."),
       overlay: section({
         image: text("the overlay's image").describe("The overlay's image."),
@@ -68,7 +69,7 @@ export const schematic = z
     }),
   )
   .meta({ inOneWord: idForm })
-  .transform(({ id: given, ...written }, context): KnownSchematic => {
+  .transform(({ id: given, kernelArgs, ...written }, context): KnownSchematic => {
     const refuse = (message: string, fix: string) => {
       context.addIssue({ code: "custom", message, params: { fix }, input: undefined });
       return z.NEVER;
@@ -76,7 +77,8 @@ export const schematic = z
     const says = written.owner ?? written.overlay ?? written.customization;
     if (given !== undefined && says !== undefined)
       return refuse("The schematic is given twice, by its id and in full", "Remove one of the two");
-    if (given !== undefined) return { id: given };
+    if (given !== undefined) return { id: given, ...(kernelArgs && { kernelArgs }) };
+    if (kernelArgs) return refuse("kernelArgs only describes a schematic that is given by its id", "Write customization.extraKernelArgs");
     if (says === undefined) return refuse("The schematic is empty", "Write customization: {} for one without extensions, or the id");
     try {
       const computed = schematicId(written as Schematic);

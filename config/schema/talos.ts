@@ -88,7 +88,7 @@ const shared = {
   patches: z
     .array(path)
     .default([])
-    .describe("Files with strategic merge patches; those of defaults come first, then the pool's, then the machine's."),
+    .describe("Files with strategic merge or JSON patches; those of defaults come first, then the pool's, then the machine's."),
   labels: labels.default({}).describe("Labels of the Node; a key without a value is an empty text."),
   taints: taints.default({}).describe("Taints of the Node, as value:Effect."),
   modules: z.array(text("a kernel module such as nvidia")).default([]).describe("Kernel modules that are loaded."),

@@ -34,13 +34,14 @@ function entryOf(machine: ImportedMachine, at: (file: string) => string): object
   const { addresses, file, labels, macs, role, schematic, schematicId, taints } = machine;
   const disk = diskOf(machine);
   const extensions = schematic?.customization?.systemExtensions?.officialExtensions;
+  const kernelArgs = schematic?.customization?.extraKernelArgs?.filter((one) => one !== "") ?? [];
   return {
     role,
     ...(macs.length > 0 && { macs }),
     ...(addresses[0] !== undefined && { address: addresses[0].replace(/\/\d+$/, "") }),
     talos: {
       config: at(file),
-      ...(schematicId !== undefined && { schematic: schematicId }),
+      ...(schematicId !== undefined && { schematic: kernelArgs.length > 0 ? { id: schematicId, kernelArgs } : schematicId }),
       ...(schematicId !== undefined && extensions && { extensions }),
       ...(disk && { disk }),
       ...(Object.keys(labels).length > 0 && { labels }),

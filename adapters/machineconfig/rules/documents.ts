@@ -1,97 +1,21 @@
-import { at, identityOf, kindOf } from "../documents.ts";
-import { error, isAtLeast, type Rule, warning } from "./rule.ts";
+import { at, type Document, identityOf, kindOf, pathIn } from "../documents.ts";
+import { imagesOf } from "../kubernetes.ts";
+import { shapeOf, tables } from "../release.ts";
+import { error, isSet, type Rule, warning } from "./rule.ts";
 
-/** Document kinds, by the first minor version of Talos 1.x that reads them. */
-const kinds: Readonly<Record<number, readonly string[]>> = {
-  9: [
-    ...["EventSinkConfig", "ExtensionServiceConfig", "KmsgLogConfig", "KubeSpanEndpointsConfig", "NetworkDefaultActionConfig"],
-    ...["NetworkRuleConfig", "SideroLinkConfig", "TrustedRootsConfig", "VolumeConfig", "WatchdogTimerConfig"],
-  ],
-  10: ["EthernetConfig", "PCIDriverRebindConfig", "UserVolumeConfig"],
-  11: ["ExistingVolumeConfig", "RawVolumeConfig", "SwapVolumeConfig", "ZswapConfig"],
-  12: [
-    ...[
-      "BondConfig",
-      "BridgeConfig",
-      "DHCPv4Config",
-      "DHCPv6Config",
-      "DummyLinkConfig",
-      "HCloudVIPConfig",
-      "HostnameConfig",
-      "Layer2VIPConfig",
-    ],
-    ...["LinkAliasConfig", "LinkConfig", "OOMConfig", "RegistryAuthConfig", "RegistryMirrorConfig", "RegistryTLSConfig", "ResolverConfig"],
-    ...["StaticHostConfig", "TimeSyncConfig", "VLANConfig", "WireguardConfig"],
-  ],
-  13: [
-    ...[
-      "BlackholeRouteConfig",
-      "EnvironmentConfig",
-      "ExternalVolumeConfig",
-      "ImageVerificationConfig",
-      "KubeSpanConfig",
-      "RoutingRuleConfig",
-    ],
-    ...["TCPProbeConfig", "VRFConfig"],
-  ],
-  14: [
-    ...[
-      "UnattendedInstallConfig",
-      "KernelModuleConfig",
-      "SysctlConfig",
-      "SysfsConfig",
-      "UdevRulesConfig",
-      "EtcFileConfig",
-      "KubeNodeConfig",
-    ],
-    ...[
-      "CRICustomizationConfig",
-      "CRIBaseRuntimeSpecConfig",
-      "ImageCacheConfig",
-      "SecurityProfileConfig",
-      "KubeletConfig",
-      "KubeClusterConfig",
-    ],
-    ...["KubeAPIServerConfig", "KubeControllerManagerConfig", "KubeSchedulerConfig", "KubeProxyConfig", "KubeNetworkConfig"],
-    ...["KubeFlannelCNIConfig", "KubeCoreDNSConfig", "KubePrismConfig", "KubeAPIServerCAConfig", "KubeAggregatorCAConfig"],
-    ...[
-      "KubeServiceAccountConfig",
-      "KubeEtcdEncryptionConfig",
-      "KubeInlineManifestConfig",
-      "KubeExternalManifestConfig",
-      "KubeStaticPodConfig",
-    ],
-    ...["KubeTalosAPIAccessConfig", "KubeCredentialProviderConfig", "DiscoveryServiceConfig", "DiscoveryIdentityConfig", "RAIDArrayConfig"],
-    ...["FilesystemTrimConfig", "FilesystemScrubConfig", "VethConfig", "BGPInstanceConfig", "HTTPProbeConfig", "ContainerConfig"],
-  ],
-};
-const since: ReadonlyMap<string, number> = new Map(
-  Object.entries(kinds).flatMap(([minor, names]) => names.map((name) => [name, Number(minor)] as const)),
-);
-
-/** Talos decodes strictly: it refuses the whole configuration if its version does not know one of the documents. */
-export const documentRule: Rule = ({ documents, expected }) =>
-  documents.flatMap((document) => {
+/** Checks that each document may be on this machine, and beside the others. */
+export const documentRule: Rule = ({ documents, release, worker }) => {
+  const ids = new Set(documents.map(identityOf));
+  return documents.flatMap((document) => {
+    const { controlPlanesOnly, excludes = [], keys } = shapeOf(document, release) ?? {};
     const path = identityOf(document);
-    if (path === "v1alpha1") return [];
-    if (document.apiVersion !== "v1alpha1" || typeof document.kind !== "string") {
-      return [error("document-form", path, "A document needs apiVersion: v1alpha1 and a kind", "Write both")];
-    }
-    const first = since.get(document.kind);
-    if (first === undefined)
-      return [
-        warning("document-unknown", path, "Lightsout does not know this kind of document", "Check its spelling with talosctl validate"),
-      ];
-    if (isAtLeast(expected.version, [1, first]) !== false) return [];
-    return [
-      error(
-        "document-early",
-        path,
-        `Talos reads this only from 1.${first} on, and the machine gets ${expected.version}`,
-        "Remove it, or install a newer version",
-      ),
-    ];
+    if (keys?.name && !document.name) return [error("value-missing", pathIn(document, "name"), "This is missing", "Name the document")];
+    if (controlPlanesOnly && worker) return [error("document-foreign", path, "Talos refuses this on a worker", "Give it to control planes only")];
+    return excludes
+      .filter((kind) => ids.has(identityOf({ kind, name: document.name })))
+      .map((kind) => error("document-twice", path, `A ${kind} has the same name, and Talos refuses to have both`, "Keep one"));
   });
+};
 
 /** Checks that the configuration has a valid address of the cluster. */
 export const clusterRule: Rule = ({ documents, main }) => {
@@ -99,4 +23,88 @@ export const clusterRule: Rule = ({ documents, main }) => {
   if (typeof endpoint === "string" && /^https:\/\/[^/\s:]/.test(endpoint) && URL.canParse(endpoint)) return [];
   const message = endpoint === undefined ? "The cluster's address is missing" : "This is not the address of a cluster";
   return [error("endpoint", "cluster.controlPlane.endpoint", message, "Write it like https://10.0.10.10:6443")];
+};
+
+/** Checks that the release runs this Kubernetes. A machine checks that too, but `talosctl validate` does not. */
+export const versionRule: Rule = ({ documents, expected: { version }, release: { minor, newer } }) => {
+  if (version === undefined) return [];
+  if (newer) {
+    const message = `Lightsout knows Talos up to 1.${tables.newest}: it cannot tell which keys and which Kubernetes ${version} takes`;
+    return [warning("talos-newer", "", message, "Update Lightsout, or check the configuration with talosctl validate of that version")];
+  }
+  // Every release from 1.6 to the newest table runs six minor versions. Talos: pkg/machinery/compatibility.
+  const [oldest, newest] = [minor + 18, minor + 23];
+  return imagesOf(documents).flatMap(({ image, path }) => {
+    const given = /:v1\.(\d+)\.\d+[^:/@]*(@|$)/.exec(image)?.[1];
+    if (Number(given) >= oldest && Number(given) <= newest) return [];
+    const message = `Talos 1.${minor} runs Kubernetes 1.${oldest} to 1.${newest}, and this image has ${given ? `1.${given}` : "no version in its tag"}`;
+    return [error("kubernetes-version", path, message, "Set talos.kubernetes to one of these, or choose another Talos")];
+  });
+};
+
+/**
+ * The keys of the v1alpha1 document that Talos refuses beside a document of each kind. Those with `?` may stay if they are empty or false.
+ * Host name, install, labels and taints have their own rules. Talos: the `V1Alpha1ConflictValidate` methods.
+ */
+const replaced: ReadonlyMap<unknown, readonly string[]> = new Map(
+  Object.entries({
+    CRIBaseRuntimeSpecConfig: ["machine.baseRuntimeSpecOverrides?"],
+    DiscoveryIdentityConfig: ["cluster.id?", "cluster.secret?"],
+    DiscoveryServiceConfig: ["cluster.discovery"],
+    HostnameConfig: ["machine.features.stableHostname?"],
+    ImageCacheConfig: ["machine.features.imageCache?"],
+    KubeAdmissionControlConfig: ["cluster.apiServer.admissionControl?"],
+    KubeAggregatorCAConfig: ["cluster.aggregatorCA"],
+    KubeAPIServerCAConfig: ["cluster.ca"],
+    KubeAPIServerConfig: ["cluster.apiServer", "cluster.controlPlane.localAPIServerPort?"],
+    KubeAuditPolicyConfig: ["cluster.apiServer.auditPolicy?"],
+    KubeAuthorizerConfig: ["cluster.apiServer.admissionControl?"],
+    KubeClusterConfig: ["cluster.clusterName?", "cluster.controlPlane.endpoint"],
+    KubeControllerManagerConfig: ["cluster.controllerManager", "machine.controlPlane.controllerManager"],
+    KubeCoreDNSConfig: ["cluster.coreDNS"],
+    KubeCredentialProviderConfig: ["machine.kubelet"],
+    KubeEtcdEncryptionConfig: ["cluster.secretboxEncryptionSecret?", "cluster.aescbcEncryptionSecret?"],
+    KubeFlannelCNIConfig: ["cluster.network"],
+    KubeletConfig: ["machine.kubelet"],
+    KubeNetworkConfig: ["cluster.network"],
+    KubeNodeConfig: [
+      ...["cluster.allowSchedulingOnControlPlanes", "cluster.allowSchedulingOnMasters", "machine.nodeAnnotations"],
+      ...["machine.kubelet.skipNodeRegistration", "machine.kubelet.registerWithFQDN", "machine.kubelet.nodeIP"],
+    ],
+    KubePrismConfig: ["machine.features.kubePrism"],
+    KubeProxyConfig: ["cluster.proxy"],
+    KubeSchedulerConfig: ["cluster.scheduler", "machine.controlPlane.scheduler"],
+    KubeServiceAccountConfig: ["cluster.serviceAccount"],
+    KubeSpanConfig: ["machine.network.kubespan"],
+    KubeTalosAPIAccessConfig: ["machine.features.kubernetesTalosAPIAccess"],
+    ResolverConfig: ["machine.network.nameservers?", "machine.network.searchDomains?", "machine.network.disableSearchDomain?"],
+    TimeSyncConfig: ["machine.time.disabled?", "machine.time.servers?", "machine.time.bootTimeout?"],
+  }),
+);
+
+const replacedBy = ({ encryption, hostDNS, kind, name }: Document): string[] => [
+  ...(replaced.get(kind) ?? []),
+  ...(kind === "ResolverConfig" && isSet(hostDNS) ? ["machine.features.hostDNS"] : []),
+  ...(kind === "VolumeConfig" && isSet(encryption) ? [`machine.systemDiskEncryption.${String(name).toLowerCase()}`] : []),
+];
+
+/** Checks that nothing is set both in the v1alpha1 document and in the document that replaces those keys. */
+export const conflictRule: Rule = ({ documents, main }) =>
+  documents.flatMap((document) =>
+    replacedBy(document).flatMap((key) => {
+      const path = key.replace("?", "");
+      const value = at(main, ...path.split(".")) ?? null;
+      if (key === path ? value === null : !isSet(value)) return [];
+      const id = identityOf(document);
+      return [error("set-twice", path, `${id} replaces this, and Talos refuses to have both`, `Move it into ${id}`)];
+    }),
+  );
+
+/** Checks that KubeSpan can find its peers. */
+export const kubeSpanRule: Rule = ({ documents, main, release }) => {
+  if (at(main, "cluster", "discovery", "enabled") === true || kindOf(documents, "DiscoveryServiceConfig")) return [];
+  const about = ["KubeSpan needs the cluster's discovery, which is off", "Turn discovery on, or KubeSpan off"] as const;
+  if (at(main, "machine", "network", "kubespan", "enabled") === true) return [error("kubespan-discovery", "machine.network.kubespan", ...about)];
+  const report = release.minor >= 14 ? error : warning;
+  return kindOf(documents, "KubeSpanConfig")?.enabled === true ? [report("kubespan-discovery", "KubeSpanConfig", ...about)] : [];
 };

@@ -104,7 +104,7 @@ const ethMessage = (name: unknown) => `${String(name)} does not exist where card
 const isEth = ({ expected }: Subject, name: unknown) =>
   typeof name === "string" && /^eth\d+$/.test(name) && expected.kernelArgs?.includes("net.ifnames=0") !== true;
 
-/** Checks that the machine may set its labels and taints itself, and that Kubernetes accepts the form of the taints. */
+/** Checks that the machine may set its labels and taints itself. */
 export const nodeRule: Rule = ({ documents, main, worker }) => {
   const config = kindOf(documents, "KubeNodeConfig");
   const of = (old: string, field: string) => entriesOf(config ? at(config, field) : at(main, "machine", old));
@@ -126,11 +126,6 @@ export const nodeRule: Rule = ({ documents, main, worker }) => {
           `A worker is not allowed to give itself the label ${key}`,
           "Declare it in the inventory: it is set through Kubernetes",
         ),
-      ),
-    ...taints
-      .filter(([, value]) => typeof value !== "string" || !/^[^:]*:(NoSchedule|PreferNoSchedule|NoExecute)$/.test(value))
-      .map(([key]) =>
-        error("taint-form", taintPath, `The taint ${key} is not written as value:Effect`, "Write it like present:NoSchedule"),
       ),
     ...(worker && taints.length > 0
       ? [

@@ -1,4 +1,5 @@
-import type { Document } from "../documents.ts";
+import { type Document, isMap } from "../documents.ts";
+import type { Release } from "../release.ts";
 
 /** One problem of a machine configuration. Never contains the value of a secret. */
 export interface ConfigProblem {
@@ -32,6 +33,7 @@ export interface Subject {
   /** The v1alpha1 document. */
   readonly main: Document;
   readonly worker: boolean;
+  readonly release: Release;
   readonly expected: Expected;
 }
 
@@ -48,6 +50,14 @@ export const warning = (code: string, path: string, message: string, fix: string
   ...error(code, path, message, fix),
   level: "warning",
 });
+
+/** Turns errors into warnings for a release that is newer than the tables: it may take what the newest known one refuses. */
+export const softened = (problems: readonly ConfigProblem[], { newer }: Release): ConfigProblem[] =>
+  problems.map((problem) => (newer ? { ...problem, level: "warning" } : problem));
+
+/** Whether a value says anything: it is not absent, empty, false or 0, nor a map of only such values. */
+export const isSet = (value: unknown): boolean =>
+  Array.isArray(value) ? value.length > 0 : isMap(value) ? Object.values(value).some(isSet) : Boolean(value);
 
 /** Whether `version` is at least `major.minor`; `undefined` if it cannot be parsed. */
 export function isAtLeast(version: string | undefined, minor: readonly [number, number]): boolean | undefined {
