@@ -83,6 +83,7 @@ defaults:                        # keys for every machine that does not set them
   pool: general
   talos:
     schematic: { customization: {} }              # the full schematic, as for the Image Factory, or its id
+                                                  # beside an id, kernelArgs lists its kernel arguments
     # extensions: [siderolabs/intel-ucode]        # short form of a schematic with only these
     # patches: [./talos/all.yaml]                 # applied in this order: defaults, pool, machine
     # netboot: pxe               # or http, media, first: how a machine boots from the network

@@ -1,13 +1,13 @@
 import { LightsoutError } from "#events";
-import { at, type Document, mainOf, parseDocuments } from "./documents.ts";
 import { decodeDocuments } from "./decode.ts";
+import { at, type Document, mainOf, parseDocuments } from "./documents.ts";
 import { type Release, releaseOf } from "./release.ts";
-import { valueRule } from "./rules/values.ts";
 import { clusterRule, conflictRule, documentRule, kubeSpanRule, versionRule } from "./rules/documents.ts";
 import { installRule, nvidiaRule } from "./rules/install.ts";
 import { hostnameRule, networkRule, nodeRule } from "./rules/network.ts";
-import { type ConfigProblem, type Expected, error, softened, type Rule } from "./rules/rule.ts";
+import { type ConfigProblem, type Expected, error, type Rule, softened } from "./rules/rule.ts";
 import { secretRule } from "./rules/secrets.ts";
+import { valueRule } from "./rules/values.ts";
 
 const ownRules: readonly Rule[] = [clusterRule, versionRule, secretRule, installRule, nvidiaRule, hostnameRule, networkRule, nodeRule];
 /** What Talos refuses today, and a later release may take. */

@@ -1,9 +1,9 @@
 import { decodeDocuments } from "./decode.ts";
-import { applyPatch } from "./patch.ts";
-import { releaseOf } from "./release.ts";
 import { at, type Document, kindOf, mainOf, maps, parseDocuments, printDocuments } from "./documents.ts";
 import { patchDocuments } from "./merge.ts";
+import { applyPatch } from "./patch.ts";
 import { isProtectedLabel } from "./protected.ts";
+import { releaseOf } from "./release.ts";
 
 /** Facts from the inventory that the machine's configuration must contain. */
 export interface MachineFacts {

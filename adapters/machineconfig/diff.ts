@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { decodeDocuments } from "./decode.ts";
-import { releaseOf } from "./release.ts";
-import { meaningOf } from "./scalars.ts";
 import { type Document, identityOf, isMap, parseDocuments } from "./documents.ts";
 import { hidden, isHiddenKey, isHiddenKind, withoutSecrets } from "./hide.ts";
+import { releaseOf } from "./release.ts";
+import { meaningOf } from "./scalars.ts";
 
 /** One difference between the declared and the running configuration. */
 export interface ConfigDifference {

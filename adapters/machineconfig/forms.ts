@@ -50,7 +50,10 @@ export const forms = {
   Endpoint: ["a URL", isUrl],
   HardwareAddr: ["a hardware address such as 3c:ec:ef:12:34:56", (text) => /^([\da-f]{2}[:.-]?)+$/i.test(text)],
   InstallDiskSizeMatcher: ["a size such as >= 100GB", (text) => isSize(text.replace(/^\s*([<>]=?|==)?\s*/, ""))],
-  PortRange: ["a port without quotes, or a range such as 80-90", (text) => /^\d+-\d+$/.test(text) && text.split("-").every((port) => Number(port) < 65_536)],
+  PortRange: [
+    "a port without quotes, or a range such as 80-90",
+    (text) => /^\d+-\d+$/.test(text) && text.split("-").every((port) => Number(port) < 65_536),
+  ],
   Prefix: ["an address with its length, such as 10.0.0.0/24", isPrefix],
   Size: ["a size such as 10GiB or 50%", (text) => isSignedSize(text) || Number(/^-?([\d.]+)%$/.exec(text)?.[1]) <= 100],
   URL: ["a URL", isUrl],

@@ -72,5 +72,9 @@ function inList(list: readonly unknown[], key: string, set: Place["set"], insert
   const given = key === "-" ? list.length : Number(/^-?\d+$/.exec(key)?.[0]);
   const index = given < 0 ? given + places : given;
   if (!(index >= 0 && index < places)) return undefined;
-  return { value: list[index], set: (item) => set(list.toSpliced(index, insert ? 0 : 1, item)), remove: () => set(list.toSpliced(index, 1)) };
+  return {
+    value: list[index],
+    set: (item) => set(list.toSpliced(index, insert ? 0 : 1, item)),
+    remove: () => set(list.toSpliced(index, 1)),
+  };
 }

@@ -34,7 +34,7 @@ const isAbsent = (value: unknown) => value === undefined || value === null;
 function merge(left: unknown, right: unknown, shape: Shape | undefined, path: readonly string[]): unknown {
   if (isAbsent(left)) return Array.isArray(right) ? mergeLists([], right, shape, path) : (right ?? left);
   if (isAbsent(right)) return unmentioned(left, shape, path);
-  if (shape?.merge === "replace") return isDeepStrictEqual(right, {}) ? left : right;
+  if (shape?.merge === "replace") return !shape.pointer && isDeepStrictEqual(right, {}) ? left : right;
   if (Array.isArray(left) && Array.isArray(right)) return mergeLists(left, right, shape, path);
   if (isMap(left) && isMap(right)) return shape?.merge === "Args" ? { ...left, ...right } : mergeMaps(left, right, shape, path);
   const nested = [left, right].some((one) => isMap(one) || Array.isArray(one));

@@ -53,7 +53,9 @@ export function readSchematic(given: object): Schematic {
   const schematic = decode(given, shape, "", { problems }) as Schematic;
   const [problem] = problems;
   if (!problem) return schematic;
-  throw new LightsoutError("LO_SCHEMATIC", `The schematic's id cannot be computed: ${problem.path}: ${problem.message}`, { hint: problem.fix });
+  throw new LightsoutError("LO_SCHEMATIC", `The schematic's id cannot be computed: ${problem.path}: ${problem.message}`, {
+    hint: problem.fix,
+  });
 }
 
 /**

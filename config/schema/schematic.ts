@@ -57,7 +57,10 @@ export const schematic = z
     (input) => (typeof input === "string" ? { id: input } : input),
     section({
       id: id.optional().describe("The schematic's id, 64 hexadecimal digits."),
-      kernelArgs: z.array(text("a kernel argument")).optional().describe("Beside id: tells Lightsout the kernel arguments of that schematic."),
+      kernelArgs: z
+        .array(text("a kernel argument"))
+        .optional()
+        .describe("Beside id: tells Lightsout the kernel arguments of that schematic."),
       owner: text("the owner").optional().describe("Who owns the schematic at the Image Factory."),
       overlay: section({
         image: text("the overlay's image").describe("The overlay's image."),

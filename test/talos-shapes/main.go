@@ -59,6 +59,8 @@ func shapeOf(t reflect.Type) (s shape) {
 		s = shape{Is: "word", Words: wordsOf(t), Zero: fmt.Sprint(reflect.Zero(t).Interface())}
 	case strings.HasPrefix(t.Name(), "PEMEncoded"):
 		s = structOf(t)
+		// A part that is missing is read as an empty one, which replaces the old part.
+		s.Merge = "replace"
 		for key := range s.Keys {
 			s.Keys[key] = shape{Is: "Base64Bytes"}
 		}
@@ -115,8 +117,15 @@ func wordsOf(t reflect.Type) (words []string) {
 func main() {
 	kinds := map[string]document{"v1alpha1": documentOf(&v1alpha1.Config{})}
 	for _, kind := range os.Args[1:] {
-		if config, err := configloader.NewFromBytes([]byte("apiVersion: v1alpha1\nkind: " + kind)); err == nil {
+		head := "apiVersion: v1alpha1\nkind: " + kind
+		config, err := configloader.NewFromBytes([]byte(head))
+		if err != nil {
+			config, err = configloader.NewFromBytes([]byte(head + "\nname: a"))
+		}
+		if err == nil {
 			kinds[kind] = documentOf(config.Documents()[0])
+		} else if !strings.Contains(err.Error(), "not registered") {
+			panic(err)
 		}
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(kinds); err != nil {

@@ -10,7 +10,8 @@ export const documentRule: Rule = ({ documents, release, worker }) => {
     const { controlPlanesOnly, excludes = [], keys } = shapeOf(document, release) ?? {};
     const path = identityOf(document);
     if (keys?.name && !document.name) return [error("value-missing", pathIn(document, "name"), "This is missing", "Name the document")];
-    if (controlPlanesOnly && worker) return [error("document-foreign", path, "Talos refuses this on a worker", "Give it to control planes only")];
+    if (controlPlanesOnly && worker)
+      return [error("document-foreign", path, "Talos refuses this on a worker", "Give it to control planes only")];
     return excludes
       .filter((kind) => ids.has(identityOf({ kind, name: document.name })))
       .map((kind) => error("document-twice", path, `A ${kind} has the same name, and Talos refuses to have both`, "Keep one"));
@@ -104,7 +105,8 @@ export const conflictRule: Rule = ({ documents, main }) =>
 export const kubeSpanRule: Rule = ({ documents, main, release }) => {
   if (at(main, "cluster", "discovery", "enabled") === true || kindOf(documents, "DiscoveryServiceConfig")) return [];
   const about = ["KubeSpan needs the cluster's discovery, which is off", "Turn discovery on, or KubeSpan off"] as const;
-  if (at(main, "machine", "network", "kubespan", "enabled") === true) return [error("kubespan-discovery", "machine.network.kubespan", ...about)];
+  if (at(main, "machine", "network", "kubespan", "enabled") === true)
+    return [error("kubespan-discovery", "machine.network.kubespan", ...about)];
   const report = release.minor >= 14 ? error : warning;
   return kindOf(documents, "KubeSpanConfig")?.enabled === true ? [report("kubespan-discovery", "KubeSpanConfig", ...about)] : [];
 };

@@ -20,7 +20,7 @@ export const hostnameRule: Rule = ({ documents, expected, main }) => {
       ),
     );
   }
-  if (config && config.hostname !== undefined && auto !== undefined && auto !== "off") {
+  if (config?.hostname && auto && auto !== "off") {
     found.push(
       error(
         "hostname-auto",

@@ -6,7 +6,11 @@ import { error, isSet, type Rule } from "./rule.ts";
 
 const address = is(...forms.Addr);
 const subnet = is("an address or a network such as 10.0.0.0/24", (text) => isAddress(text) || isPrefix(text));
-const filter = is("a network such as 10.0.0.0/24, or ! and a network", (text) => [isAddress, isPrefix].some((fits) => fits(text.replace(/^!/, ""))));
+const filter = is("a network such as 10.0.0.0/24, or ! and a network", (text) =>
+  [isAddress, isPrefix].some((fits) => fits(text.replace(/^!/, ""))),
+);
+const pem = is("a PEM block, as text and not as base64", (text) => text.includes("-----BEGIN "));
+const key32 = is("32 bytes in base64", (text) => /^[A-Za-z\d+/]{43}=$/.test(text.trim()));
 const inEach = (kinds: readonly string[], keys: string) => kinds.map((kind) => `${kind}Config.${keys}`).join(" ");
 
 const card = "machine.network.interfaces.*";
@@ -14,7 +18,9 @@ const links = ["Link", "Bond", "Bridge", "VLAN", "DummyLink", "Wireguard"];
 
 function portsOverlap({ ports }: Document): boolean {
   const ranges = (Array.isArray(ports) ? ports : []).map((one) => String(one).split("-").map(Number));
-  return ranges.toSorted(([a = 0], [b = 0]) => a - b).some(([low = 0, high = low], index, all) => low > high || low <= (all[index - 1]?.at(-1) ?? -1));
+  return ranges
+    .toSorted(([a = 0], [b = 0]) => a - b)
+    .some(([low = 0, high = low], index, all) => low > high || low <= (all[index - 1]?.at(-1) ?? -1));
 }
 
 const network = {
@@ -39,6 +45,17 @@ const network = {
   VLANConfig: [needs("vlanID"), needs("parent")],
   "VLANConfig.vlanID": [is("a number from 1 to 4094", (text) => Number(text) <= 4094)],
   Layer2VIPConfig: [needs("link")],
+  WireguardConfig: [needs("privateKey")],
+  "WireguardConfig.privateKey WireguardConfig.peers.*.publicKey": [key32],
+  VethConfig: [needs("peer.name")],
+  VRFConfig: [needs("table")],
+  BGPInstanceConfig: [needs("localASN")],
+  RoutingRuleConfig: [needs("table", "action")],
+  "BlackholeRouteConfig.name": [is(...forms.Prefix)],
+  "DHCPv4Config DHCPv6Config": [
+    refuses("duidRaw for this identifier", "Write clientIdentifier: duid", (dhcp) => dhcp.duidRaw && dhcp.clientIdentifier !== "duid"),
+  ],
+  "KubeSpanConfig.mtu": [is("1280 or more", (text) => (Number(text) || 1280) >= 1280)],
   LinkAliasConfig: [needs("selector.match")],
   "HostnameConfig.auto": [is("stable or off", (text) => text !== "talos-addr")],
   NetworkRuleConfig: [needs("portSelector.ports")],
@@ -66,17 +83,27 @@ const storage = {
     when((_, { release }) => release.minor < 14, oneOf(...systemVolumes)),
     when((_, { release }) => release.minor >= 14, oneOf(...systemVolumes, "ETCD", "CRI", "KUBELET", "LOG")),
   ],
+  ExistingVolumeConfig: [needs("discovery.volumeSelector.match")],
+  "LVMVolumeGroupConfig RAIDArrayConfig": [needs("provisioning.volumeSelector.match")],
   VolumeConfig: [refuses("provisioning for STATE", "Remove it", ({ name, provisioning }) => name === "STATE" && isSet(provisioning))],
-  [inEach(["UserVolume", "RawVolume", "SwapVolume"], "name")]: [is("up to 34 letters, digits and -", (text) => /^[a-z\d-]{1,34}$/i.test(text))],
+  [inEach(["UserVolume", "RawVolume", "SwapVolume"], "name")]: [
+    is("up to 34 letters, digits and -", (text) => /^[a-z\d-]{1,34}$/i.test(text)),
+  ],
   "UserVolumeConfig RawVolumeConfig SwapVolumeConfig": [
     when((volume) => typeOf(volume) !== "directory", needs("provisioning.diskSelector.match")),
     when((volume) => typeOf(volume) === "partition", needs("provisioning.minSize", "provisioning.maxSize")),
   ],
   [inEach(volumes, "provisioning")]: [
-    refuses("a minSize above maxSize", "Correct one", ({ maxSize, minSize }) => Number(bytesOf(String(minSize))) > Number(bytesOf(String(maxSize)))),
+    refuses(
+      "a minSize above maxSize",
+      "Correct one",
+      ({ maxSize, minSize }) => Number(bytesOf(String(minSize))) > Number(bytesOf(String(maxSize))),
+    ),
   ],
   [`${inEach([...volumes, "UnattendedInstall"], "provisioning.diskSelector.match")} LinkAliasConfig.selector.match`]: [expression],
-  [`${inEach(volumes, "encryption.keys")} machine.systemDiskEncryption.state.keys machine.systemDiskEncryption.ephemeral.keys`]: [unique("slot")],
+  [`${inEach(volumes, "encryption.keys")} machine.systemDiskEncryption.state.keys machine.systemDiskEncryption.ephemeral.keys`]: [
+    unique("slot"),
+  ],
 };
 
 const isLabelValue = (text: string) => /^([a-z\d]([\w.-]{0,61}[a-z\d])?)?$/i.test(text);
@@ -116,7 +143,9 @@ const kubernetes = {
       return match !== null && isLabelValue(match[1] ?? "");
     }),
   ],
-  "machine.kubelet.extraConfig KubeletConfig.config": [eachEntry("value-wrong", "Talos sets this itself", "Remove it", (key) => !kubeletKeys.includes(key))],
+  "machine.kubelet.extraConfig KubeletConfig.config": [
+    eachEntry("value-wrong", "Talos sets this itself", "Remove it", (key) => !kubeletKeys.includes(key)),
+  ],
   "machine.kubelet.nodeIP.validSubnets.* KubeNodeConfig.nodeIP.validSubnets.*": [filter],
   "cluster.etcd.advertisedSubnets.* cluster.etcd.listenSubnets.*": [filter],
   "cluster.etcd": [refuses("etcd on a worker", "Give it to control planes only", (_, { worker }) => worker)],
@@ -124,12 +153,23 @@ const kubernetes = {
   "cluster.inlineManifests.*": [needs("name")],
   "cluster.network.cni.name": [when((_, { worker }) => !worker, oneOf("flannel", "custom", "none"))],
   "cluster.network.cni": [
-    refuses("urls for this CNI", "Remove them, or write name: custom", ({ name, urls }, { worker }) => !worker && name !== "custom" && isSet(urls)),
+    refuses(
+      "urls for this CNI",
+      "Remove them, or write name: custom",
+      ({ name, urls }, { worker }) => !worker && name !== "custom" && isSet(urls),
+    ),
   ],
   [apiAccess.join(".")]: [refuses("this on a worker", "Give it to control planes only", ({ enabled }, { worker }) => enabled && worker)],
   [`${apiAccess.join(".")}.allowedRoles.*`]: [when((_, { main }) => at(main, ...apiAccess, "enabled"), oneOf(...roles))],
   "KubeTalosAPIAccessConfig.allowedRoles.*": [oneOf(...roles)],
-  "KubeletConfig KubeAPIServerConfig": [needs("image")],
+  "KubeletConfig KubeAPIServerConfig ContainerConfig": [needs("image")],
+  KubeClusterConfig: [needs("clusterName")],
+  KubeNetworkConfig: [needs("podSubnets"), needs("serviceSubnets")],
+  KubePrismConfig: [needs("port")],
+  DiscoveryIdentityConfig: [needs("clusterID"), needs("clusterSecret")],
+  "DiscoveryIdentityConfig.clusterSecret": [key32],
+  "KubeAPIServerCAConfig.issuingCA.cert KubeAPIServerCAConfig.issuingCA.key KubeAPIServerCAConfig.acceptedCAs.*": [pem],
+  "KubeAggregatorCAConfig.issuingCA.cert KubeAggregatorCAConfig.issuingCA.key KubeServiceAccountConfig.issuer.privateKey": [pem],
 };
 
 const system = {
@@ -141,9 +181,13 @@ const system = {
   "RegistryMirrorConfig.endpoints.*.url": [is("a URL with http:// or https://", (text) => /^https?:/i.test(text))],
   ExtensionServiceConfig: [needs("configFiles", "environment")],
   "ExtensionServiceConfig.configFiles.*": [needs("content"), needs("mountPath")],
-  KmsgLogConfig: [needs("url")],
+  RegistryAuthConfig: [notBoth("auth", "username"), notBoth("auth", "identityToken"), notBoth("username", "identityToken")],
+  "RegistryTLSConfig.ca RegistryTLSConfig.clientIdentity.cert RegistryTLSConfig.clientIdentity.key": [pem],
+  TimeSyncConfig: [notBoth("ntp", "ptp")],
+  SideroLinkConfig: [needs("apiUrl")],
+  "KmsgLogConfig HTTPProbeConfig KubeExternalManifestConfig": [needs("url")],
   "KmsgLogConfig.url": [is("it like tcp://10.0.0.1:4000, or with udp", (text) => /^(tcp|udp):\/\/[^/]*:\d+\/?(\?|$)/i.test(text))],
-  EventSinkConfig: [needs("endpoint")],
+  "EventSinkConfig TCPProbeConfig": [needs("endpoint")],
   "EventSinkConfig.endpoint": [is("a host and a port", (text) => /^(\[.*\]|[^:]*):[^:]*$/.test(text))],
   WatchdogTimerConfig: [needs("device")],
   "WatchdogTimerConfig.timeout": [is("10s or more", (text) => (secondsOf(text) || 10) >= 10)],

@@ -67,14 +67,14 @@ describe("a machine configuration", () => {
     ["worker", "machine: {ca: {crt: bm90IGEgUEVN}}", ["secret-form"]],
     ["worker", "cluster: {token: short}", ["secret-form"]],
     ["worker", "machine: {ca: {key: x}}", ["secret-foreign"]],
-    ["worker", "cluster: {etcd: {ca: {crt: x}}, aescbcEncryptionSecret: x}", ["secret-foreign", "secret-foreign"]],
+    ["worker", "cluster: {etcd: {ca: {crt: x}}, aescbcEncryptionSecret: x}", ["secret-foreign", "secret-foreign", "value-wrong"]],
     ["control-plane", `machine: {ca: {key: ${del}}}`, ["secret-missing"]],
     ["control-plane", `cluster: {etcd: ${del}, serviceAccount: ${del}, aggregatorCA: ${del}}`, Array(5).fill("secret-missing")],
     ["control-plane", `cluster: {secretboxEncryptionSecret: ${del}}`, ["secret-missing"]],
     ["control-plane", "cluster: {secretboxEncryptionSecret: REDACTED}", ["secret-placeholder"]],
     [
       "control-plane",
-      `cluster: {serviceAccount: ${del}}\n---\n{apiVersion: v1alpha1, kind: KubeServiceAccountConfig, key: x}`,
+      `cluster: {serviceAccount: ${del}}\n---\n{apiVersion: v1alpha1, kind: KubeServiceAccountConfig, issuer: {privateKey: '-----BEGIN KEY-----', issuerURL: 'https://a'}}`,
       ["installer-version"],
       { version: "v1.14.0" },
     ],
@@ -122,7 +122,7 @@ describe("a machine configuration", () => {
     ["worker", "{apiVersion: v1alpha1, kind: HostnameConfig, hostname: GPU_02}", ["hostname-form", "hostname-other"]],
     ["worker", `{apiVersion: v1alpha1, kind: HostnameConfig, hostname: ${del}, auto: ${del}}`, ["hostname-empty", "hostname-other"]],
     ["worker", "machine: {}", ["hostname-dhcp"], { dhcpHostname: true }],
-    ["worker", "machine: {}", ["document-early", "installer-version"], { version: "v1.11.6" }],
+    ["worker", "machine: {}", ["document-early", "kubernetes-version", "installer-version"], { version: "v1.11.6" }],
     // The network.
     ["control-plane", "machine: {network: {interfaces: [{interface: eth0, dhcp: true, vip: {ip: 10.0.10.10}}]}}", ["vip-on-eth"]],
     [
@@ -145,7 +145,7 @@ describe("a machine configuration", () => {
     ["worker", "machine: {nodeLabels: {node-role.kubernetes.io/gpu: ''}}", ["label-protected"]],
     ["control-plane", "machine: {nodeLabels: {node-role.kubernetes.io/gpu: ''}, nodeTaints: {a: b:NoSchedule}}", []],
     ["worker", "machine: {nodeTaints: {a: b:NoSchedule}}", ["taint-on-worker"]],
-    ["control-plane", "machine: {nodeTaints: {a: NoSchedule, b: 'x:Never'}}", ["taint-form", "taint-form"]],
+    ["control-plane", "machine: {nodeTaints: {a: NoSchedule, b: 'x:Never'}}", ["taint-form"]],
     [
       "control-plane",
       "machine: {nodeLabels: {a: b}}\n---\n{apiVersion: v1alpha1, kind: KubeNodeConfig, labels: {a: c}}",

@@ -139,7 +139,9 @@ describe("a composed machine configuration", () => {
     '[{"op": "add", "path": "/a", "value": 1}]',
     "# a comment\n- op: remove\n  path: /a",
   ])("refuses the JSON patch %j", (patch) => {
-    expect(() => composeMachineConfig({ base: generated("worker"), patches: [patch], facts })).toThrow(/^patch 1 is a JSON patch/);
+    expect(() => composeMachineConfig({ base: generated("worker"), patches: [patch], facts })).toThrow(
+      /^patch 1: .*JSON patch only for one document/,
+    );
   });
 
   it("names the part that cannot be read", () => {

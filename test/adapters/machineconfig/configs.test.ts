@@ -144,12 +144,12 @@ describe("problems", () => {
     [
       "a patch that cannot be merged",
       { patches: [file("odd.yaml", "machine: {install: [1]}")] },
-      { code: "unreadable", message: /odd\.yaml.*cannot be merged/ },
+      { code: "unreadable", message: /odd\.yaml.*machine\.install: This must be a map/ },
     ],
     [
       "a JSON patch",
       { patches: [file("json.yaml", "- op: remove\n  path: /a")] },
-      { code: "unreadable", message: /json\.yaml is a JSON patch/ },
+      { code: "unreadable", message: /json\.yaml.*JSON patch only for one document/ },
     ],
   ])("%s", async (_, declaration, { code, message }) => {
     const problems = await configs(declaration).problems("gpu-01");

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseDocuments, patchDocuments, printDocuments } from "#adapters/machineconfig/mod.ts";
+import { meaningOf } from "#adapters/machineconfig/scalars.ts";
 import { LightsoutError } from "#events";
 
 const patched = (base: string, ...patches: string[]) =>
@@ -59,7 +60,6 @@ describe("a strategic merge, as Talos does it", () => {
       "{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: docker.io, skipFallback: true}\n---\nmachine: {a: 1}\n---\n{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: ghcr.io}",
     ],
     ["deletes a map", "machine: {a: {x: 1}, b: 2}", "machine: {a: {$patch: delete}}", "machine: {b: 2}"],
-    ["accepts the deletion of something that does not exist", "machine: {b: 2}", "machine: {a: {c: {$patch: delete}}}", "machine: {b: 2}"],
     [
       "deletes one list item, found by its first other key",
       "machine: {network: {interfaces: [{interface: eth0, mtu: 1}, {interface: eth1}, {interface: eth0, mtu: 2}]}}",
@@ -84,7 +84,8 @@ describe("a strategic merge, as Talos does it", () => {
 
   it.each<[string, string, RegExp]>([
     ["machine: {a: [1]}", "machine: {a: {x: 1}}", /v1alpha1 machine\.a: a map cannot be merged into a list/],
-    ["machine: {a: 1}", "machine: {a: [1]}", /a list cannot be merged into a value/],
+    ["machine: {a: 1}", "machine: {a: [1]}", /a list cannot be merged into a number/],
+    ["machine: {b: 2}", "machine: {a: {c: {$patch: delete}}}", /machine\.a\.c cannot be deleted/],
     ["machine: {a: 1}", "$patch: delete", /cannot be deleted/],
     ["machine: {a: 1}", "machine: {a: [{$patch: delete}]}", /needs a key/],
     ["machine: {a: 1}", "kind: X\napiVersion: v1alpha1\n$patch: replace", /can only be delete/],
@@ -109,7 +110,7 @@ describe("documents", () => {
     ["permissions: 644", 644],
   ])("reads the number in %s as Go does", (text, number) => {
     const [document] = parseDocuments(text);
-    expect(document?.permissions).toBe(number);
+    expect(meaningOf(document?.permissions)).toBe(number);
     expect(parseDocuments(printDocuments([{ permissions: "0644" }]))[0]?.permissions).toBe("0644");
   });
 

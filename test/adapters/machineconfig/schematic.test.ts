@@ -46,13 +46,10 @@ it.each<[string, Schematic, string]>([
 });
 
 it.each<Schematic>([
-  { customization: { extraKernelArgs: ["yes"] } },
-  { customization: { extraKernelArgs: ["a b"] } },
-  { customization: { extraKernelArgs: ["0644"] } },
-  { customization: { extraKernelArgs: ["12"] } },
-  { customization: { extraKernelArgs: ["x: y"] } },
-  { customization: { extraKernelArgs: ["x:"] } },
-  { customization: { embeddedMachineConfiguration: "machine:\n  type: worker\n" } },
+  { customization: { extraKernelArgs: ["a\tb"] } },
+  { customization: { embeddedMachineConfiguration: "machine: \n  type: worker\n" } },
+  { overlay: { options: { a: 1e-7 } } },
+  { overlay: { options: { 1: "a" } } },
   { customization: { unknown: 1 } as never },
 ])("refuses %j, because the Factory's spelling is not certain", (schematic) => {
   expect(() => schematicId(schematic)).toThrow(/cannot be computed/);

@@ -154,7 +154,7 @@ it("notes variables, invalid schematics and a version that is not pinned", () =>
 endpoint: b
 nodes:
   - {hostname: x, ipAddress: "\${IP}", imageSchematic: y}
-  - {hostname: z, ipAddress: 1.1.1.1, patches: [{a: 1}], schematic: {customization: {extraKernelArgs: ["yes"]}}}
+  - {hostname: z, ipAddress: 1.1.1.1, patches: [{a: 1}], schematic: {customization: {extraKernelArgs: quiet}}}
 `;
   expect(importTalhelper(text).notes).toEqual([
     "talosVersion is not pinned: the version would change with talhelper's own",

@@ -13,7 +13,8 @@ import { type Difference, merges, scalars, schematics, validations } from "./vec
 
 function read<Case>(file: string): Case[] {
   const lines = readFileSync(new URL(`vectors/${file}.jsonl`, import.meta.url), "utf8").split("\n");
-  const joined = (_: string, value: { parts?: number[] } | null) => value?.parts?.map((index) => JSON.parse(lines[index] ?? "")).join("") ?? value;
+  const joined = (_: string, value: { parts?: number[] } | null) =>
+    value?.parts?.map((index) => JSON.parse(lines[index] ?? "")).join("") ?? value;
   return lines.filter((line) => line.startsWith("{")).map((line) => JSON.parse(line, joined));
 }
 
@@ -43,7 +44,9 @@ function essence(value: unknown, key = ""): unknown {
   if (typeof value === "string") return value.replace(/^(\d+[hm])(0m)?0s$/, "$1");
   if (Array.isArray(value)) return value.length > 0 ? value.map((item) => essence(item)) : undefined;
   if (!isMap(value)) return value;
-  const entries = Object.entries(value).map(([name, item]) => [name, essence(item, name)]).filter(([, item]) => item !== undefined);
+  const entries = Object.entries(value)
+    .map(([name, item]) => [name, essence(item, name)])
+    .filter(([, item]) => item !== undefined);
   return entries.length > 0 ? Object.fromEntries(entries) : undefined;
 }
 
@@ -80,7 +83,8 @@ describe.each([
   ["1.13", "v1.13.9", 211],
   ["1.14-rc", "v1.14.0-rc.1", 267],
 ])("like Talos %s", (release, version, validated) => {
-  const casesOf = <Case>(file: string) => read<Case & { name: string; version: string[] }>(file).filter((one) => one.version.includes(release));
+  const casesOf = <Case>(file: string) =>
+    read<Case & { name: string; version: string[] }>(file).filter((one) => one.version.includes(release));
 
   it("a patch gives the same configuration, or is refused", () => {
     const results = casesOf<{ base: string; patch: string | string[]; result?: string }>("merge").map(({ base, name, patch, result }) => ({
@@ -117,7 +121,10 @@ describe.each([
   });
 
   it.each(casesOf<{ controlplane: string; worker: string }>("generated"))("what talosctl generates passes the check: $name", (bases) => {
-    for (const [role, base] of [["control-plane", bases.controlplane], ["worker", bases.worker]] as const) {
+    for (const [role, base] of [
+      ["control-plane", bases.controlplane],
+      ["worker", bases.worker],
+    ] as const) {
       const expected = { role, version, hostname: "node-1", schematic: "a".repeat(64) };
       const facts = { ...expected, installer: expected, disk: { serial: "010" }, labels: { rack: "1.10" }, taints: { a: "b:NoSchedule" } };
       expect(content(patched(base, [], version))).toEqual(content(base));

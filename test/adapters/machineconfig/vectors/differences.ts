@@ -6,11 +6,20 @@ export interface Difference {
 }
 
 export const merges: readonly Difference[] = [
+  {
+    because: "only the spelling: Talos prints an empty argument as null, and reads both alike",
+    cases: ["kubelet extraArgs, an empty text"],
+    only: ["1.13", "1.14-rc"],
+  },
   { because: "Talos's patcher fails on a second size; Lightsout takes the patch's", cases: ["install, diskSelector merges"] },
   { because: "Talos joins the parts of two URLs; Lightsout takes the patch's, and the check refuses it", cases: ["endpoint that is none"] },
   {
     because: "a patch that says nothing changes nothing; Talos refuses it",
-    cases: ["empty patch, an empty map", "empty patch on several documents, only a comment", "empty patch on several documents, an empty map"],
+    cases: [
+      "empty patch, an empty map",
+      "empty patch on several documents, only a comment",
+      "empty patch on several documents, an empty map",
+    ],
   },
 ];
 
@@ -32,7 +41,11 @@ export const validations: readonly Difference[] = [
     because: "stricter: there is no eth0 without net.ifnames=0, so the virtual address would never come up",
     cases: [
       ...["VIP on eth0 of a control plane", "VIP without dhcp and addresses", "VIP on a VLAN", "VIP equal to the endpoint", "VIP twice"],
-      ...["Layer2VIPConfig on a control plane", "Layer2VIPConfig and interfaces of v1alpha1", "1.14 style: old interfaces with a VIP on eth0"],
+      ...[
+        "Layer2VIPConfig on a control plane",
+        "Layer2VIPConfig and interfaces of v1alpha1",
+        "1.14 style: old interfaces with a VIP on eth0",
+      ],
     ],
   },
   { because: "stricter: etcd elects the holder of a virtual address, and a worker has none", cases: ["Layer2VIPConfig on a worker"] },
@@ -48,7 +61,12 @@ export const validations: readonly Difference[] = [
   { because: "stricter: Kubernetes refuses this label from a worker", cases: ["label, protected, on a worker"] },
   {
     because: "stricter: the machine would not install itself, or not find its cluster",
-    cases: ["without install", "without endpoint", "1.14 style: worker without UnattendedInstallConfig", "1.14 style: worker without KubeClusterConfig"],
+    cases: [
+      "without install",
+      "without endpoint",
+      "1.14 style: worker without UnattendedInstallConfig",
+      "1.14 style: worker without KubeClusterConfig",
+    ],
     only: ["1.14-rc"],
   },
 ];
