@@ -32,7 +32,7 @@ function readNumber(text: string): bigint | number | undefined {
   if (/^[-+]?\.(inf|Inf|INF)$/.test(text)) return sign * Number.POSITIVE_INFINITY;
   if (/^\.(nan|NaN|NAN)$/.test(text)) return Number.NaN;
   if (text === "-0") return -0;
-  const digits = text.replaceAll("_", "").replace(/^[-+]/, "");
+  const digits = text.replace(text.startsWith(".") ? /(?<=\d)_(?=\d)/g : /_/g, "").replace(/^[-+]/, "");
   if (/^(0x[\da-f]{1,64}|0o?[0-7]{1,64}|0b[01]{1,64}|0|[1-9]\d{0,19})$/i.test(digits)) {
     const whole = BigInt(sign) * BigInt(digits.replace(/^0(?=\d)/, "0o"));
     if (whole >= -(2n ** 63n) && whole < 2n ** 64n) return whole;

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type Schematic, schematicId } from "#adapters/machineconfig/mod.ts";
-import { choice, flag, like, Refused, section, text, value, whole } from "#adapters/values.ts";
+import { choice, flag, like, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import { LightsoutError } from "#events";
 
 const idForm = like(/^[0-9a-f]{64}$/);
@@ -12,6 +12,15 @@ const id = value(
       ? given
       : new Refused("is not the id of a schematic", "Write the 64 digits that the Image Factory returns"),
   idForm,
+);
+
+const extensionForm = /^[\w./:@+-]+$/;
+
+/** The name of an official extension. */
+export const extension = value(
+  "an official extension such as siderolabs/intel-ucode",
+  (given) => (extensionForm.test(given) ? given : new Refused("is not the name of an extension", "Write it like siderolabs/intel-ucode")),
+  word(extensionForm),
 );
 
 const customization = section({
@@ -26,7 +35,7 @@ const customization = section({
     .optional()
     .describe("The initial content of the META partition."),
   systemExtensions: section({
-    officialExtensions: z.array(text("an extension")).optional().describe("Official extensions, such as siderolabs/intel-ucode."),
+    officialExtensions: z.array(extension).optional().describe("Official extensions, such as siderolabs/intel-ucode."),
   })
     .optional()
     .describe("Extensions in the image."),

@@ -1,6 +1,5 @@
 import type { Role } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
-import { LightsoutError } from "#events";
 import type { Finding } from "./problem.ts";
 import { type KnownSchematic, schematicOf } from "./schematic.ts";
 import { present } from "./store.ts";
@@ -82,11 +81,5 @@ function chooseSchematic(all: readonly SharedTalos[], own: WrittenTalos | undefi
     }
     return extensions ? { ...schematic, extensions } : schematic;
   }
-  try {
-    return schematicOf(extensions ?? []);
-  } catch (error) {
-    if (!(error instanceof LightsoutError)) throw error;
-    report({ path: where, message: error.message, fix: error.hint ?? "Write schematic instead" });
-    return undefined;
-  }
+  return schematicOf(extensions ?? []);
 }

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { choice, flag, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
-import { schematic } from "./schematic.ts";
+import { extension, schematic } from "./schematic.ts";
 
 const version = (of: string, example: string) =>
   value(
@@ -82,7 +82,7 @@ const shared = {
   ...versions,
   schematic: schematic.optional().describe("What is in the image: the schematic's id, or the full schematic as for the Image Factory."),
   extensions: z
-    .array(text("an official extension such as siderolabs/intel-ucode"))
+    .array(extension)
     .optional()
     .describe("Short form of a schematic that has only these official extensions."),
   patches: z

@@ -197,7 +197,7 @@ describe("a wrong Talos setting is refused", () => {
     ],
     [
       'machines: {a: {talos: {extensions: ["a b"]}}}',
-      '1:24 machines.a.talos.extensions: The schematic\'s id cannot be computed: it is not certain how the Factory writes "a b" → Send the schematic to the Image Factory (POST /schematics) and use the id that it returns',
+      '1:37 machines.a.talos.extensions.0: "a b" is not the name of an extension → Write it like siderolabs/intel-ucode',
     ],
     [
       "machines: {a: {talos: {disk: {serial: x, wwid: y}}}}",

@@ -66,7 +66,7 @@ describe("a machine configuration", () => {
     ["worker", `machine: {token: '\${TOKEN}'}`, ["secret-placeholder"]],
     ["worker", "machine: {ca: {crt: bm90IGEgUEVN}}", ["secret-form"]],
     ["worker", "cluster: {token: short}", ["secret-form"]],
-    ["worker", "machine: {ca: {key: x}}", ["secret-foreign"]],
+    ["worker", "machine: {ca: {key: x}}", ["secret-missing", "secret-foreign"]],
     ["worker", "cluster: {etcd: {ca: {crt: x}}, aescbcEncryptionSecret: x}", ["secret-foreign", "secret-foreign", "value-wrong"]],
     ["control-plane", `machine: {ca: {key: ${del}}}`, ["secret-missing"]],
     ["control-plane", `cluster: {etcd: ${del}, serviceAccount: ${del}, aggregatorCA: ${del}}`, Array(5).fill("secret-missing")],
