@@ -81,10 +81,7 @@ const taints = byLabel(
 const shared = {
   ...versions,
   schematic: schematic.optional().describe("What is in the image: the schematic's id, or the full schematic as for the Image Factory."),
-  extensions: z
-    .array(extension)
-    .optional()
-    .describe("Short form of a schematic that has only these official extensions."),
+  extensions: z.array(extension).optional().describe("Short form of a schematic that has only these official extensions."),
   patches: z
     .array(path)
     .default([])
