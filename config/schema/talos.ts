@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { choice, flag, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
-import { schematic } from "./schematic.ts";
+import { extension, schematic } from "./schematic.ts";
 
 const version = (of: string, example: string) =>
   value(
@@ -81,14 +81,11 @@ const taints = byLabel(
 const shared = {
   ...versions,
   schematic: schematic.optional().describe("What is in the image: the schematic's id, or the full schematic as for the Image Factory."),
-  extensions: z
-    .array(text("an official extension such as siderolabs/intel-ucode"))
-    .optional()
-    .describe("Short form of a schematic that has only these official extensions."),
+  extensions: z.array(extension).optional().describe("Short form of a schematic that has only these official extensions."),
   patches: z
     .array(path)
     .default([])
-    .describe("Files with strategic merge patches; those of defaults come first, then the pool's, then the machine's."),
+    .describe("Files with strategic merge or JSON patches; those of defaults come first, then the pool's, then the machine's."),
   labels: labels.default({}).describe("Labels of the Node; a key without a value is an empty text."),
   taints: taints.default({}).describe("Taints of the Node, as value:Effect."),
   modules: z.array(text("a kernel module such as nvidia")).default([]).describe("Kernel modules that are loaded."),
