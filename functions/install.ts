@@ -4,6 +4,7 @@ import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { isAgreed } from "./fragments/cluster-plan.ts";
 import { type DiskPlan, isAsShown, planDisks } from "./fragments/disks.ts";
+import { demandAccepted } from "./fragments/dry-run.ts";
 import { demandIdle } from "./fragments/idle.ts";
 import { demandNoErrors, type Idle, installMachine, prepareBoot } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
@@ -30,6 +31,7 @@ export default defineFunction(
       disks: await planDisks(machine, ports, signal),
     });
     const first = await step.read(steps.read, read);
+    await step.read("Talos accepts its configuration", (signal) => demandAccepted(machine, first.disks, ports, signal));
     const question: Question<typeof first> = {
       ...{ steps, read },
       ask: (found, name) => askToInstall(machine, found, name, step, ports),

@@ -127,7 +127,7 @@ export type TalosFact =
 /**
  * - `refused`: another sequence held the lock, and nothing was done.
  * - `canceled`, `failed`: the sequence started but did not finish.
- * - `done`: the sequence finished. If it takes the machine down, the machine is going down; this does not mean that it came back.
+ * - `done`: the machine is going down. This does not mean that it came back.
  * - `lost`: the connection ended first, as it does when the machine goes down. Check the outcome in another way.
  */
 export interface SequenceEnd {

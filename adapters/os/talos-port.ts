@@ -89,13 +89,18 @@ export interface Talos {
   reset(permit: Permit, options: ResetOptions): Promise<TalosReceipt>;
   /** The whole running machine configuration, which is a secret. Needs os:admin. */
   configuration(signal?: AbortSignal): Promise<string>;
-  /** What `applyConfiguration` would change. Sent as a dry run, which changes nothing. */
+  /** What `applyConfiguration` would change. A dry run; unless its mode is `try`, Talos no longer reverts an earlier `try`. */
   diffConfiguration(config: string, mode: ApplyMode, signal?: AbortSignal): Promise<ConfigAnswer>;
+  /**
+   * Why this machine's Talos refuses a configuration, which may be another machine's; `undefined` if it accepts it. A dry run that changes
+   * nothing. Like the errors of `applyConfiguration`, the reason names keys and hides values.
+   */
+  judgeConfiguration(config: string, signal?: AbortSignal): Promise<string | undefined>;
   /** Takes the whole configuration, never a patch. Permit verb `apply-config`. */
   applyConfiguration(permit: Permit, config: string, options: ApplyOptions): Promise<ConfigAnswer>;
   /**
    * Starts etcd on the first control plane. Call it on one machine only, and once in the life of a cluster. Returns `already` when etcd has
-   * data on that machine.
+   * data on that machine. Talos also acknowledges a recovery from a broken or missing snapshot: see `etcd.failure`.
    */
   bootstrap(permit: Permit, options?: { recover?: boolean }): Promise<TalosReceipt>;
   /** An admin kubeconfig as YAML, which is a secret. Control planes only. */
@@ -191,10 +196,12 @@ export interface UpgradeReceipt extends TalosReceipt {
 /** etcd on one control plane. Every request goes to this machine's member only; ask every member to learn the state of the cluster. */
 export interface TalosEtcd {
   /**
-   * Whether etcd has started on this machine. It is false while etcd waits to be bootstrapped or to join, and every other request fails
+   * Whether etcd has started on this machine. It is false while etcd waits to be bootstrapped or to join, and requests to it time out
    * then. It does not show whether the cluster is healthy.
    */
   running(signal?: AbortSignal): Promise<boolean>;
+  /** Why and when Talos has given up starting etcd; `undefined` if it has not. The next `bootstrap` clears it. */
+  failure(signal?: AbortSignal): Promise<string | undefined>;
   members(signal?: AbortSignal): Promise<readonly EtcdMember[]>;
   /** Status of this machine's own member. */
   status(signal?: AbortSignal): Promise<EtcdStatus>;

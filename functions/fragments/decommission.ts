@@ -5,6 +5,7 @@ import { spareCapacity } from "../rules/spare-capacity.ts";
 import { onlyIf } from "./agreed.ts";
 import { disarmEarlier } from "./arm.ts";
 import { demandAgreed } from "./disks.ts";
+import { demandAccepted } from "./dry-run.ts";
 import { demandNoMember, leaveEtcd, removeDeadMember } from "./etcd.ts";
 import { demandNoErrors } from "./install.ts";
 import { forfeitLeadership } from "./leadership.ts";
@@ -73,8 +74,9 @@ export async function decommission(
     isDrained ||= serves;
   };
   const mayTakeDown = async (signal: AbortSignal) => {
-    await demandAgreed(machine, disks, ports, signal);
+    const read = await demandAgreed(machine, disks, ports, signal);
     await demandNoErrors(machine, ports);
+    await demandAccepted(machine, read, ports, signal);
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable)) return;
     const why = isDrained ? "is not cordoned, and may have new pods" : "was dead when a person agreed to wipe it, and serves again";

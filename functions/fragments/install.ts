@@ -6,6 +6,7 @@ import { onlyIf } from "./agreed.ts";
 import { endArm, whileArmed } from "./arm.ts";
 import { clearOverride, demandBootOnce } from "./boot.ts";
 import { type DiskPlan, demandAgreed, isDisk, mustBe, targetOf } from "./disks.ts";
+import { demandAccepted } from "./dry-run.ts";
 import { demandNoMember } from "./etcd.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
 
@@ -69,8 +70,9 @@ const plain = ({ kernel, initramfs, args, wipe = false }: BootProfile) => ({ ker
 export async function installMachine(machine: string, found: Idle, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
   const way = ports.netboot.way(machine);
   const condition = async (signal: AbortSignal) => {
-    await demandAgreed(machine, agreed, ports, signal);
+    const read = await demandAgreed(machine, agreed, ports, signal);
     await demandNoErrors(machine, ports);
+    await demandAccepted(machine, read, ports, signal);
     if (found.is === "off" && found.profile.wipe === true) await demandNoMember(machine, ports, signal);
   };
   if (found.is === "off" && way.by !== "media") {

@@ -2,7 +2,7 @@ import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { orBackInService } from "./service.ts";
-import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow } from "./talos.ts";
+import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow, takenOver } from "./talos.ts";
 import { isThere, type Started, type Target } from "./upgraded.ts";
 
 type Starting = Pick<Ports, "inventory" | "cluster" | "talos">;
@@ -40,7 +40,7 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
   const { seen } = await step.act(`install beside what runs${again}`, installSystem(machine, image, from, mode, ports), { attempts: 1 });
   if (seen === changedMeanwhile.seen) return undefined;
   if (restartsByItself(from.version)) return { from, restart: "ours" };
-  const { result } = await step.act("restart", reboot(machine, from.bootId, mode, ports));
-  if (result === "done") return { from, restart: "ours" };
+  const restart = await step.act("restart", reboot(machine, from.bootId, mode, ports));
+  if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours" };
   return { from, restart: seen === installed.seen ? "theirs" : "early" };
 }

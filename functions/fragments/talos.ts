@@ -30,6 +30,9 @@ export async function runningNow(machine: string, { talos }: Asking, signal?: Ab
   return { bootId, version: tag, schematic: schematic ?? null, pending, stage: status.stage, ready: status.ready };
 }
 
+/** Ends what is seen of a sequence that another one has cancelled, such as a second reboot. That one decides how the machine starts. */
+export const takenOver = "another request has taken over";
+
 /** How long to listen for the events that show whether Talos has started an acknowledged sequence. */
 const listenMs = 10_000;
 
@@ -44,6 +47,7 @@ async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, 
     .of(machine)
     .follow(receipt.actor, listening)
     .catch(() => undefined);
+  if (end?.end === "canceled") return `${receipt.answer}; ${end.seen}; ${takenOver}`;
   if (end?.end !== "refused") return end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
   const about = { target: machine, operation: permit.verb, effect: "none" } as const;
   throw new DeviceError("LO_TALOS_REFUSED", about, end.seen, { hint: "Another sequence runs on it: talosctl events" });
@@ -80,16 +84,25 @@ export const shutdownOs = (machine: string, ports: Pick<Ports, "talos" | "power"
 });
 
 /** Restarts a machine through its own Talos, if it is still in the boot that was seen before. `power-cycle` goes through the firmware. */
-export const reboot = (machine: string, boot: string, mode: RebootMode, ports: Asking): Act => ({
-  machine,
-  verb: "os-reboot",
-  before: (signal) => stillIn(machine, boot, ports, signal),
-  observe: (signal) => leftBoot(machine, boot, ports, signal),
-  perform: async (permit) => begun(machine, await ports.talos.of(machine).reboot(permit, mode), ports, permit),
-  timeout: "30s",
-  settle: "2m",
-  undo: `nothing: it comes back by itself (talosctl -n ${machine} dmesg -f)`,
-});
+export function reboot(machine: string, boot: string, mode: RebootMode, ports: Asking): Act {
+  let answer = "";
+  return {
+    machine,
+    verb: "os-reboot",
+    before: (signal) => stillIn(machine, boot, ports, signal),
+    async observe(signal) {
+      const { is, seen } = await leftBoot(machine, boot, ports, signal);
+      return { is, seen: answer.endsWith(takenOver) ? `${seen}; ${takenOver}` : seen };
+    },
+    async perform(permit) {
+      answer = await begun(machine, await ports.talos.of(machine).reboot(permit, mode), ports, permit);
+      return answer;
+    },
+    timeout: "30s",
+    settle: "2m",
+    undo: `nothing: it comes back by itself (talosctl -n ${machine} dmesg -f)`,
+  };
+}
 
 /**
  * Installs a system into the inactive slot and makes it the next one to boot. Below Talos 1.13 the machine restarts by itself. A system

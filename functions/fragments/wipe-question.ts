@@ -5,13 +5,14 @@ import type { Ports } from "../define.ts";
 import { isOlder } from "../rules/versions.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
+import { type Doubts, demandAccepted } from "./dry-run.ts";
 import { findMember, type Member } from "./etcd.ts";
 import { savedOf } from "./sleeper.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity">;
 
 /** What was found on a machine that is to be wiped. */
-export type Found = {
+export type Found = Doubts & {
   /** Its kubelet reports, so the machine can be drained. */
   readonly serves: boolean;
   /** Its Talos answers as a member of our cluster. */
@@ -47,6 +48,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
     (shown.serves || !now.serves) &&
     (now.member === null || now.member.id === shown.member?.id) &&
     (shown.oldEtcd === true || !now.oldEtcd) &&
+    (now.objection === undefined || now.objection === shown.objection) &&
     (now.newer === undefined || now.newer === shown.newer),
 });
 
@@ -72,6 +74,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     member: await findMember(machine, ports, signal),
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
+    ...(await demandAccepted(machine, disks, ports, signal)),
   };
 }
 
@@ -98,22 +101,24 @@ const podsNamed = 8;
 
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person, the machine would get an older Talos, or it has old etcd data.
+ * person, the machine would get an older Talos, it has old etcd data, or another release of Talos refuses its configuration.
  */
 async function askToWipe(machine: string, found: Found, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
-  const { disks, member, newer, oldEtcd, pods } = found;
+  const { disks, member, newer, objection, oldEtcd, pods, unchecked } = found;
   const more = pods.length > podsNamed ? ` and ${pods.length - podsNamed} more` : "";
   const sentences = [
     `Wipe ${machine} (${role}) and install Talos ${disks.version} on ${disks.wiped}?`,
     newer !== undefined && `This version is older than ${newer}, which it runs now.`,
     disks.unread !== undefined && `Its disks could not be read: ${disks.unread}.`,
+    unchecked !== undefined && `No machine with Talos ${unchecked} could check its new configuration.`,
+    objection !== undefined && `${objection}.`,
     oldEtcd && "It runs with its old etcd data while its disks are read. Say no if it was the only member of that etcd: docs/restore.md.",
     member && `Its etcd member ${member.id} will be removed.`,
     pods.length > 0 && `Pods on it: ${pods.slice(0, podsNamed).join(", ")}${more}.`,
   ];
   const ask = sentences.filter(Boolean).join(" ");
   const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }) };
-  const needed = !disposable || newer !== undefined || oldEtcd === true;
+  const needed = !disposable || newer !== undefined || oldEtcd === true || objection !== undefined;
   await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
 }

@@ -9,6 +9,8 @@ const podsGoneMs = 3000;
 const detachMs = 6000;
 /** From the acknowledgement of a sequence until the operating system is down. */
 const teardownMs = 2000;
+/** Talos may close its port for this long after it has accepted its first configuration. */
+const closedMs = 10_000;
 /** How long a machine that is off at the start has been down already. */
 const longAgoMs = 3_600_000;
 
@@ -31,6 +33,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let life = 0;
   let boots = 1;
   let upAt = how === "on" ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  let closedUntil = Number.NEGATIVE_INFINITY;
   let reportedBoot = 1;
   let downAt = how === "on" ? timeline.now() : timeline.now() - longAgoMs;
 
@@ -78,6 +81,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     hung = false;
     upAt = Number.POSITIVE_INFINITY;
     system.stage = "booting";
+    system.etcdFailure = undefined;
     start(machine, by, around, starting);
   };
   const turn = (to: "on" | "off") => {
@@ -135,6 +139,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       // Once the machine has a configuration, it shows the cluster's certificate, even while Talos is still being installed.
       return system.stage === "installing" ? "running" : mode;
     },
+    listensFrom: () => Math.max(upAt, closedUntil),
     lastUp() {
       advance();
       return downAt;
@@ -194,6 +199,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     },
     install(configuration) {
       const { running } = system;
+      closedUntil = timeline.now() + closedMs;
       if (running) install(machine, configuration, around, starting, running);
     },
     asked() {

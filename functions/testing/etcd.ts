@@ -71,6 +71,11 @@ export function createFakeEtcd(options: {
     etcd.revision += 1;
     return member;
   };
+  /** A machine without data removes the member that has its name before it joins. */
+  const replace = (machine: string): FakeMember => {
+    etcd.members = etcd.members.filter((member) => member.machine !== machine);
+    return add(machine, true);
+  };
   const joining = new Set<string>();
   const leaving = new Set<string>();
   /**
@@ -80,7 +85,7 @@ export function createFakeEtcd(options: {
   const join = (machine: string) => {
     joining.add(machine);
     timeline.after(joinMs, () => {
-      const member = runs(machine) && etcd.quorate() ? (etcd.of(machine) ?? add(machine, true)) : undefined;
+      const member = runs(machine) && etcd.quorate() ? (etcd.of(machine) ?? replace(machine)) : undefined;
       timeline.after(joinMs, () => {
         joining.delete(machine);
         if (!member || etcd.of(machine) !== member || !runs(machine) || !etcd.quorate()) return;

@@ -33,6 +33,8 @@ export interface FakeMachine {
   serves(): boolean;
   /** In which mode its Talos API answers, apart from faults; `undefined` while it cannot be reached. */
   answers(): "running" | "maintenance" | undefined;
+  /** When the system of this boot has opened its Talos port or will open it, on the monotonic clock. */
+  listensFrom(): number;
   /** When the machine was last up, on the monotonic clock; the current time while it is up. */
   lastUp(): number;
   /** The boot id that the cluster saw last. */

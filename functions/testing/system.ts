@@ -50,6 +50,8 @@ export interface FakeSystem {
   readonly pulled: Set<string>;
   /** A snapshot of etcd that was uploaded for recovery. */
   uploaded: Uint8Array | undefined;
+  /** Why etcd has not started after the last bootstrap of this boot. */
+  etcdFailure: string | undefined;
 }
 
 /** How a fake Talos behaves. Everything may be changed at any time. */
@@ -85,6 +87,10 @@ export interface TalosFaults {
   notReadyToBootstrap: number;
   /** Snapshots break off in the middle. */
   snapshotBreaks: boolean;
+  /** etcd cannot read the snapshot that was uploaded. Talos acknowledges the recovery all the same. */
+  recoveryFails: boolean;
+  /** Somebody else asks for a reboot by kexec right after each reboot, which cancels it. */
+  rebootsTakenOver: boolean;
 }
 
 const honestTalos = (): TalosFaults => ({
@@ -102,6 +108,8 @@ const honestTalos = (): TalosFaults => ({
   pullFails: undefined,
   notReadyToBootstrap: 0,
   snapshotBreaks: false,
+  recoveryFails: false,
+  rebootsTakenOver: false,
 });
 
 /** @param installed what is on the disk; `undefined` for a blank machine */
@@ -124,6 +132,7 @@ export function createFakeSystem(name: string, installed: { slot: FakeSlot; conf
     dmesg: [],
     pulled: new Set(),
     uploaded: undefined,
+    etcdFailure: undefined,
   };
 }
 

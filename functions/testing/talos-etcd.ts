@@ -1,5 +1,5 @@
 import type { Talos } from "#adapters/os/port.ts";
-import { UnsupportedError } from "#events";
+import { DeviceError, UnsupportedError } from "#events";
 import type { FakeMember } from "./etcd.ts";
 import type { TalosScene } from "./talos-scene.ts";
 
@@ -9,12 +9,21 @@ const snapshotEnd = "\nwhole";
 /** Whether these bytes are a complete snapshot of the fake etcd, and not a truncated one. */
 export const isWholeSnapshot = (bytes: Uint8Array): boolean => Buffer.from(bytes).toString().endsWith(snapshotEnd);
 
+/** Talos does not answer while etcd cannot. The real port waits this long. */
+const deadlineMs = 5000;
+
 /** The etcd API of one fake control plane. */
 export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bootstrap"> {
-  const { machine, around, act, read, fail } = scene;
+  const { machine, around, act, fail } = scene;
   const { name, facts, system, did } = machine;
   const { faults } = system;
   const { etcd } = around;
+  const read = <T>(operation: string, work: () => T) =>
+    scene.read(operation, work).catch(async (error: unknown) => {
+      if (error instanceof DeviceError && error.code === "LO_TALOS_TIMEOUT") await scene.sleep(deadlineMs);
+      throw error;
+    });
+  const noAnswer = (operation: string) => fail(operation, "LO_TALOS_TIMEOUT", "none", `no answer within ${deadlineMs} ms`);
   const demandControlPlane = (operation: string) => {
     if (facts.role !== "control-plane") throw fail(operation, "LO_TALOS_REFUSED", "none", "it is not a control plane");
   };
@@ -22,11 +31,11 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
     demandControlPlane(operation);
     const member = etcd.of(name);
     if (member) return member;
-    throw fail(operation, "LO_TALOS_REFUSED", "none", "etcd is not running");
+    throw noAnswer(operation);
   };
   const quorate = (operation: string): FakeMember => {
     const member = own(operation);
-    if (!etcd.quorate()) throw fail(operation, "LO_TALOS_TIMEOUT", "none", "etcd has no leader");
+    if (!etcd.quorate()) throw noAnswer(operation);
     return member;
   };
   /** A member shows its name only after it has started once. */
@@ -36,9 +45,11 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
   return {
     etcd: {
       running: () => read("etcd service", () => etcd.of(name) !== undefined || etcd.replaced.has(name)),
+      failure: () => read("service etcd", () => system.etcdFailure),
       members: () =>
         read("etcd members", () => {
-          quorate("etcd members");
+          own("etcd members");
+          if (!etcd.quorate()) throw fail("etcd members", "LO_TALOS_REFUSED", "none", "etcdserver: no leader");
           return etcd.members.map((member) => ({
             ...{ id: member.id, learner: member.learner, name: nameOf(member) },
             peerUrls: [`https://${member.machine}:2380`],
@@ -61,7 +72,7 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
         }),
       async *snapshot() {
         const revision = await read("etcd snapshot", () => {
-          quorate("etcd snapshot");
+          own("etcd snapshot");
           return etcd.revision;
         });
         yield Buffer.from(`etcd of revision ${revision}, taken on ${name}`);
@@ -73,7 +84,6 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
         for await (const chunk of snapshot) chunks.push(chunk);
         await read("etcd recover", () => {
           demandControlPlane("etcd recover");
-          if (etcd.of(name)) throw fail("etcd recover", "LO_TALOS_REFUSED", "none", "etcd data directory is not empty");
           system.uploaded = Buffer.concat(chunks);
         });
       },
@@ -117,9 +127,10 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
           if (recover) throw refuse("etcd data directory is not empty");
           return { did: "already", answer: "etcd data directory is not empty" };
         }
-        if (recover && (!system.uploaded || !isWholeSnapshot(system.uploaded))) throw refuse("there is no snapshot to recover from");
         did.bootstrap += 1;
-        etcd.begin(name, recover);
+        const fails = recover && (faults.recoveryFails || !system.uploaded || !isWholeSnapshot(system.uploaded));
+        system.etcdFailure = fails ? `Failed to run pre stage: error verifying snapshot (start ${did.bootstrap})` : undefined;
+        if (!fails) etcd.begin(name, recover);
         return { did: "sent", answer: "bootstrap acknowledged" };
       }),
   };

@@ -49,8 +49,17 @@ export function createTalosScene(options: Pick<TalosScene, "machine" | "at" | "a
   const ends = new Map<string, SequenceEnd>();
   const fail: TalosScene["fail"] = (operation, code, effect, why) => new DeviceError(code, { target: name, operation, effect }, why);
 
+  /** In every boot a worker gets its certificate from a control plane. A world without control planes has them somewhere else. */
+  const listens = () => {
+    const from = machine.listensFrom();
+    if (options.around.timeline.now() < from) return false;
+    if (facts.role === "control-plane" || from === Number.NEGATIVE_INFINITY) return true;
+    const controlPlanes = options.machines().filter((one) => one.facts.role === "control-plane");
+    return controlPlanes.length === 0 || controlPlanes.some((one) => one.lastUp() >= from);
+  };
   const answers = () => {
     const found = machine.answers();
+    if (found === "running" && !listens()) return undefined;
     return (found === "maintenance" ? system.passingAddress : undefined) === at ? found : undefined;
   };
   const reach = (operation: string, from: "running" | "maintenance") => {
@@ -91,10 +100,14 @@ export function createTalosScene(options: Pick<TalosScene, "machine" | "at" | "a
     },
     begin(sequence, ending, before) {
       const actor = `${name}-actor-${ends.size + 1}`;
-      ends.set(actor, faults.sequences ?? { end: "done", seen: `${sequence}: its sequence ran to its end` });
+      const isTakenOver = sequence === "rebooting" && faults.rebootsTakenOver;
+      const end: SequenceEnd = isTakenOver
+        ? { end: "canceled", seen: "reboot: canceled: context canceled" }
+        : { end: "done", seen: `${sequence}: its sequence ran to its end` };
+      ends.set(actor, faults.sequences ?? end);
       if (!faults.sequences) {
         system.stage = sequence;
-        machine.goDown(ending, before);
+        machine.goDown(isTakenOver ? "kexec" : ending, before);
       }
       return { did: "sent", answer: `${sequence} acknowledged, actor ${actor}`, actor };
     },

@@ -27,9 +27,10 @@ export function createFakeTalos(scene: TalosScene): Talos {
     Array.from({ length: gpus() }, (_, index) => ({
       ...{ address: `0000:${(16 + index).toString(16)}:00.0`, vendorId: "0x10de", classId: "0x03", vendor: "NVIDIA Corporation" },
     }));
+  const judge = (config: string) => faults.refusesConfig ?? (config.includes("machine:") ? undefined : "the v1alpha1 document is missing");
   const take = (config: string) => {
-    if (faults.refusesConfig !== undefined) throw fail("apply-config", "LO_TALOS_REFUSED", "none", faults.refusesConfig);
-    if (!config.includes("machine:")) throw fail("apply-config", "LO_TALOS_REFUSED", "none", "the v1alpha1 document is missing");
+    const refusal = judge(config);
+    if (refusal !== undefined) throw fail("apply-config", "LO_TALOS_REFUSED", "none", refusal);
   };
   const configure = (config: string) => {
     system.configuration = config;
@@ -104,6 +105,7 @@ export function createFakeTalos(scene: TalosScene): Talos {
       }),
     configuration: () => read("configuration", () => system.configuration ?? ""),
     diffConfiguration: (config) => read("apply-config --dry-run", () => diff(config)),
+    judgeConfiguration: (config) => read("apply-config --dry-run", () => judge(config)),
     async applyConfiguration(permit, config, { mode, tryMs = 60_000 }) {
       if (mode === "reboot" && minorOf(system.running?.version ?? "") >= 14)
         throw new UnsupportedError(name, "apply-config --mode reboot", "Talos 1.14 no longer supports it");

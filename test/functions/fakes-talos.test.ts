@@ -261,7 +261,7 @@ test("etcd: an act of Lightsout that costs the majority is a violation, and a fa
   expect(rig.world.api.reachable).toBe(false);
   expect(rig.world.violations()).toEqual(["etcd lost its majority: cp-2 was switched off"]);
   await expect(rig.world.ports.cluster.nodes()).rejects.toMatchObject({ code: "LO_CLUSTER_UNREACHABLE" });
-  await expect(rig.talos("cp-3").etcd.members()).rejects.toMatchObject({ code: "LO_TALOS_TIMEOUT" });
+  await expect(rig.talos("cp-3").etcd.members()).rejects.toThrow("no leader");
   expect((await rig.talos("cp-3").etcd.status()).leader).toBeUndefined();
   await rig.on("cp-2");
   await rig.sleep(60);
@@ -369,7 +369,7 @@ test("a snapshot is stored completely or not at all, and etcd can be restored fr
     rig.box(name).system.uploaded = undefined;
   }
   const recover = () => rig.talos("cp-3").bootstrap(rig.permit("cp-3", "bootstrap"), { recover: true });
-  await expect(recover()).rejects.toThrow("no snapshot to recover from");
+  expect([(await recover()).did, await rig.talos("cp-3").etcd.running()]).toEqual(["sent", false]);
   await rig.talos("cp-3").etcd.upload(snapshots.read("b.db"));
   expect((await recover()).did).toBe("sent");
   await rig.sleep(30);

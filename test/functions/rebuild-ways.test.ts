@@ -56,9 +56,10 @@ test("virtual media: a machine that does not answer cannot be wiped this way, an
 test("virtual media: a configuration that the machine refuses is not sent again and again", async () => {
   const rig = await cluster();
   rig.world.netboot.ways.set("gpu-02", { by: "media", uri: iso });
-  rig.box.system.faults.refusesConfig = "unknown keys";
   const run = await rig.say("rebuild-requested", { machine: "gpu-02" });
   await rig.answer(run, true);
+  await rig.until("it is wiped", () => rig.box.did.wipe === 1);
+  rig.box.system.faults.refusesConfig = "unknown keys";
   const { status, reason } = await endOf(rig, run);
   expect([status, reason]).toEqual(["refused", expect.stringContaining("unknown keys")]);
   expect(rig.box.did.apply).toBe(0);

@@ -61,6 +61,18 @@ function timesOf({ lasts, nth }: Happening) {
 const controlPlaneOf = ({ nth }: Happening) => `cp-${1 + ((nth >> 2) % 3)}`;
 const kubernetesOf = ({ nth }: Happening) => `v1.36.${4 + (nth >> 4)}`;
 
+/** Gives every machine a fault for as long as the happening lasts, and ten minutes more, in one case of five. */
+function sometimes({ later, world }: Scene, happening: Happening, fault: "recoveryFails" | "rebootsTakenOver"): void {
+  if (!isUnlucky(happening)) return;
+  const set = (on: boolean) => {
+    for (const { system } of world.machines()) system.faults[fault] = on;
+  };
+  set(true);
+  later(happening.lasts + 600, () => set(false));
+}
+
+const isUnlucky = ({ nth }: Happening) => nth % 5 === 4;
+
 function restore({ send, world }: Scene, happening: Happening): void {
   const names = [...world.snapshots.kept.keys()];
   send(etcdRestoreRequested.type, { machine: controlPlaneOf(happening), snapshot: names[happening.nth % names.length] });
@@ -93,7 +105,13 @@ export const inMaintenance = {
     },
     tell: ({ machine }) => `somebody empties the disk of ${machine}, if it is a worker without a run: lightsout install ${machine}`,
   }),
-  "rollout, agreed": agreed(2, "rollout", byPeople.rollout),
+  "rollout, agreed": agreed(2, "rollout", {
+    happen(scene, happening) {
+      sometimes(scene, happening, "rebootsTakenOver");
+      byPeople.rollout.happen(scene, happening);
+    },
+    tell: (happening) => `${byPeople.rollout.tell()}${isUnlucky(happening) ? ", and second reboots cancel its own" : ""}`,
+  }),
   "Kubernetes upgrade, agreed": agreed(3, "kubernetes-upgrade", {
     happen(scene, happening) {
       scene.send(kubernetesUpgradeRequested.type, { version: kubernetesOf(happening) });
@@ -116,10 +134,11 @@ export const inMaintenance = {
         if (machine.up() && (machine.name === controlPlaneOf(happening) || happening.nth >= 48)) clearEtcd(scene.world, machine);
         else machine.press("off");
       }
+      sometimes(scene, happening, "recoveryFails");
       restore(scene, happening);
     },
     tell: (happening) =>
-      `somebody clears etcd on ${controlPlaneOf(happening)}, and ${happening.nth >= 48 ? "on the others" : "switches the others off"}: lightsout restore`,
+      `somebody clears etcd on ${controlPlaneOf(happening)}, and ${happening.nth >= 48 ? "on the others" : "switches the others off"}: lightsout restore${isUnlucky(happening) ? ", from a broken snapshot" : ""}`,
   }),
   "its system breaks": {
     weight: 2,

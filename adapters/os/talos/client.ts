@@ -30,11 +30,12 @@ export interface Client {
   readonly ask: Ask;
   /**
    * Opens a stream of messages. Leaving the iteration cancels the stream. A `lasting` stream may stay open without limit: its deadline
-   * covers the first message if it `greets`, and only the connection if it may be `silent`.
+   * covers the first message if it `greets`, and only the connection if it may be `silent`. Any other stream can have a shorter
+   * deadline for its first message, `firstMs`.
    */
   listen<S extends DescService, R>(
     service: S,
-    call: Call & { readonly lasting?: "greets" | "silent" | undefined },
+    call: Call & { readonly lasting?: "greets" | "silent" | undefined; readonly firstMs?: number },
     work: Work<S, AsyncIterable<R>>,
   ): AsyncGenerator<R, void, undefined>;
   /**
@@ -96,9 +97,9 @@ export function createClient(options: {
   const toError = (call: Call, state: CallState, error: unknown): unknown => {
     const attempt = { machine, operation: call.operation, sent: state.sent };
     if (error instanceof GateClosedError || state.closed !== undefined) return state.closed ?? error;
-    if (state.late()) {
+    if (state.missedMs !== undefined) {
       session.doubt(state.connection);
-      return talosError(attempt, "LO_TALOS_TIMEOUT", `no answer within ${state.timeoutMs} ms`);
+      return talosError(attempt, "LO_TALOS_TIMEOUT", `no answer within ${state.missedMs} ms`);
     }
     if (call.signal?.aborted && !state.acting) return call.signal.reason;
     if (call.signal?.aborted) return talosError(attempt, "LO_TALOS_TIMEOUT", "the act's time ran out before the answer");
@@ -119,10 +120,12 @@ export function createClient(options: {
     ask: askOver({}),
     async *listen(service, call, work) {
       const state = createCallState(clock, call, options.timeoutMs);
+      const begun = call.firstMs === undefined ? undefined : state.limit(call.firstMs);
       try {
         state.connection = await session.open(state.signal);
         if (call.lasting === "silent") state.inTime();
         for await (const message of work(createCalls(service, over(state.connection)), { signal: state.signal })) {
+          begun?.();
           if (call.lasting) state.inTime();
           yield message;
         }
@@ -164,45 +167,51 @@ export function createClient(options: {
 
 interface CallState {
   readonly signal: AbortSignal;
-  readonly timeoutMs: number;
   connection: ClientHttp2Session | undefined;
   acting: boolean;
   sent: boolean;
   /** The error that the gate threw. */
   closed: unknown;
-  late(): boolean;
-  /** Stops the deadline timer. The call continues. */
+  /** The deadline that has passed. */
+  missedMs: number | undefined;
+  /** Adds a deadline, and returns the function that removes it. */
+  limit(ms: number): () => void;
+  /** Stops the deadlines. The call continues. */
   inTime(): void;
-  /** Stops the deadline timer and cancels what is still running of the call. */
+  /** Stops the deadlines and cancels what is still running of the call. */
   end(): void;
 }
 
 function createCallState(clock: Clock, call: Call, defaultMs: number): CallState {
-  const timeoutMs = call.timeoutMs ?? defaultMs;
   const stop = new AbortController();
-  const answered = new AbortController();
-  let late = false;
-  void clock.sleep(timeoutMs, answered.signal).then(
-    () => {
-      late = true;
-      stop.abort(new Error(`no answer within ${timeoutMs} ms`));
-    },
-    () => undefined,
-  );
-  return {
+  const timers: AbortController[] = [];
+  const state: CallState = {
     signal: call.signal ? AbortSignal.any([call.signal, stop.signal]) : stop.signal,
-    timeoutMs,
     connection: undefined,
     acting: false,
     sent: false,
     closed: undefined,
-    late: () => late,
-    inTime: () => answered.abort(),
+    missedMs: undefined,
+    limit(ms) {
+      const timer = new AbortController();
+      timers.push(timer);
+      const miss = () => {
+        state.missedMs ??= ms;
+        stop.abort(new Error(`no answer within ${ms} ms`));
+      };
+      void clock.sleep(ms, timer.signal).then(miss, () => undefined);
+      return () => timer.abort();
+    },
+    inTime() {
+      for (const timer of timers) timer.abort();
+    },
     end() {
-      answered.abort();
+      state.inTime();
       stop.abort(new Error("over"));
     },
   };
+  state.limit(call.timeoutMs ?? defaultMs);
+  return state;
 }
 
 /**
@@ -224,5 +233,7 @@ export function wholeOrReset(stream: ClientHttp2Stream): ClientHttp2Stream {
   };
   const isClosed = () => Reflect.get(Object.getPrototypeOf(stream), "closed", stream) === true;
   Object.defineProperty(stream, "closed", { get: () => stream.destroyed || (stream.readableEnded && isClosed()) });
+  // A machine may finish its response before our request has ended. Node calls that aborted, and its readers then fail in the same way.
+  Object.defineProperty(stream, "aborted", { value: undefined });
   return stream;
 }

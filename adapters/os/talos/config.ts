@@ -1,11 +1,13 @@
+import { Code } from "@connectrpc/connect";
 import { parse } from "yaml";
 import type { Permit } from "#events";
 import { UnsupportedError } from "#events";
 import type { ApplyMode, ApplyOptions, ConfigAnswer } from "../port.ts";
 import { only } from "./answer.ts";
 import type { Admitted, Client } from "./client.ts";
-import { talosError } from "./failures.ts";
-import { type ApplyConfiguration, MachineService, ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
+import { withoutValues } from "./config-refusal.ts";
+import { answerOf, talosError } from "./failures.ts";
+import { type ApplyConfigurationResponse, MachineService, ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
 import { getText } from "./resources.ts";
 import { readVersion, since } from "./versions.ts";
 
@@ -19,8 +21,13 @@ const modes: Readonly<Record<ApplyMode, Mode>> = {
 
 const names = Object.entries(modes) as [ApplyMode, Mode][];
 
-function toAnswer({ mode, modeDetails, warnings }: ApplyConfiguration): ConfigAnswer {
-  return { mode: names.find(([, value]) => value === mode)?.[0] ?? "auto", details: modeDetails, warnings };
+async function toAnswer(config: string, response: Promise<ApplyConfigurationResponse>): Promise<ConfigAnswer> {
+  try {
+    const { mode, modeDetails, warnings } = only(await response);
+    return { mode: names.find(([, value]) => value === mode)?.[0] ?? "auto", details: modeDetails, warnings };
+  } catch (error) {
+    throw withoutValues(error, config);
+  }
 }
 
 const bytes = (config: string) => new TextEncoder().encode(config);
@@ -45,16 +52,29 @@ function unwrapped(spec: string): string {
   return typeof held === "string" ? held : spec;
 }
 
-/** Asks the machine what the configuration would change. Sent with `dry_run`, which changes nothing. */
+/** Asks the machine what the configuration would change. */
 export async function diffConfiguration(
   client: Client,
   config: string,
   mode: ApplyMode,
   signal: AbortSignal | undefined,
 ): Promise<ConfigAnswer> {
-  return await client.ask(MachineService, { operation: "apply-config --dry-run", signal }, async (calls, options) =>
-    toAnswer(only(await calls.applyConfiguration({ data: bytes(config), mode: modes[mode], dryRun: true }, options))),
+  return await client.ask(MachineService, { operation: "apply-config --dry-run", signal }, (calls, options) =>
+    toAnswer(config, calls.applyConfiguration({ data: bytes(config), mode: modes[mode], dryRun: true }, options)),
   );
+}
+
+/** Returns why the machine would refuse a configuration. It asks in mode `try`: any other dry run stops the timer of a person's `try`. */
+export async function judgeConfiguration(client: Client, config: string, signal: AbortSignal | undefined): Promise<string | undefined> {
+  try {
+    await diffConfiguration(client, config, "try", signal);
+    return undefined;
+  } catch (error) {
+    const answer = answerOf(error);
+    if (answer?.code !== Code.InvalidArgument) throw error;
+    // Talos says this only of a configuration that has passed all its checks.
+    return answer.message.includes("can't be applied in immediate mode") ? undefined : answer.message.slice(0, 500);
+  }
 }
 
 /** Sends a configuration. The mode is always set, because the API's default is to reboot. */
@@ -79,7 +99,7 @@ export async function applyConfiguration(
 export async function handOver(act: Admitted, config: string, mode: Mode, tryMs?: number): Promise<ConfigAnswer> {
   const tryModeTimeout =
     tryMs === undefined ? {} : { tryModeTimeout: { seconds: BigInt(Math.trunc(tryMs / 1000)), nanos: (tryMs % 1000) * 1_000_000 } };
-  return await act.send(MachineService, { operation: "apply-config" }, async (calls, options) =>
-    toAnswer(only(await calls.applyConfiguration({ data: bytes(config), mode, dryRun: false, ...tryModeTimeout }, options))),
+  return await act.send(MachineService, { operation: "apply-config" }, (calls, options) =>
+    toAnswer(config, calls.applyConfiguration({ data: bytes(config), mode, dryRun: false, ...tryModeTimeout }, options)),
   );
 }

@@ -1,3 +1,4 @@
+import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { Code } from "@connectrpc/connect";
 import { LightsoutError, type Permit, UnsupportedError } from "#events";
 import type { DeadMember, EtcdAlarm, TalosEtcd, TalosReceipt } from "../port.ts";
@@ -14,13 +15,17 @@ const hex = (id: bigint): string => id.toString(16).padStart(16, "0");
 
 const alarmNames: Readonly<Record<number, EtcdAlarm["alarm"]>> = { [Alarm.NOSPACE]: "no-space", [Alarm.CORRUPT]: "corrupt" };
 
-/** @param longMs timeout for transferring snapshots, and for leaving the cluster, which waits for the other members */
-export function createEtcd(client: Client, longMs: number): TalosEtcd {
-  const { ask, machine } = client;
+/**
+ * @param timeoutMs for the first answer of etcd
+ * @param longMs for transferring snapshots, and for leaving the cluster, which waits for the other members
+ */
+export function createEtcd(client: Client, timeoutMs: number, longMs: number): TalosEtcd {
+  const { ask } = client;
   return {
     running: async (signal) => flag((await getResource(ask, service, { operation: "etcd service", signal }))?.running),
+    failure: (signal) => readFailure(client, signal),
     members: (signal) =>
-      ask(MachineService, { operation: "etcd members", signal }, async (calls, options) =>
+      ask(MachineService, { operation: "etcd members", timeoutMs, signal }, async (calls, options) =>
         only(await calls.etcdMemberList({}, options)).members.map(({ id, hostname, isLearner, peerUrls }) => ({
           id: hex(id),
           name: hostname,
@@ -29,7 +34,7 @@ export function createEtcd(client: Client, longMs: number): TalosEtcd {
         })),
       ),
     status: (signal) =>
-      ask(MachineService, { operation: "etcd status", signal }, async (calls, options) => {
+      ask(MachineService, { operation: "etcd status", timeoutMs, signal }, async (calls, options) => {
         const { memberStatus: status } = only(await calls.etcdStatus({}, options));
         return {
           member: hex(status?.memberId ?? 0n),
@@ -43,32 +48,43 @@ export function createEtcd(client: Client, longMs: number): TalosEtcd {
         };
       }),
     alarms: (signal) =>
-      ask(MachineService, { operation: "etcd alarms", signal }, async (calls, options) => {
+      ask(MachineService, { operation: "etcd alarms", timeoutMs, signal }, async (calls, options) => {
         const { messages } = await calls.etcdAlarmList({}, options);
         const raised = messages.flatMap((message) => whole(message).memberAlarms).filter(({ alarm }) => alarm !== Alarm.NONE);
         return raised.map(({ memberId, alarm }) => ({ member: hex(memberId), alarm: alarmNames[alarm] ?? "unknown" }));
       }),
     async *snapshot(signal) {
-      const call = { operation: "etcd snapshot", timeoutMs: longMs, signal };
+      const call = { operation: "etcd snapshot", firstMs: timeoutMs, timeoutMs: longMs, signal };
       for await (const chunk of client.listen(MachineService, call, (calls, options) => calls.etcdSnapshot({}, options))) {
         yield whole(chunk).bytes;
       }
     },
     upload: (snapshot, signal) => upload(client, snapshot, longMs, signal),
     forfeitLeadership: (signal) =>
-      ask(MachineService, { operation: "etcd forfeit-leadership", signal }, async (calls, options) => {
+      ask(MachineService, { operation: "etcd forfeit-leadership", timeoutMs, signal }, async (calls, options) => {
         return only(await calls.etcdForfeitLeadership({}, options)).member || undefined;
       }),
-    leave: async (permit) =>
-      await client
-        .admit(permit, "etcd-remove-member")
-        .send(MachineService, { operation: "etcd leave", timeoutMs: longMs }, async (calls, options) => {
-          only(await calls.etcdLeaveCluster({}, options));
-          return sent("left the etcd cluster");
-        }),
-    removeMember: async (permit, member) => await removeMember(client, permit, member, parseId(machine, member.id)),
+    async leave(permit) {
+      const act = client.admit(permit, "etcd-remove-member");
+      const operation = "etcd leave";
+      // Leaving may take minutes, so its own deadline cannot show soon that etcd does not run.
+      await act.ask(MachineService, { operation, timeoutMs, signal: act.signal }, (calls, options) => calls.etcdStatus({}, options));
+      return await act.send(MachineService, { operation, timeoutMs: longMs }, async (calls, options) => {
+        only(await calls.etcdLeaveCluster({}, options));
+        return sent("left the etcd cluster");
+      });
+    },
+    removeMember: (permit, member) => removeMember(client, permit, member, timeoutMs),
   };
 }
+
+const readFailure = ({ ask }: Client, signal: AbortSignal | undefined): Promise<string | undefined> =>
+  ask(MachineService, { operation: "service etcd", signal }, async (calls, options) => {
+    const etcd = only(await calls.serviceList({}, options)).services.find(({ id }) => id === "etcd");
+    if (etcd?.state !== "Failed") return undefined;
+    const { msg = "Talos gives no reason", ts } = etcd.events?.events.at(-1) ?? {};
+    return `${msg.slice(0, 300)}${ts ? ` (${timestampDate(ts).toJSON()})` : ""}`;
+  });
 
 /** Well below the largest message that Talos accepts. */
 const chunkBytes = 1024 * 1024;
@@ -110,10 +126,12 @@ async function upload(
 /** Talos lists this resource only while the service runs. */
 const service = { namespace: "runtime", type: "Services.v1alpha1.talos.dev", id: "etcd" };
 
-async function removeMember(client: Client, permit: Permit, { machine, name }: DeadMember, memberId: bigint): Promise<TalosReceipt> {
+async function removeMember(client: Client, permit: Permit, dead: DeadMember, timeoutMs: number): Promise<TalosReceipt> {
+  const { machine, name } = dead;
+  const memberId = parseId(client.machine, dead.id);
   if (machine === client.machine) throw new UnsupportedError(machine, "etcd remove-member", "a machine cannot remove its own member");
   const act = client.admit(permit, "etcd-remove-member", machine);
-  const { members } = await act.ask(MachineService, { operation: "etcd members", signal: act.signal }, async (calls, options) =>
+  const { members } = await act.ask(MachineService, { operation: "etcd members", timeoutMs, signal: act.signal }, async (calls, options) =>
     only(await calls.etcdMemberList({}, options)),
   );
   const found = members.find(({ id }) => id === memberId);

@@ -4,7 +4,7 @@ import type { Talos } from "../port.ts";
 import { bootstrap, reboot, reset, rollback, shutdown } from "./acts.ts";
 import { whole } from "./answer.ts";
 import { type Client, createClient } from "./client.ts";
-import { applyConfiguration, diffConfiguration, readConfiguration } from "./config.ts";
+import { applyConfiguration, diffConfiguration, judgeConfiguration, readConfiguration } from "./config.ts";
 import { createEtcd } from "./etcd.ts";
 import { readEvents } from "./events.ts";
 import { readBootId, readExtensions, readMembers, readNode, readSchematic, readStatus, readSystem, readUpgradePending } from "./facts.ts";
@@ -26,6 +26,8 @@ export interface TalosTimeouts {
   readonly connect: number;
   /** For one call with its response. @default 10000 */
   readonly call: number;
+  /** For the first answer of etcd. Talos never answers a call about an etcd that does not run. @default 5000 */
+  readonly etcd: number;
   /** For calls that move data or run an installer: pull, upgrade, snapshot, leave. @default 900000 */
   readonly long: number;
 }
@@ -94,10 +96,11 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     reset: (permit, what) => reset(client, permit, what),
     configuration: (signal) => readConfiguration(client, signal),
     diffConfiguration: (config, mode, signal) => diffConfiguration(client, config, mode, signal),
+    judgeConfiguration: (config, signal) => judgeConfiguration(client, config, signal),
     applyConfiguration: (permit, config, how) => applyConfiguration(client, permit, config, how),
     bootstrap: (permit, { recover = false } = {}) => bootstrap(client, permit, recover),
     kubeconfig: (signal) => readKubeconfig(client, signal),
-    etcd: createEtcd(client, timeouts.long),
+    etcd: createEtcd(client, timeouts.etcd, timeouts.long),
     pullImage: (image, signal, into = "system") => pullImage(client, image, into, timeouts.long, signal),
     upgrade: (permit, image, how = {}) => upgrade(client, permit, image, how, timeouts.long),
     rollback: (permit) => rollback(client, permit),

@@ -27,7 +27,7 @@ export interface TalosOptions {
  */
 export function createTalos(options: TalosOptions): TalosMachines {
   const { clock, talosconfig } = options;
-  const timeouts: TalosTimeouts = { connect: 5000, call: 10_000, long: 900_000, ...options.timeouts };
+  const timeouts: TalosTimeouts = { connect: 5000, call: 10_000, etcd: 5000, long: 900_000, ...options.timeouts };
   const load = (): Talosconfig => loadTalosconfig(talosconfig);
   load();
   const machines = new Map<string, { readonly address: string } & ReturnType<typeof createMachine>>();

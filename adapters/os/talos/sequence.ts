@@ -4,14 +4,12 @@ import type { SequenceEnd, TalosEvent, TalosFact } from "../port.ts";
 /** What one event says about the end of a sequence; `undefined` if the sequence is still running. */
 export function judgeFact(fact: TalosFact): SequenceEnd | undefined {
   if (fact.kind === "restart") return { end: "done", seen: `the machine is going down (${fact.how})` };
-  // This is the last event of shutdown and reset, because the events service is stopped too.
+  // This is the last event of reboot, shutdown and reset, because the events service is stopped too.
   if (fact.kind === "task" && fact.task === "stopAllServices") return { end: "done", seen: "all services are stopped" };
-  if (fact.kind !== "sequence") return undefined;
-  if (fact.error) {
-    const end = ({ locked: "refused", canceled: "canceled", fatal: "failed" } as const)[fact.error.code];
-    return { end, seen: `${fact.sequence}: ${fact.error.code}: ${fact.error.message}` };
-  }
-  return fact.action === "stop" ? { end: "done", seen: `${fact.sequence} ended` } : undefined;
+  // A plain stop proves nothing: a sequence that is cancelled or fails stops first, and reports its error in the next event.
+  if (fact.kind !== "sequence" || !fact.error) return undefined;
+  const end = ({ locked: "refused", canceled: "canceled", fatal: "failed" } as const)[fact.error.code];
+  return { end, seen: `${fact.sequence}: ${fact.error.code}: ${fact.error.message}` };
 }
 
 /**

@@ -1,6 +1,7 @@
 import { type ClientHttp2Session, connect } from "node:http2";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "#events";
+import { raceAbort } from "../../race-abort.ts";
 import { type Handshake, type TalosAddress, tlsHandshake } from "./handshake.ts";
 
 /** One HTTP/2 connection to one machine. It is opened when it is needed, and again after it breaks. */
@@ -10,9 +11,9 @@ export interface Session {
    * Returns the open connection. We have verified the peer's certificate, and the peer has accepted ours: it has sent its HTTP/2 settings.
    * Rejects with the error of the socket or of `verify`.
    */
-  open(signal?: AbortSignal): Promise<ClientHttp2Session>;
+  open(signal: AbortSignal): Promise<ClientHttp2Session>;
   /** Like `open`, but the peer has also just responded. A connection that only looks open, because the machine was cut off, is replaced. */
-  openAlive(signal?: AbortSignal): Promise<ClientHttp2Session>;
+  openAlive(signal: AbortSignal): Promise<ClientHttp2Session>;
   /** Call this after a request on the connection timed out. It pings the peer and closes the connection if there is no response. */
   doubt(connection: ClientHttp2Session | undefined): void;
   close(): void;
@@ -94,14 +95,14 @@ export function createSession(options: {
   const ping = (connection: ClientHttp2Session) =>
     settled(connection, "no answer to a ping", (done) => connection.ping((error) => error === null && done()));
 
-  const open = async (signal?: AbortSignal): Promise<ClientHttp2Session> => {
-    signal?.throwIfAborted();
+  const open = async (signal: AbortSignal): Promise<ClientHttp2Session> => {
+    signal.throwIfAborted();
     if (closed) throw new Error("closed");
     if (current && !current.destroyed && !current.closed) return current;
     opening ??= dial().finally(() => {
       opening = undefined;
     });
-    return await until(opening, signal);
+    return await raceAbort(opening, signal);
   };
 
   return {
@@ -112,10 +113,10 @@ export function createSession(options: {
       const connection = await open(signal);
       if (connection !== known) return connection;
       try {
-        await until(ping(connection), signal);
+        await raceAbort(ping(connection), signal);
         return connection;
       } catch {
-        signal?.throwIfAborted();
+        signal.throwIfAborted();
         return await open(signal);
       }
     },
@@ -127,21 +128,4 @@ export function createSession(options: {
       for (const connection of all.keys()) connection.destroy();
     },
   };
-}
-
-/** Stops waiting when the signal aborts. The work itself continues, because other callers may share it. */
-async function until<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (!signal) return await work;
-  signal.throwIfAborted();
-  let stop: () => void = () => undefined;
-  const aborted = new Promise<never>((_, reject) => {
-    stop = () => reject(signal.reason);
-    signal.addEventListener("abort", stop, { once: true });
-  });
-  try {
-    return await Promise.race([work, aborted]);
-  } finally {
-    signal.removeEventListener("abort", stop);
-    work.catch(() => undefined);
-  }
 }

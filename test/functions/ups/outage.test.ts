@@ -179,7 +179,8 @@ test("when mains fails during the return, the return stops and begins again late
   await report("OL", 2.8);
   await report("OB LB", 2);
   await report("OL", 7);
-  expect(acts()).toEqual([...down, "power-on osd", "os-shutdown osd", ...up]);
+  // No control plane has run since osd started, so its Talos port is closed, and its BMC shuts it down.
+  expect(acts()).toEqual([...down, "power-on osd", "power-off osd", ...up]);
 });
 
 test("Lightsout dies with the battery, and later brings back what has not started by itself", async () => {

@@ -1,0 +1,117 @@
+import { describe, expect, test } from "vitest";
+import etcdBootstrap from "#functions/etcd-bootstrap.ts";
+import etcdRestore from "#functions/etcd-restore.ts";
+import { notStartedCold } from "#functions/fragments/upgraded.ts";
+import install from "#functions/install.ts";
+import upgrade from "#functions/upgrade.ts";
+import { breakSystem, cluster, endOf, inService, wasUntouched } from "./clusters.ts";
+import type { Rig } from "./rig.ts";
+
+const machine = "gpu-02";
+
+describe("a configuration that Talos refuses", () => {
+  const refuse = ({ world }: Rig) => {
+    for (const { system } of world.machines()) system.faults.refusesConfig = "unknown keys";
+  };
+  const refusedBy = (judge: string) => ({ status: "refused", reason: expect.stringContaining(`${judge} refuses it: unknown keys`) });
+
+  test.each([
+    ["the machine itself", "v1.13.9 on gpu-02", () => undefined],
+    ["a control plane, if the machine is dead", "v1.13.9 on cp-01", (rig: Rig) => breakSystem(rig)],
+    [
+      "a control plane that already runs the new release",
+      "v1.14.1 on cp-02",
+      ({ world }: Rig) => {
+        world.configs.declare(machine, { version: "v1.14.0" });
+        world.machine("cp-02").system.running = { version: "v1.14.1", schematic: undefined };
+      },
+    ],
+  ])("ends a rebuild before anything is touched, judged by %s", async (_, judge, prepare) => {
+    const rig = await cluster({ worker: { disposable: true } });
+    refuse(rig);
+    await prepare(rig);
+    expect(await endOf(rig, await rig.say("rebuild-requested", { machine }))).toEqual(refusedBy(judge));
+    wasUntouched(rig.box);
+  });
+
+  test("in another release is shown to a person, who may rebuild all the same, also a disposable machine", async () => {
+    const rig = await cluster({ worker: { disposable: true } });
+    rig.world.configs.declare(machine, { version: "v1.14.0" });
+    rig.world.machine("cp-01").system.faults.refusesConfig = "not registered";
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.answer(run, true);
+    expect((await rig.journal(run)).find((entry) => entry.is === "asked")).toMatchObject({
+      ask: expect.stringContaining(
+        "No machine with Talos v1.14 could check its new configuration. Talos v1.13.9 on cp-01 refuses it: not reg",
+      ),
+    });
+    expect(await rig.ended(run)).toBe("ok");
+  });
+
+  test("and that was written while a freeze held the drained machine puts it back into service", async () => {
+    const rig = await cluster({ worker: { disposable: true } });
+    const { cluster: api } = rig.world.ports;
+    const { drain } = api;
+    api.drain = (...given) => drain(...given).finally(() => rig.say("freeze-requested", { reason: "wait" }));
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.clock.sleep(600_000);
+    refuse(rig);
+    await rig.say("freeze-released", {});
+    expect(await endOf(rig, run)).toEqual(refusedBy(machine));
+    expect(rig.box.did).toMatchObject({ drain: 1, off: 0, wipe: 0 });
+    await inService(rig);
+  });
+
+  test("and that was written while the machine was off stops the wipe", async () => {
+    const rig = await cluster({ worker: { disposable: true } });
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.until("it is off", () => rig.box.power() === "off");
+    refuse(rig);
+    expect(await endOf(rig, run)).toEqual(refusedBy("cp-01"));
+    expect(rig.box.did.wipe).toBe(0);
+  });
+
+  test("ends an installation before a person is asked", async () => {
+    const rig = await cluster({ functions: [install], worker: { blank: true } });
+    refuse(rig);
+    expect(await endOf(rig, await rig.say("install-requested", { machine }))).toEqual(refusedBy("cp-01"));
+    wasUntouched(rig.box);
+  });
+});
+
+test("a restore from a snapshot that etcd cannot read fails with Talos's reason, and the next restore works", async () => {
+  const rig = await cluster({ functions: [etcdRestore, etcdBootstrap] });
+  const { did, system } = rig.world.machine("cp-01");
+  await rig.world.snapshots.store("a.db", rig.world.ports.talos.of("cp-01").etcd.snapshot());
+  rig.world.etcd.members = [];
+  const restore = async (recoveryFails: boolean) => {
+    Object.assign(system.faults, { recoveryFails });
+    const run = await rig.say("etcd-restore-requested", { machine: "cp-01", snapshot: "a.db" });
+    await rig.answer(run, true);
+    return endOf(rig, run);
+  };
+  expect(await restore(true)).toEqual({ status: "failed", reason: expect.stringContaining("error verifying snapshot") });
+  expect(await restore(false)).toEqual({ status: "ok", reason: "" });
+  expect([did.bootstrap, rig.world.violations()]).toEqual([2, []]);
+});
+
+test("a restart through the firmware that somebody's reboot cancels is not repeated, and proves no cold start", async () => {
+  const rig = await cluster({ functions: [upgrade] });
+  rig.box.system.faults.rebootsTakenOver = true;
+  const run = await rig.say("upgrade-requested", { machine, version: "v1.14.0", cold: true });
+  expect(await endOf(rig, run)).toEqual({ status: "ok", reason: notStartedCold });
+  expect(rig.box.did.reboot).toBe(1);
+});
+
+test("a fake worker answers once a control plane is back, and a wiped control plane replaces its etcd member", async () => {
+  const { box, clock, world } = await cluster();
+  const presence = async () => (await world.ports.talos.of(machine).presence()).is;
+  for (const one of world.machines()) one.press("off");
+  box.press("on", 1000);
+  await clock.sleep(600_000);
+  expect([box.up(), await presence()]).toEqual([true, "silent"]);
+  world.etcd.wiped("cp-03");
+  for (const one of world.machines()) one.press("on");
+  await clock.sleep(600_000);
+  expect([await presence(), world.etcd.members.map(({ lost }) => lost)]).toEqual(["ours", [false, false, false]]);
+});
