@@ -62,7 +62,7 @@ export async function createSite(machines: readonly RackMachine[], options: { co
       return address && { host: address.host, port: address.talosPort };
     },
     clock,
-    timeouts: { connect: 3000 * scale, call: 3000 * scale, long: 5000 * scale },
+    timeouts: { connect: 3000 * scale, call: 3000 * scale, etcd: 3000 * scale, long: 5000 * scale },
   });
   onTestFinished(async () => {
     await talos.close();

@@ -162,7 +162,7 @@ test("a Node is Unknown while its machine is off, and the rack returns machine b
   expect(rack.kube.node("w1").status.nodeInfo.systemUUID).toBe(rack.host("w1").identity.uuid);
 });
 
-test("a control plane whose disk was wiped joins again after its old member is removed", async () => {
+test("a control plane whose disk was wiped replaces its old member by itself", async () => {
   const site: Site = await createSite(four("installed"), {
     config: (machine) => configFor(site.rack, machine, { role: "control-plane" }),
   });
@@ -173,17 +173,11 @@ test("a control plane whose disk was wiped joins again after its old member is r
   host.press("cycle", "finger");
   const { os } = rack.talos("cp-03");
   await expect.poll(() => os.storage.writes, poll).toEqual(["wipe nvme0n1", "install v1.13.9 on nvme0n1"]);
-  await expect.poll(() => os.stage(), poll).toBe("booting");
-  await rack.clock.sleep(30_000);
-  expect([os.stage(), await site.talos("cp-03").etcd.running()]).toEqual(["booting", false]);
-  const dead = (await site.talos("cp-01").etcd.members()).find(({ name }) => name === "cp-03");
-  const member = { machine: "cp-03", name: "cp-03", id: dead?.id ?? "" };
-  await site.talos("cp-01").etcd.removeMember(site.permit("cp-03", "etcd-remove-member"), member);
   await expect.poll(() => os.stage(), poll).toBe("running");
-  expect(rack.etcd.log).toEqual(["join cp-01", "join cp-02", "join cp-03", "remove cp-03", "join cp-03"]);
+  expect(rack.etcd.log).toEqual(["join cp-01", "join cp-02", "join cp-03", "replace cp-03", "join cp-03"]);
 });
 
-test("a snapshot restores everything after a total loss, and a damaged one is refused", async () => {
+test("a snapshot restores everything after a total loss, and a damaged one starts no etcd", async () => {
   const site: Site = await createSite(four("installed"), {
     config: (machine) => configFor(site.rack, machine, { role: "control-plane" }),
   });
@@ -203,7 +197,8 @@ test("a snapshot restores everything after a total loss, and a damaged one is re
     yield bytes;
   }
   await etcd.upload(of(Buffer.concat([Buffer.from([1]), snapshot.subarray(1)])));
-  await expect(site.talos(first).bootstrap(site.permit(first, "bootstrap"), { recover: true })).rejects.toThrow("integrity check failed");
+  await site.talos(first).bootstrap(site.permit(first, "bootstrap"), { recover: true });
+  expect([await etcd.running(), await etcd.failure()]).toEqual([false, expect.stringContaining("snapshot")]);
   await etcd.upload(of(snapshot));
   await site.talos(first).bootstrap(site.permit(first, "bootstrap"), { recover: true });
   await expect.poll(() => rack.talos(first).os.stage(), poll).toBe("running");

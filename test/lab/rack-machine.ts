@@ -70,6 +70,7 @@ export interface RackAround {
   readonly bootUrl: () => string | undefined;
   readonly kubeconfig: () => string;
   readonly nodeReady: (node: string) => boolean;
+  readonly findsControlPlane: () => boolean;
   /** Schematics with NVIDIA's drivers in them. */
   readonly drivers: ReadonlySet<string>;
   readonly discovered: () => readonly DiscoveredMember[];
@@ -110,6 +111,7 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
     etcd: around.etcd,
     firmware: createFirmware({ host, storage, bootUrl: around.bootUrl, say: (line) => talos.os.say(line) }),
     nodeReady: around.nodeReady,
+    findsControlPlane: around.findsControlPlane,
     kubeconfig: around.kubeconfig,
     address,
     discovered: around.discovered,

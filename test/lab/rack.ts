@@ -107,6 +107,7 @@ export async function createRack(options: {
       bootUrl: () => bootUrl,
       kubeconfig: () => kube?.kubeconfig ?? "",
       nodeReady: (node) => kube?.ready(node) ?? false,
+      findsControlPlane: (): boolean => controlPlanes.length === 0 || controlPlanes.some(({ talos }) => talos.os.servicesRun()),
       drivers,
       discovered,
     });

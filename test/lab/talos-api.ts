@@ -10,11 +10,12 @@ import type { Clock } from "#events";
 import type { Host } from "./host.ts";
 import { createMaintenanceCertificate, type TalosAuthority } from "./talos-cert.ts";
 import type { LabEtcd } from "./talos-etcd.ts";
+import { etcdService } from "./talos-etcd-service.ts";
 import { machineService } from "./talos-machine-service.ts";
 import { createMembership, type TalosMembership } from "./talos-member.ts";
 import { createTalosOs, type TalosOs, type TalosOsOptions } from "./talos-os.ts";
 import { type DiscoveredMember, type LabExtension, type LabResource, labResources } from "./talos-resources.ts";
-import { rule } from "./talos-rules.ts";
+import { demandAllowed, hang } from "./talos-rules.ts";
 import { stateService } from "./talos-state.ts";
 import { createTalosStorage, type LabDisk, type TalosSlot, type TalosStorage } from "./talos-storage.ts";
 import { imageService, lifecycleService } from "./talos-upgrade.ts";
@@ -75,6 +76,7 @@ export async function createTalosApi(options: {
   member?: boolean;
   firmware?: TalosOsOptions["firmware"];
   nodeReady?: TalosOsOptions["nodeReady"];
+  findsControlPlane?: TalosOsOptions["findsControlPlane"];
   readyMs?: number;
   /** The kubeconfig that a control plane returns. @default a dummy */
   kubeconfig?: () => string;
@@ -98,6 +100,7 @@ export async function createTalosApi(options: {
     storage,
     slot: storage.slots.a ?? slot,
     startEtcd: async (pause) => membership?.start(pause),
+    findsControlPlane: options.findsControlPlane,
     ...(options.firmware && { firmware: options.firmware }),
     ...(options.nodeReady && { nodeReady: options.nodeReady }),
     ...(options.readyMs !== undefined && { readyMs: options.readyMs }),
@@ -137,20 +140,18 @@ export async function createTalosApi(options: {
     const roles = request.contextValues.get(rolesKey);
     calls.push({ method: name, roles });
     // A machine that hangs keeps its connections, and answers nothing.
-    if (!os.serving() || os.faults.silent.has(name)) await new Promise((_, reject) => request.signal.addEventListener("abort", reject));
+    if (!os.serving() || os.faults.silent.has(name)) await hang(request.signal);
     const minor = scene.minor();
     if (request.header.has("nodes") && (service.startsWith("cosi.") || (minor >= 13 && service !== "machine.MachineService"))) {
       throw new ConnectError("one-to-many proxying is not supported for this method", Code.InvalidArgument);
     }
-    const ruling = rule({
-      method: `${service}/${name}`,
+    demandAllowed({
+      service,
+      method: name,
       minor,
       roles: os.config === undefined ? undefined : (roles ?? []),
       controlPlane: roleNow() === "control-plane",
     });
-    if (ruling === "unimplemented") throw new ConnectError(`unknown method ${name} for service ${service}`, Code.Unimplemented);
-    if (ruling === "not-authorized") throw new ConnectError("not authorized", Code.PermissionDenied);
-    if (ruling === "control-plane-only") throw new ConnectError(`${name} is only available on control plane nodes`, Code.Unimplemented);
     const answer = await next(request);
     if (os.faults.loseAnswer.has(name)) {
       for (const socket of sockets) socket.destroy();
@@ -174,7 +175,7 @@ export async function createTalosApi(options: {
     readMaxBytes: 32 * 1024 * 1024,
     contextValues: (request) => createContextValues().set(rolesKey, rolesOf(request as Http2ServerRequest)),
     routes(router) {
-      router.service(MachineService, machineService(scene));
+      router.service(MachineService, { ...machineService(scene), ...etcdService(scene) });
       router.service(ImageService, imageService(scene));
       router.service(LifecycleService, lifecycleService(scene));
       router.service(State, stateService({ resources, minor: scene.minor, rolesKey }));

@@ -1,6 +1,6 @@
 import { parseAllDocuments } from "yaml";
 
-/** The parts of a machine configuration that the lab reads. Only invalid YAML is refused; Lightsout's own checks must find the rest. */
+/** The parts of a machine configuration that the lab reads. */
 export interface LabConfig {
   /** It has the v1alpha1 document. */
   readonly complete: boolean;
@@ -31,16 +31,22 @@ export interface LabConfig {
 
 type Tree = Readonly<Record<string, unknown>>;
 const isTree = (value: unknown): value is Tree => typeof value === "object" && value !== null && !Array.isArray(value);
-const tree = (value: unknown): Tree => (isTree(value) ? value : {});
+/** The value if it is a map, otherwise an empty one. */
+export const tree = (value: unknown): Tree => (isTree(value) ? value : {});
 const word = (value: unknown) => (typeof value === "string" && value !== "" ? value : undefined);
+
+/** The documents of a configuration, and the v1alpha1 document among them; `undefined` for what is no YAML. */
+export function documentsOf(text: string): { documents: Tree[]; main: Tree | undefined } | undefined {
+  const parsed = parseAllDocuments(text);
+  if (parsed.some(({ errors }) => errors.length > 0)) return undefined;
+  const documents = parsed.map((document) => tree(document.toJS())).filter((document) => Object.keys(document).length > 0);
+  return { documents, main: documents.find((document) => document.kind === undefined && "machine" in document) };
+}
 
 /** `undefined` for what is no YAML of documents. */
 export function readLabConfig(text: string): LabConfig | undefined {
-  const parsed = parseAllDocuments(text);
-  if (!Array.isArray(parsed) || parsed.some(({ errors }) => errors.length > 0)) return undefined;
-  const documents = parsed.map((document) => tree(document.toJS())).filter((document) => Object.keys(document).length > 0);
+  const { documents = [], main } = documentsOf(text) ?? {};
   if (documents.length === 0) return undefined;
-  const main = documents.find((document) => document.kind === undefined && "machine" in document);
   const kind = (name: string) => documents.find((document) => document.kind === name);
   const machine = tree(main?.machine);
   const cluster = tree(main?.cluster);

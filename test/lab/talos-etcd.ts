@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { isWholeSnapshot, makeSnapshot, readSnapshot } from "./talos-snapshot.ts";
+import { makeSnapshot, readSnapshot } from "./talos-snapshot.ts";
 
 export interface LabMember {
   readonly id: bigint;
@@ -28,8 +28,6 @@ export interface LabEtcd {
   /** Whether more than half of the voters are up. */
   quorate(): boolean;
   leader(): LabMember | undefined;
-  /** Throws as etcd behind Talos does when there is no quorum. */
-  demandQuorum(): void;
   join(name: string, up: () => boolean, options?: { learner?: boolean; started?: boolean }): LabMember;
   /**
    * Creates a cluster of one member, empty or from a snapshot. If a cluster already runs, this creates a second one: the log records that,
@@ -69,9 +67,6 @@ export function createLabEtcd(): LabEtcd {
       leading = leader?.id;
       return leader;
     },
-    demandQuorum() {
-      if (!etcd.quorate()) throw new ConnectError("context deadline exceeded", Code.DeadlineExceeded);
-    },
     join(name, up, { learner = false, started = true } = {}) {
       const member = create(name, learner, started);
       members.push(member);
@@ -95,26 +90,19 @@ export function createLabEtcd(): LabEtcd {
     remove(id, why) {
       const at = members.findIndex((member) => member.id === id);
       const [gone] = at < 0 ? [] : members.splice(at, 1);
-      if (!gone) throw new ConnectError("etcdserver: member not found", Code.NotFound);
+      if (!gone) throw new ConnectError(`failed to remove member ${id}: etcdserver: member not found`, Code.NotFound);
       log.push(`${why} ${gone.name}`);
     },
     forfeit(name) {
-      etcd.demandQuorum();
       const leader = etcd.leader();
       if (leader?.name !== name) return "";
       const heir = voters().find((member) => member.id !== leader.id && isUp(member));
-      if (!heir) throw new ConnectError("cannot forfeit leadership, only one member", Code.FailedPrecondition);
+      const why = members.length === 1 ? "cannot forfeit leadership, only one member" : "etcdserver: bad leader transferee";
+      if (!heir) throw new ConnectError(`failed to forfeit leadership: ${why}`, Code.Unknown);
       leading = heir.id;
       log.push(`leader ${heir.name}`);
       return heir.name;
     },
   };
   return etcd;
-}
-
-/** Throws for an incomplete snapshot, as etcd's restore does, unless the checksum is skipped. */
-export function demandSnapshot(bytes: Buffer | undefined, { unchecked = false } = {}): Buffer {
-  if (bytes && (unchecked || isWholeSnapshot(bytes))) return bytes;
-  const why = bytes ? "snapshot integrity check failed" : "no snapshot was uploaded";
-  throw new ConnectError(`failed to recover etcd: ${why}`, Code.FailedPrecondition);
 }

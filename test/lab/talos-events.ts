@@ -1,4 +1,5 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
 import { type Event, EventSchema, type EventsRequest } from "#adapters/os/talos/gen/machine_pb.ts";
 
 /** The ring of events of one boot. */
@@ -8,6 +9,8 @@ export interface LabEvents {
   subscribe(request: EventsRequest, signal: AbortSignal): AsyncGenerator<Event, void, undefined>;
   /** How many subscriptions are open. */
   subscribers(): number;
+  /** The services stop: every stream ends without an error after the events so far. */
+  stop(): void;
   /** The boot is over: subscribers are ended and the buffer is lost. */
   clear(): void;
 }
@@ -16,12 +19,12 @@ export function createLabEvents(): LabEvents {
   const buffer: Event[] = [];
   const listeners = new Set<(event: Event | undefined) => void>();
   let count = 0;
+  let stopped = false;
+  const nextId = () => `c${String(++count).padStart(19, "0")}`;
   return {
     emit(schema, message, actorId = "") {
-      count += 1;
       const value = toBinary(schema, create(schema, message));
-      const id = `c${String(count).padStart(19, "0")}`;
-      const event = create(EventSchema, { data: { typeUrl: `talos/runtime/${schema.typeName}`, value }, id, actorId });
+      const event = create(EventSchema, { data: { typeUrl: `talos/runtime/${schema.typeName}`, value }, id: nextId(), actorId });
       if (buffer.push(event) > 1000) buffer.shift();
       for (const listener of listeners) listener(event);
     },
@@ -34,7 +37,7 @@ export function createLabEvents(): LabEvents {
           : tailEvents > 0
             ? buffer.slice(-tailEvents)
             : [];
-      const queue: (Event | undefined)[] = [...tail];
+      const queue: (Event | undefined)[] = stopped ? [...tail, undefined] : [...tail];
       let wake: () => void = () => undefined;
       const listener = (event: Event | undefined) => {
         queue.push(event);
@@ -44,7 +47,8 @@ export function createLabEvents(): LabEvents {
       const stop = () => listener(undefined);
       signal.addEventListener("abort", stop, { once: true });
       try {
-        yield create(EventSchema, {});
+        yield create(EventSchema, { data: {}, id: nextId(), actorId: withActorId });
+        if (tailId && tailId.length !== 20) throw new ConnectError("error parsing tail_id: xid: invalid ID", Code.Unknown);
         for (;;) {
           while (queue.length === 0) await new Promise<void>((resolve) => (wake = resolve));
           const event = queue.shift();
@@ -57,7 +61,12 @@ export function createLabEvents(): LabEvents {
       }
     },
     subscribers: () => listeners.size,
+    stop() {
+      stopped = true;
+      for (const listener of listeners) listener(undefined);
+    },
     clear() {
+      stopped = false;
       buffer.length = 0;
       for (const listener of listeners) listener(undefined);
     },

@@ -4,7 +4,7 @@ export interface TalosFaults {
   locked: boolean;
   /** Every sequence is acknowledged, begins, and fails with these words. */
   sequenceFails: string | undefined;
-  /** A drain that never ends: acknowledged, begun, and the machine stays up. */
+  /** A drain, or the stop of the pods before a reboot, never ends: acknowledged, begun, and the machine stays up. */
   drainHangs: boolean;
   /**
    * What is wrong with a version: `crashes` (user space fails: falls back to the other slot), `hangs` (the kernel: falls back to

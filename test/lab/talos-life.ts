@@ -5,6 +5,7 @@ import { readLabConfig } from "./talos-config.ts";
 import { installerSlot } from "./talos-installer.ts";
 import type { Found, TalosOs } from "./talos-os.ts";
 import { selectDisk, type TalosSlot } from "./talos-storage.ts";
+import { invalid, unreadable } from "./talos-validation.ts";
 
 /** One boot of a system, from its start until the machine goes down. */
 export interface Life {
@@ -21,6 +22,9 @@ export interface Life {
   runs(slot: TalosSlot): void;
   /** Its API answers from now on. */
   serve(): void;
+  findsControlPlane(): boolean;
+  /** New connections are refused, although the system runs. */
+  closePort(close: boolean): void;
   runServices(run: boolean): void;
   take(config: string): void;
 }
@@ -86,11 +90,20 @@ async function configured(life: Life, text: string): Promise<void> {
   const { storage } = os;
   life.take(text);
   life.serve();
+  void reopenPort(life).catch(() => undefined);
   if (storage.slots.a || storage.slots.b) {
     storage.config = text;
     return await runServices(life);
   }
   os.begin("install", "kexec", { takesOver: true, work: () => install(life, text) });
+}
+
+/** The maintenance service waits up to 10 s for its open streams. Then a worker needs a certificate from a control plane. */
+async function reopenPort(life: Life): Promise<void> {
+  life.closePort(true);
+  if (life.os.events.subscribers() > 0) await life.pause(10_000);
+  while (life.os.reading()?.role === "worker" && !life.findsControlPlane()) await life.pause(1000);
+  life.closePort(false);
 }
 
 async function install(life: Life, text: string): Promise<void> {
@@ -133,10 +146,8 @@ async function load(life: Life, url: string): Promise<string | undefined | "gave
   const began = clock.mono();
   for (let waitMs = 1000; clock.mono() - began < loadMs; waitMs = Math.min(waitMs * 2, 30_000)) {
     const answer = await fetched(life, url);
-    const config = answer.text === undefined ? undefined : readLabConfig(answer.text);
-    if (config?.complete) return answer.text;
-    if (config) return undefined;
-    const error = answer.text === undefined ? answer.why : "the configuration cannot be read";
+    const error = answer.text === undefined ? answer.why : (unreadable(answer.text) ?? invalid(answer.text, os.running().version));
+    if (error === undefined) return readLabConfig(answer.text ?? "")?.complete ? answer.text : undefined;
     os.events.emit(ConfigLoadErrorEventSchema, { error });
     os.say(`failed to load the configuration: ${error}`);
     await life.pause(waitMs);

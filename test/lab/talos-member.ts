@@ -35,8 +35,10 @@ export function createMembership(os: () => TalosOs, etcd: LabEtcd): TalosMembers
       for (;;) {
         const own = membership.own();
         if (own && !own.learner && etcd.quorate()) return;
-        // A member with this name and no data blocks the join until it is removed. A removed member must be wiped first.
-        const free = !membership.hasData() && etcd.quorate() && !etcd.members.some((member) => member.name === name());
+        // A machine without data removes the member that has its name, and joins. A removed member must be wiped first.
+        const free = !membership.hasData() && etcd.quorate();
+        const old = free && etcd.members.find((member) => member.name === name());
+        if (old) etcd.remove(old.id, "replace");
         const learner = own?.learner ? own : free ? membership.join({ learner: true }) : undefined;
         await pause(learner ? catchUpMs : 1000);
         if (learner && etcd.members.includes(learner) && etcd.quorate()) learner.learner = false;

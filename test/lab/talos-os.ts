@@ -1,24 +1,15 @@
-import {
-  type MachineStatusEvent_MachineStage,
-  MachineStatusEventSchema,
-  PhaseEventSchema,
-  RestartEventSchema,
-  SequenceEventSchema,
-  TaskEventSchema,
-} from "#adapters/os/talos/gen/events_pb.ts";
+import { type MachineStatusEvent_MachineStage, MachineStatusEventSchema } from "#adapters/os/talos/gen/events_pb.ts";
 import type { Clock } from "#events";
 import type { BootOverride, Host, StartHow } from "./host.ts";
 import { type LabConfig, readLabConfig } from "./talos-config.ts";
 import { createLabEvents, type LabEvents } from "./talos-events.ts";
 import { createTalosFaults, type TalosFaults } from "./talos-faults.ts";
 import { type Life, live } from "./talos-life.ts";
+import { runSequence, type Sequence } from "./talos-sequence.ts";
 import type { TalosSlot, TalosStorage } from "./talos-storage.ts";
 
 export type { TalosFaults } from "./talos-faults.ts";
 export type { TalosSlot } from "./talos-storage.ts";
-
-/** How a sequence leaves the machine. */
-export type Ending = "kexec" | "firmware" | "off";
 
 /** What firmware found to start. */
 export interface Found {
@@ -65,11 +56,10 @@ export interface TalosOs {
   /** What it has written to its console since it was started last. */
   readonly console: readonly string[];
   say(line: string): void;
-  /**
-   * Starts a sequence as Talos does: the acknowledgement comes before anything is known. Returns the actor's id.
-   * @param options.work what it does before the machine goes down; when that throws the sequence has failed, and the machine stays up
-   */
-  begin(sequence: string, ending: Ending, options?: { takesOver?: boolean; work?: () => void | Promise<void> }): string;
+  /** The sequence that holds the lock. */
+  sequence: Sequence | undefined;
+  /** Starts a sequence as Talos does: the acknowledgement comes before anything is known. Returns the actor's id. */
+  begin(name: Sequence["name"], ending: Sequence["ending"], options?: Pick<Sequence, "takesOver" | "work">): string;
   /** Puts an installed system into the slot that does not run, makes it the default. */
   install(slot: TalosSlot): void;
   /** Takes a complete configuration: installs where nothing is installed, and otherwise runs with it. */
@@ -92,18 +82,13 @@ export interface TalosOsOptions {
   readonly startEtcd?: (pause: (ms: number) => Promise<void>) => Promise<void>;
   /** Its Node is Ready. @default always */
   readonly nodeReady?: (node: string) => boolean;
+  /** A control plane answers this worker. @default always */
+  readonly findsControlPlane?: (() => boolean) | undefined;
   /** From the start of the system to running. @default 10 s */
   readonly readyMs?: number;
 }
 
 const stageNumbers = ["unknown", "booting", "installing", "maintenance", "running", "rebooting", "shutting down", "resetting", "upgrading"];
-const stageOf: Readonly<Record<string, string>> = {
-  reboot: "rebooting",
-  shutdown: "shutting down",
-  reset: "resetting",
-  upgrade: "upgrading",
-  install: "installing",
-};
 
 export function createTalosOs(options: TalosOsOptions): TalosOs {
   const { host, clock, storage, nodeReady = () => true } = options;
@@ -121,7 +106,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
   let up = false;
   let start: (Found & { readonly how: StartHow }) | undefined;
   let life = new AbortController();
-  let busy: string | undefined;
+  let closed = false;
   let actors = 0;
   let read: { readonly text: string; readonly config: LabConfig | undefined } | undefined;
 
@@ -177,47 +162,16 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
       return isReady() ? [] : [{ name: "nodeReady", reason: `node "${nodeName()}" status is not available yet` }];
     },
     serving: () => host.osUp() && open,
-    starting: () => host.osUp() && begun && !open,
+    starting: () => host.osUp() && (closed || (begun && !open)),
     servicesRun: () => os.serving() && services,
     boots: [],
     console,
     say: (line) => console.push(line),
-    begin(sequence, ending, { takesOver = false, work } = {}) {
+    sequence: undefined,
+    begin(name, ending, how) {
       actors += 1;
       const actor = `${host.name}-actor-${actors}`;
-      const { signal } = life;
-      const pause = passing(clock.sleep, signal);
-      const tell = (action: 0 | 1 | 2, error?: { code: 0 | 1; message: string }) => {
-        events.emit(SequenceEventSchema, { sequence, action, ...(error ? { error } : {}) }, actor);
-        if (error) os.say(`${sequence} sequence: ${error.message}`);
-      };
-      const fail = (message: string) => {
-        busy = undefined;
-        tell(0, { code: 0, message });
-      };
-      const run = async () => {
-        await pause(50);
-        if ((os.faults.locked || busy !== undefined) && !takesOver) return tell(0, { code: 1, message: "sequence is locked" });
-        busy = sequence;
-        tell(1);
-        events.emit(PhaseEventSchema, { phase: sequence === "install" ? "install" : "drain", action: 0 }, actor);
-        if (os.faults.drainHangs) return;
-        if (os.faults.sequenceFails !== undefined) return fail(os.faults.sequenceFails);
-        os.enter(stageOf[sequence] ?? "rebooting", true);
-        const failure = await Promise.resolve(work?.()).then(
-          () => undefined,
-          (error: unknown) => error,
-        );
-        if (signal.aborted) return;
-        if (failure !== undefined) return fail(failure instanceof Error ? failure.message : String(failure));
-        events.emit(TaskEventSchema, { task: "stopAllServices", action: 0 }, actor);
-        events.emit(RestartEventSchema, { cmd: { kexec: 1163412803n, firmware: 19088743n, off: 1126301404n }[ending] }, actor);
-        await pause(200);
-        if (ending === "off") host.press("graceful-off", "talos");
-        else if (ending === "kexec" && fromDisk()) host.kexec();
-        else host.press("reset", "talos");
-      };
-      void run().catch(() => undefined);
+      void runSequence(alive(), { name, actor, ending, ...how }).catch(() => undefined);
       return actor;
     },
     install(slot) {
@@ -259,6 +213,10 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     serve() {
       open = true;
     },
+    findsControlPlane: options.findsControlPlane ?? (() => true),
+    closePort(close) {
+      closed = close;
+    },
     runServices(run) {
       services = run;
     },
@@ -271,7 +229,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
   const end = () => {
     life.abort(new Error(`${host.name} went down`));
     life = new AbortController();
-    [config, open, services, begun, busy] = [undefined, false, false, false, undefined];
+    [config, open, services, begun, closed, os.sequence] = [undefined, false, false, false, false, undefined];
     events.clear();
   };
   const look = () => {

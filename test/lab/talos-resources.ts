@@ -8,39 +8,9 @@ export interface LabResource {
   readonly spec: Readonly<Record<string, unknown>>;
   /** The spec, where it is not YAML of Talos's own but what it was given. */
   readonly text?: string;
+  /** The spec as protobuf. The lab has it only where talosctl needs it. */
+  readonly proto?: Uint8Array;
 }
-
-/** Kinds that a version does not have are refused like secret ones. */
-const since: Readonly<Record<string, number>> = {
-  "Versions.runtime.talos.dev": 10,
-  "ImageFactorySchematics.runtime.talos.dev": 14,
-  "BootIDs.runtime.talos.dev": 14,
-};
-
-const known = [
-  "MachineStatuses.runtime",
-  "Versions.runtime",
-  "ExtensionStatuses.runtime",
-  "ImageFactorySchematics.runtime",
-  "BootIDs.runtime",
-  "MetaKeys.runtime",
-  "SystemInformations.hardware",
-  "PCIDevices.hardware",
-  "Disks.block",
-  "DiscoveredVolumes.block",
-  "SystemDisks.block",
-  "Members.cluster",
-  "Nodenames.kubernetes",
-  "NodeIPs.kubernetes",
-  "Services.v1alpha1",
-].map((type) => `${type}.talos.dev`);
-
-/** Admins alone may read it. */
-const sensitive = "MachineConfigs.config.talos.dev";
-
-/** Whether somebody may read this kind in this version. */
-export const hasKind = (type: string, minor: number, roles: readonly string[] | undefined): boolean =>
-  type === sensitive ? (roles ?? []).includes("os:admin") : known.includes(type) && minor >= (since[type] ?? 0);
 
 /** A system extension, by its name without the maker's. */
 export interface LabExtension {
@@ -89,14 +59,17 @@ export function labResources(scene: {
     });
   return [
     runtime("MachineStatuses.runtime", "machine", { stage: os.stage(), status: { ready: os.ready(), unmetConditions: os.unmet() } }),
-    runtime("Versions.runtime", "version", { version, name: "Talos" }),
+    runtime("Versions.runtime", "version", { version, ...(minor >= 13 && { name: "Talos" }) }),
     ...scene.extensions.map((one, index) => extension(String(index), one.name, one.version)),
     ...(schematic ? [extension(String(scene.extensions.length), "schematic", schematic)] : []),
-    ...(schematic && minor >= 14 ? [runtime("ImageFactorySchematics.runtime", "schematic", { schematicId: schematic })] : []),
+    ...(schematic && minor >= 14 ? [runtime("ImageFactorySchematics.runtime", "image-factory-schematic", { schematicId: schematic })] : []),
     runtime("BootIDs.runtime", "boot-id", { bootID: os.host.bootId() }),
-    ...["apid", ...(os.servicesRun() ? ["kubelet"] : []), ...(scene.etcd ? ["etcd"] : [])].map((service) =>
-      runtime("Services.v1alpha1", service, { running: true, healthy: true, unknown: false }),
-    ),
+    { namespace: "network", type: "HostnameStatuses.net.talos.dev", id: "hostname", spec: { hostname, domainname: "" } },
+    ...[
+      ...(os.config !== undefined || minor >= 13 ? ["apid"] : []),
+      ...(os.servicesRun() ? ["kubelet"] : []),
+      ...(scene.etcd ? ["etcd"] : []),
+    ].map((service) => runtime("Services.v1alpha1", service, { running: true, healthy: true, unknown: false })),
     ...(os.upgradePending ? [runtime("MetaKeys.runtime", "0x06", { value: "A" })] : []),
     hardware("SystemInformations", "systeminformation", {
       manufacturer: identity.manufacturer,
@@ -147,10 +120,12 @@ export function labResources(scene: {
           },
           { namespace: "k8s", type: "NodeIPs.kubernetes.talos.dev", id: "kubelet", spec: { addresses: [address] } },
         ]),
-    ...(os.config === undefined
-      ? []
-      : [{ namespace: "config", type: sensitive, id: "v1alpha1", spec: {}, text: minor >= 12 ? asYamlText(os.config) : os.config }]),
-    ...discovered.map((member) => ({
+    ...Object.entries({ v1alpha1: os.config, persistent: os.storage.config }).flatMap(([id, text]) =>
+      text === undefined
+        ? []
+        : { namespace: "config", type: "MachineConfigs.config.talos.dev", id, spec: {}, text: minor >= 12 ? asYamlText(text) : text },
+    ),
+    ...(os.config === undefined ? [] : discovered).map((member) => ({
       namespace: "cluster",
       type: "Members.cluster.talos.dev",
       id: member.name,

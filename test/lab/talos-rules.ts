@@ -1,3 +1,18 @@
+import { Code, ConnectError } from "@connectrpc/connect";
+import { raceAbort } from "#adapters/race-abort.ts";
+
+/** Ends a call with this status. */
+export function refuse(code: Code, message: string): never {
+  throw new ConnectError(message, code);
+}
+
+/** Gives no answer for as long as the caller waits. */
+export const hang = (signal: AbortSignal): Promise<never> => raceAbort(new Promise<never>(() => undefined), signal);
+
+/** The name of a value of an enum. */
+export const nameOf = (names: Readonly<Record<string, number>>, value: number) =>
+  Object.keys(names).find((name) => names[name] === value) ?? value;
+
 /** Who may call what, and which version has it. */
 interface Rule {
   /** Roles besides os:admin. */
@@ -6,7 +21,8 @@ interface Rule {
   readonly from?: number;
   /** Up to 1.12, anybody may call this in maintenance mode. From 1.13 that holds for every call that a reader may make. */
   readonly maintenance?: boolean;
-  readonly controlPlane?: boolean;
+  /** Only control planes have it. Other machines refuse it under this name. */
+  readonly controlPlane?: string;
 }
 
 const readers = ["os:operator", "os:reader"];
@@ -17,16 +33,17 @@ const rules: Readonly<Record<string, Rule>> = {
   "machine.MachineService/ApplyConfiguration": { maintenance: true },
   "machine.MachineService/Reboot": { roles: ["os:operator"] },
   "machine.MachineService/Shutdown": { roles: ["os:operator"] },
-  "machine.MachineService/Bootstrap": { controlPlane: true },
-  "machine.MachineService/Kubeconfig": { controlPlane: true },
-  "machine.MachineService/EtcdMemberList": { roles: etcdReaders, controlPlane: true },
-  "machine.MachineService/EtcdStatus": { roles: etcdReaders, controlPlane: true },
-  "machine.MachineService/EtcdAlarmList": { roles: etcdReaders, controlPlane: true },
-  "machine.MachineService/EtcdSnapshot": { roles: ["os:operator", "os:etcd:backup"], controlPlane: true },
-  "machine.MachineService/EtcdRecover": { controlPlane: true },
-  "machine.MachineService/EtcdForfeitLeadership": { controlPlane: true },
-  "machine.MachineService/EtcdLeaveCluster": { controlPlane: true },
-  "machine.MachineService/EtcdRemoveMemberByID": { controlPlane: true },
+  "machine.MachineService/Bootstrap": { controlPlane: "bootstrap" },
+  "machine.MachineService/Kubeconfig": { controlPlane: "kubeconfig" },
+  "machine.MachineService/EtcdMemberList": { roles: etcdReaders, controlPlane: "member list" },
+  "machine.MachineService/EtcdStatus": { roles: etcdReaders, controlPlane: "etcd status" },
+  "machine.MachineService/EtcdAlarmList": { roles: etcdReaders, controlPlane: "etcd alarm list" },
+  "machine.MachineService/EtcdSnapshot": { roles: ["os:operator", "os:etcd:backup"], controlPlane: "etcd snapshot" },
+  "machine.MachineService/EtcdRecover": { controlPlane: "etcd recover" },
+  "machine.MachineService/EtcdForfeitLeadership": { controlPlane: "etcd forfeit leadership" },
+  "machine.MachineService/EtcdLeaveCluster": { controlPlane: "etcd leave" },
+  "machine.MachineService/EtcdRemoveMemberByID": { controlPlane: "etcd remove member" },
+  "machine.MachineService/ServiceList": { roles: readers },
   "machine.MachineService/Events": { roles: readers },
   "machine.MachineService/Dmesg": { roles: readers },
   "machine.MachineService/ImagePull": { roles: ["os:operator"] },
@@ -36,23 +53,25 @@ const rules: Readonly<Record<string, Rule>> = {
   "cosi.resource.State/List": { roles: readers, maintenance: true },
 };
 
-export type Ruling = "allowed" | "unimplemented" | "not-authorized" | "control-plane-only";
-
 /** Checks a call as this version of Talos does before it executes it. */
-export function rule(call: {
+export function demandAllowed(call: {
+  service: string;
   method: string;
   minor: number;
   /** `undefined`: the machine is in maintenance and nobody is authenticated. */
   roles: readonly string[] | undefined;
   controlPlane: boolean;
-}): Ruling {
-  const found = rules[call.method] ?? {};
-  if (call.minor < (found.from ?? 0)) return "unimplemented";
-  if (call.roles === undefined) {
-    if (found.maintenance) return "allowed";
-    if (call.minor < 13) return "unimplemented";
-    return (found.roles ?? []).includes("os:reader") && !found.controlPlane ? "allowed" : "not-authorized";
+}): void {
+  const { method, minor, roles, service } = call;
+  const found = rules[`${service}/${method}`] ?? {};
+  if (minor < (found.from ?? 0)) refuse(Code.Unimplemented, `unknown service ${service}`);
+  if (!roles && found.maintenance) return;
+  if (!roles && minor < 13) {
+    const needsSideroLink = ["Version", "Reset", "Upgrade"].includes(method);
+    refuse(Code.Unimplemented, needsSideroLink ? "API is not implemented in maintenance mode" : `method ${method} not implemented`);
   }
-  if (!["os:admin", ...(found.roles ?? [])].some((role) => call.roles?.includes(role))) return "not-authorized";
-  return found.controlPlane && !call.controlPlane ? "control-plane-only" : "allowed";
+  if (!(roles ?? ["os:reader"]).some((role) => role === "os:admin" || found.roles?.includes(role)))
+    refuse(Code.PermissionDenied, "not authorized");
+  if (found.controlPlane && !(roles && call.controlPlane))
+    refuse(Code.Unimplemented, `${found.controlPlane} is only available on control plane nodes`);
 }

@@ -1,25 +1,28 @@
 import { createHash } from "node:crypto";
+import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 
 const pageBytes = 4096;
-/** Of a page's header: id, flags, count, overflow (bbolt: internal/common/page.go). A count of none is what the lab has. */
+/** Of a page's header: id, flags, count, overflow (bbolt: internal/common/page.go). */
 const headerBytes = 16;
+/** Of an element of a leaf page: flags, position, size of the key, size of the value. */
+const elementBytes = 16;
+/** The key under which etcd keeps revision 2, its first change. */
+const revision = Buffer.from("00000000000000025f0000000000000000", "hex");
 const flags = { leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 
 /**
  * A snapshot as etcd sends it: a bbolt database, and the SHA-256 of all of it behind it (etcd: server/etcdserver/api/v3rpc/maintenance.go).
- * Its two meta pages are bbolt's own, with their checksums; the pages after its free list hold the text.
+ * Its pages are two meta pages, the free list, the list of buckets, the empty bucket `meta`, and the bucket `key` with the text.
  */
 export function makeSnapshot(content: string): Buffer {
-  const text = Buffer.from(content);
-  const dataPages = Math.ceil((headerBytes + 4 + text.length) / pageBytes);
-  const pages = 3 + dataPages;
-  const database = Buffer.alloc(pages * pageBytes);
-  for (const id of [0, 1]) writeMeta(database.subarray(id * pageBytes, (id + 1) * pageBytes), id, pages);
+  // An mvccpb.KeyValue: value, key, the revisions of its creation and its change, and its version.
+  const pair = new BinaryWriter().tag(5, WireType.LengthDelimited).string(content).tag(1, WireType.LengthDelimited).string("/lab");
+  pair.tag(2, WireType.Varint).int64(2).tag(3, WireType.Varint).int64(2).tag(4, WireType.Varint).int64(1);
+  const buckets = [bucket("key", 5n), bucket("meta", 4n)];
+  const leaves = [leaf(3, buckets), leaf(4, []), leaf(5, [{ isBucket: false, key: revision, value: pair.finish() }])];
+  const database = Buffer.concat([Buffer.alloc(3 * pageBytes), ...leaves]);
+  for (const id of [0, 1]) writeMeta(database.subarray(id * pageBytes), id, database.length / pageBytes);
   writeHeader(database.subarray(2 * pageBytes), { id: 2, flags: flags.freelist, overflow: 0 });
-  const data = database.subarray(3 * pageBytes);
-  writeHeader(data, { id: 3, flags: flags.leaf, overflow: dataPages - 1 });
-  data.writeUInt32LE(text.length, headerBytes);
-  text.copy(data, headerBytes + 4);
   return Buffer.concat([database, createHash("sha256").update(database).digest()]);
 }
 
@@ -32,8 +35,36 @@ export function isWholeSnapshot(bytes: Buffer): boolean {
 
 /** The text in it. */
 export function readSnapshot(bytes: Buffer): string {
-  const data = bytes.subarray(3 * pageBytes, -32);
-  return data.subarray(headerBytes + 4, headerBytes + 4 + data.readUInt32LE(headerBytes)).toString();
+  const pair = new BinaryReader(bytes.subarray(5 * pageBytes + headerBytes + elementBytes + revision.length));
+  pair.tag();
+  return pair.string();
+}
+
+interface Element {
+  readonly isBucket: boolean;
+  readonly key: Buffer;
+  readonly value: Uint8Array;
+}
+
+function bucket(name: string, page: bigint): Element {
+  const value = Buffer.alloc(16);
+  value.writeBigUInt64LE(page);
+  return { isBucket: true, key: Buffer.from(name), value };
+}
+
+/** A leaf page, and the pages that it overflows into. */
+function leaf(id: number, elements: readonly Element[]): Buffer {
+  const head = Buffer.alloc(headerBytes + elements.length * elementBytes);
+  let end = head.length;
+  for (const [index, { isBucket, key, value }] of elements.entries()) {
+    const at = headerBytes + index * elementBytes;
+    for (const [nth, field] of [Number(isBucket), end - at, key.length, value.length].entries()) head.writeUInt32LE(field, at + 4 * nth);
+    end += key.length + value.length;
+  }
+  const pages = Math.ceil(end / pageBytes);
+  writeHeader(head, { id, flags: flags.leaf, overflow: pages - 1 });
+  head.writeUInt16LE(elements.length, 10);
+  return Buffer.concat([head, ...elements.flatMap(({ key, value }) => [key, value])], pages * pageBytes);
 }
 
 function writeHeader(page: Buffer, header: { id: number; flags: number; overflow: number }): void {

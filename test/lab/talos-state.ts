@@ -1,6 +1,8 @@
-import { Code, ConnectError, type ContextKey, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
+import { Code, type ContextKey, type HandlerContext, type ServiceImpl } from "@connectrpc/connect";
 import type { State } from "#adapters/os/talos/gen/cosi_pb.ts";
-import { hasKind, type LabResource, specYaml } from "./talos-resources.ts";
+import { definitionOf, kindsOf } from "./talos-kinds.ts";
+import { type LabResource, specYaml } from "./talos-resources.ts";
+import { refuse } from "./talos-rules.ts";
 
 /** Serves Talos's resources, with errors for missing and forbidden ones. */
 export function stateService(options: {
@@ -9,25 +11,34 @@ export function stateService(options: {
   rolesKey: ContextKey<readonly string[] | undefined>;
 }): ServiceImpl<typeof State> {
   const { resources, minor, rolesKey } = options;
-  const demandKind = (type: string, { values }: HandlerContext) => {
-    if (!hasKind(type, minor(), values.get(rolesKey))) throw new ConnectError(`access denied to ${type}`, Code.PermissionDenied);
+  const read = ({ namespace, type }: { namespace: string; type: string }, { values }: HandlerContext) => {
+    const kinds = kindsOf(minor());
+    const kind = kinds.find((one) => one.type === type) ?? refuse(Code.PermissionDenied, `resource type "${type}" is not supported`);
+    if (kind.sensitive && !values.get(rolesKey)?.includes("os:admin")) refuse(Code.PermissionDenied, "not authorized");
+    if (!kinds.some((one) => one.namespace === namespace)) refuse(Code.PermissionDenied, `namespace "${namespace}" is not supported`);
+    return (namespace === "meta" ? kinds.map(definitionOf) : resources()).filter((one) => one.type === type && one.namespace === namespace);
   };
   const wire = (resource: LabResource) => ({
     resource: {
-      metadata: { namespace: resource.namespace, type: resource.type, id: resource.id, version: "1", phase: "running" },
-      spec: { yamlSpec: specYaml(resource) },
+      metadata: {
+        namespace: resource.namespace,
+        type: resource.type,
+        id: resource.id,
+        version: "1",
+        phase: "running",
+        // This tells talosctl that the spec is a YAML string.
+        annotations: resource.text !== undefined && minor() >= 12 ? { "talos.dev/yaml-spec": "1" } : {},
+      },
+      spec: { yamlSpec: specYaml(resource), ...(resource.proto && { protoSpec: resource.proto }) },
     },
   });
   return {
     get({ type, namespace, id }, context) {
-      demandKind(type, context);
-      const found = resources().find((one) => one.type === type && one.namespace === namespace && one.id === id);
-      if (!found) throw new ConnectError(`resource ${type}(${namespace}/${id}) doesn't exist`, Code.NotFound);
-      return wire(found);
+      const found = read({ type, namespace }, context).find((one) => one.id === id);
+      return wire(found ?? refuse(Code.NotFound, `resource ${type}(${namespace}/${id}@undefined) doesn't exist`));
     },
-    async *list({ type, namespace }, context) {
-      demandKind(type, context);
-      for (const found of resources()) if (found.type === type && found.namespace === namespace) yield wire(found);
+    async *list(request, context) {
+      yield* read(request, context).map(wire);
     },
   };
 }

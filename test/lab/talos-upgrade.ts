@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { Code, ConnectError, type ServiceImpl } from "@connectrpc/connect";
 import type { ImageService, LifecycleService } from "#adapters/os/talos/gen/image_pb.ts";
 import type { LabScene } from "./talos-api.ts";
@@ -7,10 +8,14 @@ import type { TalosSlot } from "./talos-storage.ts";
 /** Pulls an installer image as a registry gives it; throws where there is none with this name. */
 export function pull(scene: LabScene, image: string): TalosSlot {
   const slot = installerSlot(image);
-  if (!slot) throw new ConnectError(`failed to pull ${image}: not found`, Code.NotFound);
+  const why = `failed to pull image "${image}": failed to resolve reference "${image}": ${image}: not found`;
+  if (!slot) throw new ConnectError(`error pulling image: 1 error(s) occurred:\n\t${why}`, Code.NotFound);
   scene.pulled.add(image);
   return slot;
 }
+
+/** The name that a pull answers: with a digest in place of the tag. */
+const digested = (image: string) => image.replace(/:[^:]+$/, `@sha256:${createHash("sha256").update(image).digest("hex")}`);
 
 const kubernetes = /^(?:registry\.k8s\.io\/kube-[a-z-]+|ghcr\.io\/siderolabs\/kubelet):v\d+\.\d+\.\d+\S*$/;
 
@@ -27,7 +32,7 @@ export function imageService(scene: LabScene): ServiceImpl<typeof ImageService> 
         throw new ConnectError("unsupported containerd instance", Code.InvalidArgument);
       pullInto(scene, containerd?.namespace ?? 0, imageRef);
       yield { response: { case: "pullProgress", value: { layerId: "sha256:1" } } };
-      yield { response: { case: "name", value: imageRef } };
+      yield { response: { case: "name", value: digested(imageRef) } };
     },
   };
 }
@@ -37,8 +42,9 @@ export function lifecycleService(scene: LabScene): ServiceImpl<typeof LifecycleS
   const { os } = scene;
   return {
     async *upgrade({ source }, context) {
-      const image = source?.imageName ?? "";
-      if (!scene.pulled.has(image)) throw new ConnectError(`image ${image} not found in the store`, Code.NotFound);
+      const name = source?.imageName;
+      const image = [...scene.pulled].find((one) => one === name || digested(one) === name);
+      if (!image) throw new ConnectError(`image ${name} not found in the store`, Code.NotFound);
       if (!os.slots.a && !os.slots.b) throw new ConnectError("Talos is not installed", Code.FailedPrecondition);
       scene.effects.push(`upgrade ${image}`);
       const say = (value: string) => ({ progress: { response: { case: "message" as const, value } } });

@@ -4,7 +4,7 @@ import { type ActVerb, GateClosedError, type Permit } from "#events";
 import { createLabEtcd } from "#test/lab/talos-etcd.ts";
 import { createRig, type Rig, rejection, until, verdict } from "./rig.ts";
 
-const config = "version: v1alpha1\nmachine:\n  type: control-plane\n  sysctls: {a: b}\n";
+const config = "version: v1alpha1\nmachine:\n  type: controlplane\n  sysctls: {a: b}\n";
 const image = `factory.talos.dev/metal-installer/${"a".repeat(64)}:v1.13.9`;
 
 /** Every actuating call, the method behind it, and what it must have changed when it was let through. */
@@ -25,8 +25,8 @@ const acts: [string, ActVerb, string, (talos: Talos, permit: Permit) => Promise<
     "reset of a user disk",
     "os-reset",
     "Reset",
-    (talos, permit) => talos.reset(permit, { graceful: false, reboot: true, wipe: { what: "user-disks", devices: ["/dev/sdb"] } }),
-    "reset mode=2 all /dev/sdb",
+    (talos, permit) => talos.reset(permit, { graceful: false, reboot: true, wipe: { what: "user-disks", devices: ["/dev/sda"] } }),
+    "reset mode=2 all /dev/sda",
   ],
   [
     "apply a configuration",
@@ -71,7 +71,7 @@ async function ready(name: string, roles?: readonly string[]): Promise<Rig> {
   const rig = await createRig({ role: "control-plane", etcd, member: name !== "bootstrap", ...(roles ? { roles } : {}) });
   rig.os.slots.b = { version: "v1.13.8", schematic: undefined };
   rig.box.pulled.add(image);
-  if (name === "remove an etcd member") etcd.join("m9", () => false, { learner: true });
+  if (name.includes("etcd")) etcd.join("m9", () => false, { learner: true });
   return rig;
 }
 
@@ -245,7 +245,7 @@ describe("versions", () => {
     ["v1.14.0", "no-reboot"],
   ])("on %s, auto becomes %s for a change that needs a reboot", async (version, mode) => {
     const { machine, permit } = await createRig({ version });
-    const needs = `${config}# sysfs-needs-reboot\n`;
+    const needs = `${config}  env: {A: b}\n`;
     expect(await machine.diffConfiguration(needs, "auto")).toMatchObject({ mode });
     expect(await machine.applyConfiguration(permit("apply-config"), needs, { mode: "auto" })).toMatchObject({ mode });
   });

@@ -43,8 +43,7 @@ describe("reads", () => {
     third.host.press("force-off", "test");
     await expect.poll(() => second.host.power() + third.host.power()).toBe("offoff");
     expect(await first.machine.etcd.status()).toMatchObject({ leader: undefined, errors: ["etcdserver: no leader"] });
-    expect(await verdict(first.machine.etcd.members())).toBe("LO_TALOS_TIMEOUT, none");
-    expect(await verdict(first.machine.etcd.alarms())).toBe("LO_TALOS_TIMEOUT, none");
+    expect(await verdict(first.machine.etcd.members())).toBe("LO_TALOS_REFUSED, none");
   });
 
   test("return the alarms of every member, and an empty list if there are none", async () => {
@@ -91,6 +90,20 @@ describe("reads", () => {
   });
 });
 
+test("before the bootstrap, every call about etcd ends at its own short deadline, without an effect", async () => {
+  const timeouts = { connect: 3_600_000, call: 3_600_000, long: 3_600_000 };
+  const { machine, permit } = await createRig({ role: "control-plane", etcd: createLabEtcd(), member: false, talos: { timeouts } });
+  const { etcd } = machine;
+  expect(await etcd.running()).toBe(false);
+  const calls = [
+    ...[etcd.members(), etcd.status(), etcd.alarms(), etcd.forfeitLeadership(), collect(etcd.snapshot())],
+    etcd.leave(permit("etcd-remove-member")),
+    etcd.removeMember(permit("etcd-remove-member", { machine: "m2" }), { machine: "m2", id: "1", name: "m2" }),
+  ];
+  for (const error of await Promise.all(calls.map(rejection)))
+    expect(error).toMatchObject({ code: "LO_TALOS_TIMEOUT", effect: "none", message: expect.stringContaining("within 5000 ms") });
+});
+
 describe("uploading a snapshot", () => {
   const parts = (...lengths: number[]) => lengths.map((length, index) => Buffer.alloc(length, index + 1));
   async function* stream(chunks: readonly Uint8Array[], fails?: Error) {
@@ -116,9 +129,7 @@ describe("uploading a snapshot", () => {
     expect(box.effects).toEqual([]);
   });
 
-  test("is refused by a machine with etcd data, by a worker, and without the admin role", async () => {
-    const { first } = await three();
-    expect(await verdict(first.machine.etcd.upload(stream(parts(10))))).toBe("LO_TALOS_REFUSED, none");
+  test("is refused by a worker, and without the admin role", async () => {
     const worker = await createRig();
     expect(await verdict(worker.machine.etcd.upload(stream(parts(3_000_000))))).toBe("unsupported");
     const operator = await empty({ roles: ["os:operator"] });
@@ -158,7 +169,8 @@ describe("leadership", () => {
     const { machine } = await createRig({ role: "control-plane", etcd: createLabEtcd() });
     expect(await rejection(machine.etcd.forfeitLeadership())).toMatchObject({
       code: "LO_TALOS_REFUSED",
-      message: "m1: etcd forfeit-leadership: the machine answered FailedPrecondition: cannot forfeit leadership, only one member",
+      message:
+        "m1: etcd forfeit-leadership: the machine answered Unknown: failed to forfeit leadership: cannot forfeit leadership, only one member",
     });
   });
 });

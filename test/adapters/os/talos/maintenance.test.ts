@@ -17,11 +17,12 @@ describe.each(["v1.9.6", "v1.10.9", "v1.12.11", "v1.13.9", "v1.14.0"])("Talos %s
       ["/dev/sda", false],
     ]);
     expect(await maintenance.pciDevices()).toHaveLength(4);
-    expect((await maintenance.diffConfiguration(config())).details).toContain("+  type: worker");
+    const isSmall = Number(version.split(".")[1]) < 13;
+    expect((await maintenance.diffConfiguration(config())).details).toContain(isSmall ? "does not have a config yet" : "+  type: worker");
     expect(box.effects).toEqual([]);
 
     const before = host.bootId();
-    expect(await maintenance.applyConfiguration(permit("configure"), config())).toMatchObject({ mode: "no-reboot" });
+    expect(await maintenance.applyConfiguration(permit("configure"), config())).toMatchObject({ mode: isSmall ? "reboot" : "no-reboot" });
     expect(box.effects).toEqual(["apply AUTO"]);
     await until(() => expect(os.stage()).toBe("running"));
     expect(await machine.bootId()).not.toBe(before);

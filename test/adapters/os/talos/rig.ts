@@ -34,7 +34,7 @@ export async function createRig(options: RigOptions = {}) {
     identityOf: () => ({ uuid: host.identity.uuid, serial: host.identity.serial }),
     clock,
     // This is 2 s of real time, which a test host with two cores needs.
-    timeouts: { connect: 2000 * speed, call: 2000 * speed, long: 5000 * speed },
+    timeouts: { connect: 2000 * speed, call: 2000 * speed, etcd: 2000 * speed, long: 5000 * speed },
     ...over,
   });
   onTestFinished(async () => {

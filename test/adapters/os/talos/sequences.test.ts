@@ -23,7 +23,7 @@ describe("an acknowledged sequence", () => {
   test("is refused while another one hangs in its drain, and the hanging one does not end", async () => {
     const rig = await createRig();
     rig.os.faults.drainHangs = true;
-    const hanging = await rebooted(rig);
+    const { actor: hanging = "" } = await rig.machine.shutdown(rig.permit("os-shutdown"));
     const stop = new AbortController();
     const following = rig.machine.follow(hanging, stop.signal);
     await rig.clock.sleep(200);
@@ -31,6 +31,14 @@ describe("an acknowledged sequence", () => {
     stop.abort(new Error("long enough"));
     await expect(following).rejects.toThrow("long enough");
     expect(rig.host.count.reset).toBe(0);
+  });
+
+  test("is cancelled by a second reboot", async () => {
+    const rig = await createRig();
+    rig.os.faults.drainHangs = true;
+    const first = await rebooted(rig);
+    await rebooted(rig);
+    expect((await rig.machine.follow(first)).end).toBe("canceled");
   });
 
   test("reports how it failed", async () => {

@@ -1,36 +1,49 @@
 import { once } from "node:events";
-import { connect, constants, createServer } from "node:http2";
+import { connect, createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
+import { finished } from "node:stream/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { wholeOrReset } from "#adapters/os/talos/client.ts";
+import { until } from "./rig.ts";
 
-test("a complete answer is read even if the machine has already closed the stream", async () => {
+/** A call whose answer has begun. `finish` sends the rest, and resets the stream without an error if the request is still open, as Go does. */
+async function call() {
   const server = createServer().listen(0, "127.0.0.1");
   onTestFinished(() => void server.close());
   await once(server, "listening");
-  // Like Talos, sends everything at once and resets the stream without an error, because it needs no more of the request.
-  server.on("stream", (stream) => {
-    stream.respond({ ":status": 200 }, { waitForTrailers: true });
-    stream.on("wantTrailers", () => {
-      stream.sendTrailers({ "grpc-status": "0" });
-      stream.close(constants.NGHTTP2_NO_ERROR);
-    });
-    stream.end("whole");
-  });
   const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
   onTestFinished(() => session.destroy());
+  const answer = wholeOrReset(session.request({ ":method": "POST", ":path": "/" }));
+  const [stream] = (await once(server, "stream")) as [ServerHttp2Stream];
+  stream.respond();
+  stream.write("wh");
+  const finish = async () => {
+    stream.end("ole", () => stream.close());
+    await until(() => expect(Reflect.get(Object.getPrototypeOf(answer), "closed", answer)).toBe(true));
+  };
+  return { answer, finish };
+}
 
-  const stream = session.request({ ":method": "POST", ":path": "/" });
-  const ended = new Promise<void>((resolve) => {
-    const look = () => (stream.closed ? resolve() : setImmediate(look));
-    look();
-  });
-  const answer = wholeOrReset(stream);
+test("a complete answer is read although the machine has closed the stream before the client began to read", async () => {
+  const { answer, finish } = await call();
   answer.end("question");
-  await once(answer, "response");
-  await Promise.race([ended, new Promise((resolve) => setTimeout(resolve, 100))]);
-  expect(Buffer.concat(await answer.toArray()).toString()).toBe("whole");
+  await finish();
+  // Node's readers learn from `finished` whether a stream was cut off.
+  const [, read] = await Promise.all([finished(answer), nextTurn().then(() => text(answer))]);
+  expect(read).toBe("whole");
+});
+
+test("a complete answer is read although the machine has closed the stream before the client ended its request", async () => {
+  const { answer, finish } = await call();
+  answer.write("question");
+  let read = "";
+  for await (const chunk of answer) {
+    if (read === "") await finish();
+    read += chunk;
+  }
+  expect(read).toBe("whole");
 });
 
 test("a call leaves nothing in memory after its answer was read", async () => {

@@ -97,8 +97,8 @@ describe("a failed upgrade", () => {
   test.each(["v1.12.11", "v1.13.9"])("pulls images for the kubelet and for Talos into their own stores: %s", async (version) => {
     const rig = await createRig({ version });
     const [apiserver, kubelet] = ["registry.k8s.io/kube-apiserver:v1.36.3", "ghcr.io/siderolabs/kubelet:v1.36.3"];
-    expect(await rig.machine.pullImage(apiserver, undefined, "cri")).toBe(apiserver);
-    expect(await rig.machine.pullImage(kubelet)).toBe(kubelet);
+    expect(await rig.machine.pullImage(apiserver, undefined, "cri")).toContain("/kube-apiserver");
+    expect(await rig.machine.pullImage(kubelet)).toContain(version === "v1.12.11" ? kubelet : "/kubelet@sha256:");
     expect([...rig.box.pulled]).toEqual([`cri ${apiserver}`, `system ${kubelet}`]);
   });
 
@@ -107,7 +107,7 @@ describe("a failed upgrade", () => {
     for (const image of ["ghcr.io/siderolabs/installer:v1.14.0", "factory.talos.dev/metal-installer/nothing:v1.13.9"]) {
       expect(await verdict(rig.machine.pullImage(image))).toBe("LO_TALOS_REFUSED, none");
     }
-    expect(await rig.machine.pullImage("ghcr.io/siderolabs/installer:v1.13.9")).toBe("ghcr.io/siderolabs/installer:v1.13.9");
+    expect(await rig.machine.pullImage("ghcr.io/siderolabs/installer:v1.13.9")).toContain("ghcr.io/siderolabs/installer@sha256:");
     expect(await verdict(rig.machine.upgrade(rig.permit("upgrade"), installer("v1.13.10")))).toBe("LO_TALOS_REFUSED, none");
     expect(rig.box.effects).toEqual([]);
   });

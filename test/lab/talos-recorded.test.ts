@@ -1,0 +1,116 @@
+import { create, type DescMethodStreaming, fromBinary, fromJson, type JsonValue, toJson } from "@bufbuild/protobuf";
+import { Code, ConnectError, type Transport } from "@connectrpc/connect";
+import { createAsyncIterable } from "@connectrpc/connect/protocol";
+import { createGrpcTransport } from "@connectrpc/connect-node";
+import { expect, test } from "vitest";
+import { parse } from "yaml";
+import { EventsRequestSchema } from "#adapters/os/talos/gen/machine_pb.ts";
+import { callOf, callsOf, configOf, methodOf, type Recorded } from "#test/adapters/os/talos/recordings.ts";
+import { authority, createRig, type Rig, type RigOptions, until } from "#test/adapters/os/talos/rig.ts";
+import { createLabEtcd } from "./talos-etcd.ts";
+
+/** Calls that the lab answers otherwise, by the reason. */
+const otherwise = {
+  "a container has no hardware and no installer":
+    /^(System(Information|Disks)|ExtensionStatuses|Disks|DiscoveredVolumes|PCIDevices|rollback)$|container mode/,
+  "the lab has no files, and does not parse the names of images": /^(a folder|image pull of no name)$/,
+  "the lab has other services, kernel messages and layers": /^Services$|dmesg$|^image pull of one that there is, system$/,
+  "the lab's YAML parser has other words": /no YAML$/,
+};
+
+/** What must be equal in two answers. Names, ids and bytes differ between machines, so only their presence counts. */
+function shapeOf(value: JsonValue | undefined, key = ""): unknown {
+  if (Array.isArray(value)) return value.slice(0, 1).map((item) => shapeOf(item));
+  if (typeof value === "object" && value) return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, shapeOf(one, name)]));
+  if (key === "yamlSpec") return shapeOf(parse(String(value), (name, one) => (name === "unmetConditions" ? undefined : one)));
+  if (key === "modeDetails") return String(value).split(/\n(?:--- a|The config is applied)/)[0];
+  if (key === "name") return String(value).includes("@sha256:");
+  return key === "mode" && /^[A-Z_]+$/.test(String(value)) ? value : typeof value;
+}
+
+/** Sends a recorded request. Where Talos gave no status, it hangs up after the first message, or after a moment without one. */
+async function send(transport: Transport, call: Recorded) {
+  const method = methodOf(call) as DescMethodStreaming;
+  const signal = call.code === null && call.responses.length === 0 ? AbortSignal.timeout(100) : undefined;
+  let first: JsonValue | undefined;
+  try {
+    const request = createAsyncIterable([fromJson(method.input, call.request)]);
+    for await (const message of (await transport.stream(method, signal, undefined, undefined, request)).message) {
+      first ??= toJson(method.output, message);
+      if (call.code === null) return { code: null, message: "", first };
+    }
+    return { code: 0, message: "", first };
+  } catch (error) {
+    const { code, rawMessage } = ConnectError.from(error, Code.Internal);
+    return signal?.aborted ? { code: null, message: "", first } : { code, message: rawMessage, first };
+  }
+}
+
+/** The lab must give the same status and the same words. It may leave fields out, but must not invent any. */
+async function compare({ box }: Rig, calls: readonly Recorded[], role = "os:admin") {
+  const nodeOptions = { rejectUnauthorized: false, ...authority.client([role]) };
+  const transport = createGrpcTransport({ baseUrl: `https://127.0.0.1:${box.port}`, nodeOptions });
+  const words = (message: string) => message.replace(/\d{19,}|(?<=\+\+\+ b).*/gs, "");
+  expect(calls).not.toEqual([]);
+  for (const call of calls.filter(({ name }) => !Object.values(otherwise).some((names) => names.test(name)))) {
+    const { code, first, message } = await send(transport, call);
+    const { output } = methodOf(call);
+    const [real] = call.responses.slice(0, 1).map((bytes) => toJson(output, fromBinary(output, Buffer.from(bytes, "base64"))));
+    expect
+      .soft([code, words(message), Object.keys(first ?? {})], call.name)
+      .toEqual([call.code, words(call.message), Object.keys(real ?? {})]);
+    expect.soft({ shape: shapeOf(real) }, call.name).toMatchObject({ shape: shapeOf(first) });
+  }
+}
+
+const controlPlane = (options: RigOptions = {}) => createRig({ role: "control-plane", etcd: createLabEtcd(), ...options });
+
+test.each([
+  ["maintenance-1.12", { maintenance: true, version: "v1.12.11" }],
+  ["maintenance-1.13", { maintenance: true }],
+  ["control-plane-before-bootstrap-1.13", { member: false }],
+  ["control-plane-1.12", { version: "v1.12.11" }],
+  ["control-plane-1.13", {}],
+])("the lab answers as real Talos: %s", async (recording, options) => compare(await controlPlane(options), callsOf(recording)));
+
+test("the lab answers as a real worker", async () => {
+  const rig = await createRig();
+  rig.os.config = configOf(callOf("worker-1.13", "dry run of the same"));
+  await compare(rig, callsOf("worker-1.13"));
+});
+
+test.each(["reader", "operator"])("the lab allows the role %s what Talos does", async (role) => {
+  const calls = callsOf("roles-1.13").filter(({ name }) => name.startsWith(role));
+  await compare(await controlPlane(), calls, `os:${role}`);
+});
+
+test("the lab answers as a real etcd without quorum", async () => {
+  const rig = await controlPlane();
+  rig.box.etcd?.join("m2", () => false);
+  await compare(rig, callsOf("etcd-no-quorum-1.13"));
+});
+
+test("the lab acknowledges a recovery from a broken snapshot, and etcd fails afterwards", async () => {
+  const rig = await controlPlane({ member: false });
+  expect(await rig.machine.etcd.failure()).toBeUndefined();
+  await compare(rig, callsOf("etcd-recover-1.13").slice(0, 6));
+  expect(await rig.machine.etcd.failure()).toMatch(/^Failed to run pre stage: error verifying snapshot: .* \(20.*Z\)$/);
+});
+
+test.each([true, false])("a first configuration closes the port for a while if somebody listens to the events: %s", async (listens) => {
+  const { machine, os } = await createRig({ maintenance: true });
+  if (listens) await os.events.subscribe(create(EventsRequestSchema), new AbortController().signal).next();
+  os.configure("machine: {type: worker}\n");
+  expect(os.starting()).toBe(listens);
+  await until(async () => expect((await machine.presence()).is).toBe("ours"));
+});
+
+test("a worker that starts keeps its port closed until it finds a control plane", async () => {
+  let found = false;
+  const { host, machine, os } = await createRig({ findsControlPlane: () => found });
+  host.press("reset", "test");
+  await until(() => expect([os.boots.length, os.servicesRun()]).toEqual([2, true]));
+  expect((await machine.presence()).is).toBe("silent");
+  found = true;
+  await until(async () => expect((await machine.presence()).is).toBe("ours"));
+});

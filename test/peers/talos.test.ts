@@ -1,0 +1,98 @@
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pipeline } from "node:stream";
+import { connect } from "node:tls";
+import { promisify } from "node:util";
+import { createFileRegistry, createRegistry, fromBinary, type Registry } from "@bufbuild/protobuf";
+import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
+import { expect, onTestFinished, test } from "vitest";
+import { file_common } from "#adapters/os/talos/gen/common_pb.ts";
+import { file_events } from "#adapters/os/talos/gen/events_pb.ts";
+import { file_image } from "#adapters/os/talos/gen/image_pb.ts";
+import { file_machine } from "#adapters/os/talos/gen/machine_pb.ts";
+import { authority, createRig, until } from "#test/adapters/os/talos/rig.ts";
+import { createLabEtcd } from "#test/lab/talos-etcd.ts";
+import { missing, peer } from "./peer.ts";
+
+const talosctl = process.env.TALOSCTL ?? peer("talosctl", "conda-forge: talosctl, and name it in TALOSCTL");
+const etcdctl = peer("etcdctl", "etcd-client");
+const python =
+  (process.env.TALOS_SOURCES && process.env.GRPC_PYTHON) ||
+  missing("grpcio", "PyPI: grpcio-tools, and Go: the sources of Talos. Set GRPC_PYTHON and TALOS_SOURCES as .ci/run does");
+const run = promisify(execFile);
+const controlPlane = () => createRig({ role: "control-plane", etcd: createLabEtcd(), member: false });
+
+test.skipIf(!talosctl || !etcdctl)(
+  "talosctl drives a simulated machine, and etcdctl restores its snapshot",
+  { timeout: 120_000 },
+  async () => {
+    const { box, host } = await controlPlane();
+    const cwd = mkdtempSync(join(tmpdir(), "lightsout-talosctl-"));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    writeFileSync(join(cwd, "talosconfig"), authority.talosconfig(["os:admin"]));
+    const options = { cwd, env: { HOME: cwd, TALOSCONFIG: "talosconfig", ETCDCTL_API: "3" } };
+    const ctl = async (line: string) =>
+      (await run(talosctl ?? "", `-e 127.0.0.1:${box.port} -n 127.0.0.1 ${line}`.split(" "), options)).stdout;
+
+    expect(await ctl("get disks")).toMatch(/Disk +nvme0n1/);
+    expect(JSON.parse(await ctl("get systeminformation -o json")).spec.uuid).toBe(host.identity.uuid);
+    expect(JSON.parse(await ctl("get machineconfig v1alpha1 -o json")).spec).toBe(box.os.config);
+    await ctl("bootstrap");
+    expect(await ctl("etcd members")).toMatch(/8e9e05c52164694d +m1/);
+    expect(await ctl("kubeconfig -")).toBe(box.kubeconfig());
+
+    const content = "more than one page ".repeat(500);
+    Object.assign(box.etcd?.content ?? {}, { dump: () => content });
+    expect(await ctl("etcd snapshot lab.db")).toContain("revision 2, total keys 1");
+    await run(etcdctl ?? "", ["snapshot", "restore", "lab.db", "--data-dir", "restored"], options);
+    expect(readFileSync(join(cwd, "restored/member/snap/db")).includes(content)).toBe(true);
+
+    await ctl("shutdown --wait=false");
+    await until(() => expect(host.power()).toBe("off"));
+  },
+);
+
+/** Every field, value and method, with what decides about its form on the wire. */
+const membersOf = (registry: Registry): string[] =>
+  [...registry].flatMap((type) => {
+    const named = (members: unknown[][]) => members.map((member) => `${type.typeName} ${member.join(" ")}`);
+    if (type.kind === "message") return named(type.fields.map(({ proto }) => [proto.name, proto.number, proto.type, proto.label]));
+    if (type.kind === "enum") return named(type.values.map(({ name, number }) => [name, number]));
+    return type.kind === "service" ? named(type.methods.map(({ name, methodKind }) => [name, methodKind])) : [];
+  });
+
+test.skipIf(!python)(
+  "grpcio bootstraps and upgrades a simulated machine with Talos's protos, which agree with ours",
+  { timeout: 120_000 },
+  async () => {
+    const { box, host, os } = await controlPlane();
+    os.faults.drainHangs = true;
+    // The TLS of grpcio does not offer Ed25519, which Talos's certificates use.
+    const tls = { host: "127.0.0.1", port: box.port, ALPNProtocols: ["h2"], ca: authority.ca, ...authority.client(["os:admin"]) };
+    const tunnel = createServer((socket) => pipeline(socket, connect(tls), socket, () => undefined)).listen(0, "127.0.0.1");
+    onTestFinished(() => void tunnel.close());
+    await once(tunnel, "listening");
+    const address = `127.0.0.1:${(tunnel.address() as AddressInfo).port}`;
+    const { stdout } = await run(python ?? "", [join(import.meta.dirname, "talos.py"), address, "ghcr.io/siderolabs/installer:v1.13.10"]);
+    const [descriptors = "", seen = ""] = stdout.split("\n");
+    expect(JSON.parse(seen)).toEqual({
+      version: "v1.13.9",
+      unknownKey: "INVALID_ARGUMENT",
+      beforeBootstrap: "DEADLINE_EXCEEDED",
+      withoutSnapshot: "Failed",
+      members: ["m1"],
+      archive: ["kubeconfig"],
+      firstReboot: ["START", "STOP", "NOOP"],
+    });
+    host.press("reset", "test");
+    await until(() => expect(os.boots.at(-1)).toEqual({ how: "firmware", version: "v1.13.10" }));
+
+    const theirs = new Set(membersOf(createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(descriptors, "base64")))));
+    const ours = membersOf(createRegistry(file_common, file_events, file_image, file_machine));
+    expect(ours.filter((member) => !theirs.has(member.replace("machine.EventData", "google.protobuf.Any")))).toEqual([]);
+  },
+);
