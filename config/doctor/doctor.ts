@@ -14,8 +14,8 @@ import { checkReceiver, type SubscriptionCheck, subscriptionCheck } from "./bmc-
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
-import { checkMqtt } from "./mqtt.ts";
 import { checkEtcd } from "./etcd.ts";
+import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";

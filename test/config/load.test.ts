@@ -96,6 +96,8 @@ describe("a good configuration", () => {
     expect(parse("machines: [{name: a}]")).toEqual({
       site: "default",
       scale: {},
+      people: {},
+      notify: { escalateAfter: "15m", accounts: {} },
       store: { kind: "embedded", path: "/etc/lightsout/lightsout.db" },
       http: {
         listen: { host: "127.0.0.1", port: 7480 },

@@ -9,8 +9,8 @@ export const slack = chatService({
     'a member ID such as U024BE7LH, or a channel such as "#ops" or C024BE91L',
   ).describe('A Slack member ID, or a channel as "#name" or by its ID.'),
   account: section({
-    app: secret.describe("Reference to the app-level token, xapp-…"),
-    bot: secret.describe("Reference to the bot token, xoxb-…"),
+    app: secret.describe("Reference to the app-level token, which begins with xapp-."),
+    bot: secret.describe("Reference to the bot token, which begins with xoxb-."),
     api: apiUrl("https://slack.com/api"),
   }).describe("The two tokens of a Slack app, as { app, bot }."),
   identify: (id) => id,

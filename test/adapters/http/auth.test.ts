@@ -38,6 +38,7 @@ const matrix: readonly {
   { route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },
   { route: "GET /v1/machines/:name/why", path: "/v1/machines/r740-01/why", least: "viewer" },
   { route: "POST /v1/machines/:name/power", path: "/v1/machines/r740-01/power", body: { action: "on" }, least: "operator", status: 202 },
+  { route: "POST /v1/notify/test", path: "/v1/notify/test", body: {}, least: "operator", status: 200 },
   {
     route: "POST /v1/machines/:name/identify",
     path: "/v1/machines/r740-01/identify",
