@@ -75,6 +75,7 @@ export { createRecords } from "./records.ts";
 export { remembered } from "./remembered.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
+export { refuseReserved, reservedField } from "./reserved.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";

@@ -1,4 +1,4 @@
-import { isAsleep, LightsoutError, nodeLost, scaleUpRequested, type Worker } from "#events";
+import { isAsleep, nodeLost, refuseReserved, scaleUpRequested, type Worker } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import type { Handled, ReadinessOf } from "./port.ts";
 
@@ -14,10 +14,6 @@ interface Hint {
 
 /** Sends a hint, unless what Lightsout knows explains it. Throws what `accept` throws. */
 export type SendHint = (hint: Hint) => Promise<Handled>;
-
-/** A field with which a hint would claim that a person has confirmed it, or that Lightsout has seen the loss itself. */
-export const reservedField = (type: string, data: object): string | undefined =>
-  ["confirm", ...(type === nodeLost.type ? ["incident", "round", "openedAt"] : [])].find((field) => field in data);
 
 /** The result for a report that needs nothing. */
 export const ignored = (why: string): Handled => ({ result: "ignored", why });
@@ -52,9 +48,7 @@ export function createHints(options: { worker: Worker; inventory: Inventory; rea
 
   return async (hint) => {
     const { data, id, source, type } = hint;
-    const reserved = reservedField(type, data);
-    if (reserved !== undefined)
-      throw new LightsoutError("LO_EVENT_FORBIDDEN", `another program may not set ${reserved} in ${type}`, { hint: "Leave it out" });
+    refuseReserved(type, data);
     const explained = await explain(hint);
     if (explained) return explained;
     const { repeated, runs } = await worker.accept({ type, data, source, id, ingress, origin: "external" });

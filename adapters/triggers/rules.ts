@@ -1,7 +1,6 @@
 import { z } from "zod";
-import { type EventDefinition, LightsoutError } from "#events";
+import { type EventDefinition, LightsoutError, reservedField } from "#events";
 import { shown } from "../values.ts";
-import { reservedField } from "./hints.ts";
 import { labelOf, type MachineLabels } from "./labels.ts";
 import type { Labels, Match } from "./port.ts";
 

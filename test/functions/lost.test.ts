@@ -172,7 +172,7 @@ for (const [evidence, goesOn] of [
     box.press("off");
     await rig.clock.sleep(60_000);
     await seenToGo(rig);
-    const run = await rig.say("node-lost", { machine: "gpu-02", openedAt: "2026-01-01T00:02:00Z" }, { origin: "external" });
+    const run = await rig.say("node-lost", { machine: "gpu-02", openedAt: "2026-01-01T00:02:00Z" });
     if (goesOn) expect(await rig.ended(run)).toBe("ok");
     else await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
     expect(box.writes.map((write) => write.verb)).toEqual(goesOn ? ["power-on"] : []);
@@ -186,10 +186,18 @@ test("a machine that is found off: a power loss of last month does not count", a
   box.press("off");
   await rig.clock.sleep(60_000);
   await seenToGo(rig);
-  const run = await rig.say("node-lost", { machine: "gpu-02", openedAt: "2026-01-01T00:02:00Z" }, { origin: "external" });
+  const run = await rig.say("node-lost", { machine: "gpu-02", openedAt: "2026-01-01T00:02:00Z" });
   await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
   expect(box.writes).toEqual([]);
 });
+
+test.each([{ incident: "forged" }, { round: 2 }, { openedAt: "2020-01-01T00:00:00Z" }])(
+  "another program cannot claim with %j that Lightsout has seen a loss",
+  async (claim) => {
+    const rig = await startRig({ machines: rack });
+    await expect(rig.say("node-lost", { machine: "gpu-02", ...claim }, { origin: "external" })).rejects.toThrow("may not set");
+  },
+);
 
 test("a machine that is found off and switched on by somebody during the question: the question ends, and the next loss is recovered", async () => {
   const rig = await startRig({ machines: rack, watch: true });

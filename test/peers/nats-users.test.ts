@@ -83,6 +83,7 @@ for (const [name, program] of Object.entries(natsServers())) {
             const why = expect.stringMatching(`^only an operator may send ${type}. Send it as an operator: with a token over HTTP`);
             expect(await send(type, { hard: true })).toEqual({ accepted: false, why });
           }
+          expect(await send("node-lost", { incident: "forged" })).toMatchObject({ why: expect.stringContaining("may not set incident") });
           const request = JSON.stringify({ pool: scene.config.machines[0]?.pool, add: 2 });
           const answer = await door.request(`lightsout.${scene.config.site}.in.scale-up-requested`, request, { timeout: 10_000 });
           expect(answer.json()).toEqual({ accepted: true, runs: [expect.any(String)] });

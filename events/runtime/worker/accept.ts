@@ -5,6 +5,7 @@ import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
 import { unresolvedIntent, waitsFor } from "../../journal-queries.ts";
+import { asOperator, refuseReserved } from "../../reserved.ts";
 import { machineOf, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { givesWay } from "../run/claim.ts";
@@ -58,7 +59,7 @@ export async function accept(
   how.check?.(definition, parsed.data);
   refusePast(runtime, parsed.data);
   const outside = incoming.origin === "external";
-  if (outside) refuseConfirm(incoming.type, parsed.data);
+  if (outside) refuseReserved(incoming.type, parsed.data);
 
   const { id = how.freshId(), source, ingress, cause, time } = incoming;
   const actor = outside ? undefined : incoming.actor;
@@ -127,16 +128,6 @@ async function isKnown(
   // An event without a sender's id is always new.
   if (id === undefined || definition.origin !== "operator") return false;
   return (await bus.since(definition, key, 0)).some(({ event }) => event.id === id && event.source === source);
-}
-
-const asOperator = "with a token over HTTP (POST /v1/events), or with the lightsout command";
-
-/** Refuses `confirm` from unauthenticated senders, because it overrides guards for a person who knows the consequences. */
-function refuseConfirm(type: string, data: unknown): void {
-  if ((data as { confirm?: string }).confirm === undefined) return;
-  throw new LightsoutError("LO_EVENT_FORBIDDEN", `only an operator may set confirm in ${type}`, {
-    hint: `Leave it out, or send the event as an operator: ${asOperator}`,
-  });
 }
 
 /** Refuses an `until` in the past, because the setting would expire immediately. */
