@@ -1,4 +1,4 @@
-import type { CloudEvent, EventDefinition } from "./define-event.ts";
+import { type CloudEvent, type EventDefinition, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import type { Json } from "./json.ts";
 import { type EventStore, encodeToken, type LogRecord, type Stop } from "./store.ts";
@@ -18,7 +18,7 @@ export interface StoredEvent<Data = unknown> {
 export interface Bus {
   /** Definitions by type. */
   readonly known: ReadonlyMap<string, EventDefinition>;
-  /** Stores one event durably. The same id and source within two minutes is stored once. Throws `LO_EVENT_INVALID`. */
+  /** Stores one event durably. A repetition within two minutes is stored once. Throws `LO_EVENT_INVALID`. */
   publish<Data>(definition: EventDefinition<string, Data>, data: Data, about: EventAbout): Promise<StoredEvent<Data>>;
   /** Events of one type and key after a position. Unusable events are left out. */
   since<Data>(definition: EventDefinition<string, Data>, key: string, after: number): Promise<StoredEvent<Data>[]>;
@@ -94,7 +94,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
       };
       const at = subject(definition as never, event.subject);
       const written: Signed = signer ? { ...event, lssignature: signer.sign(signedText(at, event)) } : event;
-      const appended = await log.append("events", at, written as unknown as Json, { id: `${about.source}/${about.id}` });
+      const appended = await log.append("events", at, written as unknown as Json, { id: storedId(event, definition) });
       if (!appended.ok) throw new LightsoutError("LO_STORE", `event ${definition.type} was refused by the store`);
       return { position: appended.seq, received: 0, event };
     },
@@ -110,6 +110,13 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     position: () => log.position("events"),
   };
 }
+
+/**
+ * The id by which the store drops a repetition. A sender may reuse its id for another event, which takes effect and so must be stored.
+ * A power order for another machine is still dropped: it would get no run, and only an order that is not stored leaves the ledger again.
+ */
+const storedId = ({ id, source, subject, type }: CloudEvent<unknown>, { intends }: Pick<EventDefinition, "intends">): string =>
+  stableId(source, id, type, intends ? "" : subject);
 
 /** An event as stored. It is signed if other programs may write into the store. */
 type Signed = CloudEvent<unknown> & { readonly lssignature?: string };

@@ -18,7 +18,7 @@ export function emitCommand(program: Command, shell: Shell): void {
     .argument("<type>", "such as node-lost")
     .argument("[key=value...]", "its data: key=text (true and false become booleans), key:=json for anything else")
     .option("--data <json>", "its data as one JSON object; key=value adds to it")
-    .option("--id <id>", "its id; another event with the same id is ignored")
+    .option("--id <id>", "its id; a repetition with the same id is ignored")
     .option("--plan", "show what would follow, and do nothing")
     .option("--wait", "follow its runs until they have finished or wait for a person")
     .action(

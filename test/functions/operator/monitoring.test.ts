@@ -77,6 +77,19 @@ test("the audit log shows orders with their door, their outcome, and what Lights
   expect(await Promise.all(filters.map(async (filter) => (await audit(filter)).length))).toEqual([2, 1, 5, 0, 2]);
 });
 
+test("nobody keeps an order out of the audit log by giving it the id of another", async () => {
+  const { audit, site } = await start();
+  const orders = [
+    ["hold-requested", { scope: "machine", name: "gpu-1", reason: "disks" }],
+    ["hold-requested", { scope: "machine", name: "gpu-2", reason: "disks" }],
+    ["freeze-released", {}],
+    ["node-retired", { machine: "gpu-1" }],
+  ] as const;
+  for (const [type, data] of [...orders, ...orders]) await site.say(type, data, { actor: "eve", id: "same" });
+  expect(await site.runtime.settings.holds(site.clock.now())).toHaveLength(2);
+  expect((await audit({ who: "eve" })).map(({ what }) => what).reverse()).toEqual(orders.map(([type]) => type));
+});
+
 test("refusals of known callers are recorded up to a limit, and those of strangers are not", async () => {
   const { app, audit, send, site } = await start();
   for (const headers of [bearer("viewer"), bearer("admin"), {}]) await app.request("/v1/freeze", { method: "DELETE", headers });
