@@ -9,9 +9,12 @@ import {
   isAsleep,
   isRecovery,
   type LedgerEntry,
+  type PowerSeen,
+  powerKey,
   type RunSummary,
   type RuntimeContext,
   readJournal,
+  switchedOffBy,
   tookAway,
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
@@ -23,10 +26,17 @@ const longestMs = 3_600_000;
 const isPlanned = ({ on: { type }, recovery }: FunctionSpec) =>
   !recovery && !isRecovery(type) && type !== batteryOffRequested.type && type !== batteryBackRequested.type;
 
-/** Why a machine that no run has switched is off as planned. */
-function whyOff(entry: LedgerEntry): string | undefined {
+/** The run that switched the machine off, unless its BMC has shown it on since. A recent power-off may not have been read yet. */
+function lastingCut(entry: LedgerEntry, power: PowerSeen | undefined, now: number): LedgerEntry["cut"] {
+  if (power?.state === undefined) return (entry.anew?.position ?? -1) > (entry.cut?.position ?? -1) ? undefined : entry.cut;
+  return switchedOffBy(entry, power.state === "off" ? Date.parse(power.since ?? "") : now);
+}
+
+/** Why a machine on which no run has acted is off as planned. */
+function whyOff(entry: LedgerEntry, power: PowerSeen | undefined, now: number): string | undefined {
   if (isAsleep(entry)) return "it is asleep";
-  return entry.want === "off" && !entry.shed && entry.cut?.ended === "ok" ? `${entry.by} has switched it off` : undefined;
+  if (entry.want !== "off" || entry.shed) return undefined;
+  return lastingCut(entry, power, now)?.ended === "ok" ? `${entry.by} has switched it off` : undefined;
 }
 
 /** Returns a function that tells when the last disruptive act of each run was over. It reads only the journals of runs that have changed. */
@@ -55,18 +65,19 @@ export function createAway(
   const planned = new Set(runtime.specs.filter(isPlanned).map(({ id }) => id));
   const withLastActs = createLastActs(runtime);
   return async () => {
-    const [ledger, incidents, claims, runs] = await Promise.all([
+    const [ledger, incidents, claims, runs, seen] = await Promise.all([
       picture.records<LedgerEntry>("ledger"),
       picture.records<Incident>("incidents"),
       picture.records<Claim>("claims"),
       picture.records<RunSummary>("runs"),
+      picture.records<PowerSeen>("seen"),
     ]);
     const holders = await withLastActs([...claims.values()].flatMap(({ value }) => runs.get(value.run)?.value ?? []));
     const whyAway = (machine: string): string | undefined => {
       const key = encodeToken(machine);
-      const [entry, run] = [ledger.get(key)?.value, holders.get(machine)];
+      const [entry, run, power] = [ledger.get(key)?.value, holders.get(machine), seen.get(powerKey(machine))?.value];
       if (entry?.quarantine || incidents.get(key)?.value.state === "open" || run?.status === "parked") return undefined;
-      if (run?.actedAt === undefined) return entry && readinessOf(machine) !== "true" ? whyOff(entry) : undefined;
+      if (run?.actedAt === undefined) return entry && readinessOf(machine) !== "true" ? whyOff(entry, power, clock.now()) : undefined;
       const goesWell = run.status !== "asking" && clock.now() - run.actedAt < longestMs;
       return planned.has(run.function) && goesWell ? `${run.function} works on it (lightsout show ${run.run})` : undefined;
     };

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { watchPower } from "#adapters/power/watcher.ts";
 import { createAway } from "#adapters/triggers/away.ts";
 import { createMachineLabels } from "#adapters/triggers/labels.ts";
 import { keepSilences } from "#adapters/triggers/silences.ts";
@@ -72,6 +73,27 @@ test("a machine that a person has switched off is silenced until it runs again",
   rig.world.machine(machine).press("on");
   await rig.clock.sleep(2 * minutes);
   expect((await away()).size).toBe(0);
+});
+
+test.each(["by hand", "on an order"])("an old power-off silences no outage of a machine that was started again %s", async (how) => {
+  const rig = await startRig({ machines: rack });
+  onTestFinished(watchPower({ power: rig.ports.power, machines: () => [machine], runtime: rig.runtime }));
+  const { away } = await watch(rig);
+  const box = rig.world.machine(machine);
+  const silencedLater = () => rig.clock.sleep(15 * minutes).then(async () => (await away()).has(machine));
+  await rig.ended(await rig.say("power-off-requested", { machine }));
+  expect(await silencedLater()).toBe(true);
+  if (how === "by hand") box.press("on");
+  else {
+    await rig.ended(await rig.say("power-on-requested", { machine }));
+    await rig.say("freeze-requested", { reason: "stop" });
+    await rig.say("power-off-requested", { machine });
+  }
+  expect(await silencedLater()).toBe(false);
+  box.hang();
+  expect(await silencedLater()).toBe(false);
+  box.press("off");
+  expect(await silencedLater()).toBe(false);
 });
 
 test("a sleeper is silenced until it has woken, or has failed to", async () => {
