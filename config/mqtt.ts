@@ -2,6 +2,7 @@ import type { OperatorApi } from "#adapters/operator/port.ts";
 import { startBridge } from "#adapters/triggers/mqtt/bridge.ts";
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
 import { milliseconds, type RuntimeContext, type Stop, whileLeading } from "#events";
+import { ingressName } from "./ingress.ts";
 import type { MqttConfig } from "./schema/mqtt.ts";
 
 /** Connects the site to Home Assistant, on one worker. */
@@ -15,6 +16,7 @@ export function startMqtt(
   return whileLeading(runtime, () =>
     startBridge({
       ...{ attention, clock, dashboard, log, operator },
+      ingress: ingressName("mqtt"),
       broker: mqtt,
       topics: topicsOf(site, mqtt.discovery),
       machines: new Set(chosen.map(({ name }) => name)),

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { startLab } from "#config/lab.ts";
-import { createLedger, sleepRequested, wakeRequested } from "#events";
+import { createLedger, sleepRequested, wakeRequested, wattsKey } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createSite, eventually } from "#test/adapters/triggers/site.ts";
 import { brokerPassword, startMosquitto } from "./mosquitto.ts";
@@ -67,6 +67,13 @@ describe.skipIf(!program)("Home Assistant's broker", { timeout: 120_000 }, () =>
     await eventually(() => expect([...seen.texts(device("two_b")), ...seen.texts(state("two.b"))]).toHaveLength(2));
   });
 
+  test("gets the watts of a machine whose pool does not scale", async () => {
+    const { seen, site, start } = await prepare();
+    await site.store.kv.put("capacity", wattsKey("one"), { now: 180 }, 0);
+    await start();
+    expect(seen.json(state("one"))).toMatchObject({ watts: 180 });
+  });
+
   test("a press that is retained, old, malformed, doubled or not allowed orders nothing", async () => {
     const { answers, broker, start } = await prepare();
     await broker.publish(wake, now(), "-r");
@@ -91,7 +98,9 @@ describe.skipIf(!program)("Home Assistant's broker", { timeout: 120_000 }, () =>
     const { bus } = (await start()).worker.runtime;
     await broker.publish(wake, pressed);
     await answers(/^wake (?!ignored|received)/);
-    expect(await bus.since(wakeRequested, "one", 0)).toMatchObject([{ event: { lsactor: "home-assistant", data: { for: "1h" } } }]);
+    expect(await bus.since(wakeRequested, "one", 0)).toMatchObject([
+      { event: { lsactor: "home-assistant", lsdoor: expect.stringMatching(/^mqtt@/), data: { for: "1h" } } },
+    ]);
     expect([...(await bus.since(sleepRequested, "one", 0)), ...(await bus.since(wakeRequested, "two.b", 0))]).toEqual([]);
   });
 

@@ -9,6 +9,8 @@ import type { Topics } from "./topics.ts";
 export interface BridgeOptions extends Pick<RuntimeContext, "attention" | "log"> {
   readonly operator: OperatorApi;
   readonly clock: Clock;
+  /** The name of this interface in events, such as `mqtt@nas`. */
+  readonly ingress: string;
   readonly broker: Broker;
   readonly topics: Topics;
   /** The machines that become devices. No other can be ordered. */
@@ -118,11 +120,13 @@ async function readStates(presses: Presses, { machines, operator, topics }: Brid
   const needed = attention.filter(({ severity }) => severity !== "news");
   const troubled = new Set(needed.flatMap((entry) => entry.machines));
   const scaled = new Map(capacity.machines.map((row) => [row.name, row]));
+  const draws = new Map((await operator.figures()).fleet?.machines.map(({ machine, watts }) => [machine, watts]));
   const states: [string, string][] = [[topics.siteState, JSON.stringify(stateOfSite(list.machines, capacity, health, needed))]];
   const pause = createPause();
   for (const row of list.machines.filter(({ name }) => machines.has(name))) {
-    const about = { capacity: scaled.get(row.name), problem: troubled.has(row.name), lastPress: presses.lastOf(row.name) };
-    states.push([topics.state(row.name), JSON.stringify(stateOfMachine(row, about))]);
+    const { name } = row;
+    const about = { capacity: scaled.get(name), watts: draws.get(name), problem: troubled.has(name), lastPress: presses.lastOf(name) };
+    states.push([topics.state(name), JSON.stringify(stateOfMachine(row, about))]);
     await pause();
   }
   return states;

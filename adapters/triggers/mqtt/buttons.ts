@@ -41,7 +41,7 @@ interface Press {
  * Turns presses into orders, and remembers what became of each machine's last one. The text of a press is its time. That shows whether it
  * waited in a queue, and it makes the event's id, so a copy starts no second run on any worker.
  */
-export function createPresses(operator: OperatorApi, { buttons, clock }: { buttons: Buttons; clock: Clock }) {
+export function createPresses(operator: OperatorApi, { buttons, clock, ingress }: { buttons: Buttons; clock: Clock; ingress: string }) {
   /** By topic. */
   const passed = new Map<string, Press>();
   /** By machine. */
@@ -49,7 +49,7 @@ export function createPresses(operator: OperatorApi, { buttons, clock }: { butto
 
   const order = (machine: string, button: keyof Buttons, id: string) => {
     const data = { machine, ...buttons[button], reason: "a button was pressed" };
-    const sender = { origin: "operator", source: `lightsout/${operator.site}/mqtt`, actor: "home-assistant" } as const;
+    const sender = { origin: "operator", source: `lightsout/${operator.site}/mqtt`, actor: "home-assistant", ingress } as const;
     return submitEvent(operator, { type: events[button].type, data, id, ...sender }, (role, what) => {
       if (role === "admin") throw new RefusedError(`${what} is not allowed over MQTT`);
     });

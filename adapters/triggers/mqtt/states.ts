@@ -4,11 +4,14 @@ import type { CapacityRow, CapacityView, Health, MachineRow } from "../../operat
 // What is unknown is `undefined`, so it is absent from the JSON.
 
 /** What is published about a machine. `capacity` is absent unless its pool scales. */
-export const stateOfMachine = (row: MachineRow, about: { capacity: CapacityRow | undefined; problem: boolean; lastPress: string }) => ({
+export const stateOfMachine = (
+  row: MachineRow,
+  about: { capacity: CapacityRow | undefined; watts: number | undefined; problem: boolean; lastPress: string },
+) => ({
   state: wordFor(row, about.capacity),
   power: row.powerState === "unknown" ? undefined : row.powerState === "on",
   ready: isReady(row),
-  watts: about.capacity?.watts,
+  watts: about.watts,
   problem: about.problem,
   lastPress: short(about.lastPress),
 });
