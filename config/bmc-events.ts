@@ -38,8 +38,11 @@ export async function startBmcEvents(config: Config, { listeners, operator, powe
     });
     started(served.close);
   }
-  const isFrozen = async () => (await operator.frozen()) !== undefined;
-  started(keepSubscriptions({ runtime, power, destinations, selfSigned: !bmcEvents?.tls, isFrozen }));
+  const isLeftAlone = async (machine: string) => {
+    const [frozen, { others, own }] = await Promise.all([operator.frozen(), operator.held(machine)]);
+    return frozen !== undefined || own.length + others.length > 0;
+  };
+  started(keepSubscriptions({ runtime, power, destinations, selfSigned: !bmcEvents?.tls, isLeftAlone }));
 }
 
 /** Where BMCs reach the receiver. */

@@ -47,6 +47,6 @@ export function subscriptionCheck(config: Config, runs: boolean): SubscriptionCh
     if (!runs) return [ok(name, "its BMC can send them; Lightsout subscribes when it runs")];
     return surplus.some(({ active }) => !active)
       ? [warning(name, "its BMC has stopped sending after failed deliveries", "Let it reach the receiver; Lightsout subscribes again")]
-      : [warning(name, "its BMC has no subscription for this receiver", "If this lasts, `lightsout attention` says why")];
+      : [warning(name, "its BMC has no subscription for this receiver", "A hold or a freeze delays it; else see `lightsout attention`")];
   };
 }

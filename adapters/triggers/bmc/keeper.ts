@@ -27,8 +27,8 @@ export interface KeeperOptions {
   readonly destinations: Destinations;
   /** Whether the receiver's certificate is one that no BMC can verify. */
   readonly selfSigned: boolean;
-  /** While this is true, nothing is written to a BMC. */
-  isFrozen(): Promise<boolean>;
+  /** While this is true, nothing is written to the machine's BMC. */
+  isLeftAlone(machine: string): Promise<boolean>;
 }
 
 const roundMs = 15_000;
@@ -95,7 +95,7 @@ async function check(machine: string, events: BmcEvents, options: KeeperOptions,
       givingWay(() => correct(machine, events, options, signal)),
       signal,
     );
-    if (kept === "frozen") return false;
+    if (kept === "later") return false;
     await (kept ? record.set({ unlisted: undefined, trouble: undeliverable(machine, kept, options.selfSigned) }) : record.remove());
     return true;
   } catch (error) {
@@ -115,7 +115,7 @@ export const undeliverable = (machine: string, { verifies }: Subscription, selfS
 const failure = (message: string, hint: string) => new LightsoutError("LO_BMC_EVENTS", message, { hint });
 
 /** Removes before it creates, and reads both back. Returns the subscription that is left. */
-async function correct(machine: string, events: BmcEvents, { destinations, isFrozen, runtime }: KeeperOptions, signal: AbortSignal) {
+async function correct(machine: string, events: BmcEvents, { destinations, isLeftAlone, runtime }: KeeperOptions, signal: AbortSignal) {
   const destination = destinations.of(machine);
   const list = async () => {
     const { subscriptions, off } = await events.subscriptions(signal);
@@ -124,7 +124,7 @@ async function correct(machine: string, events: BmcEvents, { destinations, isFro
   };
   const { kept, surplus } = await list();
   for (const { active, id } of surplus) {
-    if (await isFrozen()) return "frozen";
+    if (await isLeftAlone(machine)) return "later";
     await events.unsubscribe(id, signal);
     if (active) runtime.log.note("info", `an event subscription of ${machine} is removed`);
     else runtime.log.note("warn", `the BMC of ${machine} had stopped sending events: check that it can reach bmcEvents.url`);
@@ -132,7 +132,7 @@ async function correct(machine: string, events: BmcEvents, { destinations, isFro
   if (surplus.length > 0 && (await list()).surplus.length > 0)
     throw failure(`the BMC of ${machine} still lists a subscription that it has deleted`, "Restart the BMC");
   if (kept || !destination) return kept;
-  if (await isFrozen()) return "frozen";
+  if (await isLeftAlone(machine)) return "later";
   await subscribe(machine, events, destination, runtime, signal);
   const made = (await list()).kept;
   if (!made) throw notListed(machine);

@@ -3,7 +3,7 @@ import { watchPower } from "#adapters/power/watcher.ts";
 import { createAlerts } from "#adapters/triggers/bmc/alerts.ts";
 import { createHints } from "#adapters/triggers/bmc/hints.ts";
 import { findInBmcEvents, subscribedKey } from "#adapters/triggers/bmc/records.ts";
-import { bmcAlerted, type Clock, createMemoryStore, createWorker, machineFoundOff } from "#events";
+import { bmcAlerted, type Clock, createMemoryStore, createSettings, createWorker, machineFoundOff } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";
 import { post } from "#test/lab/redfish-events.ts";
@@ -57,6 +57,20 @@ test("only a machine's own BMC reaches functions and people, makes Lightsout rea
   await site.start({ machines });
   await first.close();
   await eventually(() => expect(bmc.events.subscriptions.size).toBe(0));
+});
+
+test("the BMC of a held machine is left alone", async () => {
+  const { bmc, bmcEvents, machines, site } = await prepare();
+  const { dropHold, setHold } = createSettings(site.store);
+  await setHold({ scope: "machine", name: "w1", reason: "firmware", by: "sam", since: "2026-01-01T00:00:00Z" });
+  const first = await site.start({ machines, bmcEvents });
+  const lists = () => bmc.requests.filter(({ method, path }) => method === "GET" && /Subscriptions\/?$/.test(path));
+  await eventually(() => expect(lists().length).toBeGreaterThan(1));
+  expect(bmc.events.subscriptions.size).toBe(0);
+  await first.close();
+  await dropHold("machine", "w1");
+  await site.start({ machines, bmcEvents });
+  await eventually(() => expect(bmc.events.subscriptions.size).toBe(1));
 });
 
 test("the doctor subscribes to nothing, and finds events that are off, a short key and an address that BMCs cannot use", async () => {

@@ -36,7 +36,7 @@ async function prepare(personality: PersonalityName = "dell") {
     const destinations = createDestinations("home", new Map(Object.entries({ w1: "a", sibling: "a", far: "b" })), receiver);
     // It needs no stop: it sleeps until `next` is called.
     keepSubscriptions({
-      ...{ destinations, power: { of: () => power }, selfSigned: true, isFrozen: async () => frozen },
+      ...{ destinations, power: { of: () => power }, selfSigned: true, isLeftAlone: async () => frozen },
       runtime: { ...runtime, clock, worker: () => worker },
     });
     await ended.promise;
