@@ -44,7 +44,7 @@ export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
   const follow = async ({ method, streams, who }: Ask) => {
     if (method === "HEAD") return new Response();
     // The stream opens before anything is awaited, so that a reload cannot miss it.
-    const [stream, { version }] = await Promise.all([streams.send(async (send) => feed(who.name, send), who.expires), assets()]);
+    const [stream, { version }] = await Promise.all([streams.send(async (send) => feed(who.name, send), who), assets()]);
     stream.headers.set("lightsout-page", version);
     return stream;
   };

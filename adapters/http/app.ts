@@ -67,7 +67,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   };
 
   app.use(async (c, next) => {
-    if (tokens.length === 0) guardLoopback(c.req.header("host") ?? new URL(c.req.url).host, c.req.header("origin") ?? null);
+    if (tokens.length === 0) guardLoopback(c.req.raw);
     await next();
     c.res.headers.set("x-content-type-options", "nosniff");
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");

@@ -112,14 +112,16 @@ const loopback = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d{1,5})?$/;
  * Blocks web pages while no tokens are configured: a page may resolve its own name to 127.0.0.1 (DNS rebinding) or post here from another
  * origin. Throws `LO_HTTP_HOST` unless the `Host` is a loopback name, and `LO_HTTP_ORIGIN` for a page from another origin.
  */
-export function guardLoopback(host: string, origin: string | null): void {
+export function guardLoopback({ headers, url }: Request): void {
+  const own = new URL(url);
+  const [host, origin] = [headers.get("host") ?? own.host, headers.get("origin")];
   const name = host.toLowerCase();
   if (!loopback.test(name)) {
     throw new ProblemError(421, "LO_HTTP_HOST", `Host "${host}" is not this machine's loopback, and no tokens are configured`, {
       hint: "Use http://127.0.0.1 or http://localhost; to use another name, configure http.tokens",
     });
   }
-  if (origin !== null && origin.toLowerCase() !== `http://${name}`) {
+  if (origin !== null && origin.toLowerCase() !== `${own.protocol}//${name}`) {
     throw new ProblemError(403, "LO_HTTP_ORIGIN", `Web pages from ${origin} may not use Lightsout while no tokens are configured`, {
       hint: "Use the CLI, or configure http.tokens and send a token",
     });

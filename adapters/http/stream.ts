@@ -1,4 +1,5 @@
 import type { Clock, Entry, Stop } from "#events";
+import type { Who } from "./auth.ts";
 import { ProblemError } from "./problem.ts";
 
 /** How a run's journal can be followed. */
@@ -12,17 +13,16 @@ export interface Streams {
   /**
    * A live journal as `text/event-stream`, starting after position `after`. The stream ends after the `finished` entry, or when the
    * reader's token expires.
-   *
-   * @param expires when the token expires, in milliseconds since the epoch
    */
-  open(follow: Follow, after: number, expires?: number): Promise<Response>;
+  open(follow: Follow, after: number, reader: Who): Promise<Response>;
   /** Like `open`, for events of any kind. */
-  send(source: Source, expires?: number): Promise<Response>;
+  send(source: Source, reader: Who): Promise<Response>;
   /** Ends all streams, because the server stops. */
   end(): void;
 }
 
-const most = 200;
+/** No further stream opens when so many are open. Viewers leave some to those who can answer a question. */
+const mostOpen = { viewer: 150, operator: 200, admin: 200 };
 const mostBuffered = 1024 * 1024;
 
 /**
@@ -34,10 +34,10 @@ export function createStreams(options: { clock: Clock; heartbeatMs: number }): S
     end() {
       for (const stream of open) stream.abort();
     },
-    open: (follow, after, expires) => streams.send(journalAfter(follow, after), expires),
-    async send(source, expires = Number.POSITIVE_INFINITY) {
-      if (open.size >= most) {
-        throw new ProblemError(503, "LO_HTTP_STREAMS", `${most} streams are open already`, { hint: "Close some, and try again" });
+    open: (follow, after, reader) => streams.send(journalAfter(follow, after), reader),
+    async send(source, { expires = Number.POSITIVE_INFINITY, role }) {
+      if (open.size >= mostOpen[role]) {
+        throw new ProblemError(503, "LO_HTTP_STREAMS", `${open.size} streams are open already`, { hint: "Close some, and try again" });
       }
       const over = new AbortController();
       open.add(over);

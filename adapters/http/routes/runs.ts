@@ -137,5 +137,5 @@ async function follow({ operator, headers, method, param, streams, who }: Ask): 
   const type = { "content-type": "text/event-stream" };
   // A response to HEAD has no body, and the stream of a purged journal would never end.
   if (method === "HEAD" || (summary.status === "finished" && journal.length === 0)) return new Response("", { headers: type });
-  return streams.open((onEntry) => operator.follow(id, onEntry), Number(last), who.expires);
+  return streams.open((onEntry) => operator.follow(id, onEntry), Number(last), who);
 }

@@ -212,7 +212,22 @@ describe("tokens", () => {
   });
 });
 
+it("viewers cannot take the streams that operators need", async () => {
+  const { app, operator, raw } = createRig({ tokens });
+  operator.begin("run-1");
+  const open = async (role: "viewer" | "operator") => (await raw("GET", "/v1/runs/run-1/events", { headers: bearer(role) })).status;
+  expect(await Promise.all(Array.from({ length: 201 }, () => open("viewer")))).toContain(503);
+  expect(await open("operator")).toBe(200);
+  app.endStreams();
+});
+
 describe("web pages, while no tokens are configured", () => {
+  it("Lightsout's own page works over TLS", async () => {
+    const { app } = createRig();
+    const from = async (origin: string) => (await app.request("https://localhost/v1/session", { headers: { origin } })).status;
+    expect([await from("https://localhost"), await from("http://localhost")]).toEqual([200, 403]);
+  });
+
   it.each([
     ["evil.example", undefined, 421, "LO_HTTP_HOST"],
     ["evil.example:7480", undefined, 421, "LO_HTTP_HOST"],
