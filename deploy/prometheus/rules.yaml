@@ -43,6 +43,13 @@ groups:
         annotations:
           summary: "Something needs a person now"
           description: "Next: lightsout attention"
+      - alert: LightsoutNeedsPerson
+        expr: max by (job) (lightsout_attention{severity="normal"}) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Something needs a person, but is not urgent"
+          description: "Next: lightsout attention"
       - alert: LightsoutQuestionUnanswered
         expr: max by (job) (lightsout_runs{status="asking"}) > 0
         for: 15m

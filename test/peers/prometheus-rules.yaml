@@ -187,3 +187,14 @@ tests:
         exp_alerts:
           - exp_labels: { job: lightsout, ups: eaton, severity: critical }
             exp_annotations: { summary: "The UPS eaton is on battery", description: "Next: lightsout capacity" }
+  - interval: 1m
+    input_series:
+      - { series: 'lightsout_attention{job="lightsout", instance="a", severity="normal"}', values: 0+0x9 1+0x31 }
+      - { series: 'lightsout_attention{job="lightsout", instance="b", severity="normal"}', values: 0+0x9 1+0x31 }
+    alert_rule_test:
+      - { alertname: LightsoutNeedsPerson, eval_time: 39m, exp_alerts: [] }
+      - alertname: LightsoutNeedsPerson
+        eval_time: 40m
+        exp_alerts:
+          - exp_labels: { job: lightsout, severity: warning }
+            exp_annotations: { summary: "Something needs a person, but is not urgent", description: "Next: lightsout attention" }
