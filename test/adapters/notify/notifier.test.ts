@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { longestText } from "#adapters/chat/port.ts";
+import { readAudit } from "#functions/operator/audit.ts";
 import { labels, minutes, startPeople, textOf } from "./site.ts";
 
 describe("one message for one matter", () => {
@@ -250,13 +251,16 @@ describe("buttons", () => {
     expect(message?.buttons[0]).toMatchObject({ url: `https://lightsout.example/#/runs/${runs[0]}` });
   });
 
-  test("a member of a channel cannot be the second person", async () => {
+  test("a member of a channel cannot be the second person, and the audit log shows refused presses", async () => {
     const { pass, phones, process } = await startPeople({ config: { approvals: { fleet: "somebody-else", wipes: "anybody" } } });
     await process.submit("rollout-requested", { pool: "general", version: "v1.14.0" }, "1");
     await pass(2);
     const [message] = phones.of("sam");
     expect(await phones.press({ person: "kim", member: "Alice", user: "U1" }, message, "Approve")).toMatch(/^alice ordered this/);
+    for (const from of ["vic", { user: "666" }]) await phones.press(from, message, "Approve");
     expect(await phones.press("kim", message, "Approve")).toMatch(/^Approved/);
+    const { entries } = await readAudit(process.worker.runtime, { door: "chat", limit: 10 });
+    expect(entries.map(({ what, who }) => `${who}: ${what}`)).toEqual(["kim: approval-decided", "vic: refused", "kim/Alice (U1): refused"]);
   });
 });
 
