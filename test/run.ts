@@ -5,31 +5,22 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 
 // The whole check in one command: formatting, lint and import directions, types, unused code, then every ring of tests. Ends with
-// one line that counts. With --quick only what takes less than a minute: no programs are started, and no function is killed at every point.
+// one line that counts. With --quick only what takes less than a minute: formatting, types, and the core tests of runtime, runbooks and API.
 
 const { values, positionals: named } = parseArgs({
   options: { "peers-required": { type: "boolean", default: false }, quick: { type: "boolean", default: false } },
   allowPositionals: true,
 });
-const folders = ["test/events", "test/functions", "test/adapters/cli", "test/adapters/http"];
-const slow = [
-  "adapters/cli/following",
-  "adapters/cli/scale",
-  "events/runtime/act",
-  "events/runtime/everything",
-  "events/runtime/faults",
-  "functions/again",
-  "functions/everywhere-*",
-  "functions/operator/why",
-  "functions/outages",
-  "functions/quorum-histories",
-  "functions/recover",
-  "functions/rounds",
-  "functions/scaling/{autoscaler,everywhere,faults,maintenance,restraint,stuck}",
-  "functions/storm",
-  "functions/ups/*",
-].map((name) => `--exclude=test/${name}.test.ts`);
-const positionals = values.quick ? [...folders, ...slow, "--no-isolate", "--maxWorkers=2"] : named;
+/** The beginnings of the names of the quick tests. New tests are not among them unless they are named here, so the time stays short. */
+const core = Object.entries({
+  events: "attention desired-power identity mirror runs settings",
+  "events/runtime": "approvals claims ends gate guards incidents intake journal ownership permits waiting",
+  functions:
+    "approvals bootstrap devices drain drift. drill etcd good-path guards holds identity install kube lost never-backwards orders " +
+    "placement precedence preflight quorum. rebuild. restore-fails scaling/limits switch-off talos-answers upgrade without-",
+  "adapters/http": "events machines sessions",
+}).flatMap(([folder, names]) => names.split(" ").map((name) => `test/${folder}/${name}`));
+const positionals = values.quick ? [...core, "--no-isolate", "--maxWorkers=2"] : named;
 const folder = mkdtempSync(join(tmpdir(), "lightsout-test-"));
 // Tests start Lightsout hundreds of times. With the cache, each start takes half as long.
 const env = { ...process.env, NODE_COMPILE_CACHE: join(folder, "compiled"), ...(values["peers-required"] ? { PEERS_REQUIRED: "1" } : {}) };
@@ -47,7 +38,8 @@ const checks = [
   ["types of the dashboard", "tsc", ["--project", "adapters/dashboard/page"]],
   ["unused code", "knip", []],
 ] as const;
-const statics = named.length > 0 ? [] : checks.map(([name, command, args]) => run(name, command, args));
+const quickChecks = [["format", "biome", ["format", "."]] as const, ...checks.filter(([, command]) => command === "tsc")];
+const statics = named.length > 0 ? [] : (values.quick ? quickChecks : checks).map(([name, command, args]) => run(name, command, args));
 
 const report = join(folder, "report.json");
 const passedAll = run("tests", "vitest", ["run", "--reporter=default", "--reporter=json", `--outputFile.json=${report}`, ...positionals]);

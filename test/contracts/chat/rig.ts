@@ -27,7 +27,7 @@ export interface AnsweringRig extends Rig {
 }
 
 export const token = "s3cret-token";
-export const { signal } = new AbortController();
+export const signal: AbortSignal = new AbortController().signal;
 export const markup = "*a* _b_ `c` <b>&amp;</b> [d](https://evil.example) <!channel> <@123> @everyone /freeze \\*\n# e";
 
 export const question = (more: Partial<Message> = {}): Message => ({
