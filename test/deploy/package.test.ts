@@ -61,6 +61,10 @@ test("it has the whole dashboard, and loads it without a warning", async () => {
   expect([stderr, stdout.trim()]).toEqual(["", [...(await loadAssets()).files.keys()].toSorted().join()]);
 });
 
+test("it names the licence of the tables that are made from Talos's source", async () => {
+  expect((await run("cat", ["node_modules/lightsout/NOTICE"])).stdout).toContain("mozilla.org/MPL/2.0");
+});
+
 test("it takes less than 160 MB with all packages that it needs", async () => {
   const { stdout } = await run("du", ["-sm", "node_modules"]);
   expect(Number.parseInt(stdout, 10)).toBeLessThan(160);
