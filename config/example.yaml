@@ -97,6 +97,7 @@ defaults:                        # keys for every machine that does not set them
     # patches: [./talos/all.yaml]                 # applied in this order: defaults, pool, machine
     # netboot: pxe               # or http, media, first: how a machine boots from the network
     # diskBoot: auto             # or exit, exit-1, sanboot: how it leaves iPXE for its disk
+    # unchecked: [machine.features.newKey]   # only Talos judges these keys
     # dhcpHostname: true         # the DHCP server sends host names
   bmc:
     user: lightsout              # a separate account; the operator role is enough for power

@@ -20,7 +20,7 @@ const talosRules: readonly Rule[] = [documentRule, conflictRule, kubeSpanRule, v
 export function checkMachineConfig(config: string | readonly Document[], expected: Expected = {}): ConfigProblem[] {
   const read = typeof config === "string" ? attempt(config) : config;
   if ("code" in read) return [read];
-  const release = releaseOf(expected.version);
+  const release = { ...releaseOf(expected.version), unchecked: expected.unchecked };
   const { documents, problems } = decodeDocuments(read, release);
   const judged = judge(documents, release, expected);
   // A rule says more about a value than its type does.

@@ -18,6 +18,8 @@ export interface MachineFacts {
   readonly taints?: Readonly<Record<string, string>>;
   /** Kernel modules to load, such as those of NVIDIA. */
   readonly modules?: readonly string[];
+  /** Places that only Talos judges. */
+  readonly unchecked?: readonly string[];
 }
 
 export interface InstallerImage {
@@ -59,7 +61,7 @@ export function composeMachineConfig(options: {
   names?: { readonly base: string; readonly patches: readonly string[] };
 }): ComposedConfig {
   const { facts, names } = options;
-  const release = releaseOf(facts.installer?.version);
+  const release = { ...releaseOf(facts.installer?.version), unchecked: facts.unchecked };
   const patched = (options.patches ?? []).reduce(
     (documents, patch, index) => applyPatch(documents, patch, names?.patches[index] ?? `patch ${index + 1}`, release),
     decodeDocuments(parseDocuments(options.base, names?.base ?? "the base configuration"), release).documents,

@@ -36,6 +36,8 @@ export interface Declaration {
   /** Machines with the same profile have the same hardware. */
   readonly profile: string;
   readonly dhcpHostname?: boolean;
+  /** Places that only Talos judges. */
+  readonly unchecked?: readonly string[];
 }
 
 /** Reports whether other users could change a file, with the command that fixes this; `undefined` if nobody else can. */

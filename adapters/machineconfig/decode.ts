@@ -33,6 +33,8 @@ export function decodeDocuments(
   return { documents, problems: softened(problems, release) };
 }
 
+const ifNew = "If a later patch release of Talos reads it, list it in talos.unchecked";
+
 function unknownKind(document: Document, { minor }: Release): ConfigProblem {
   const path = identityOf(document);
   for (let later = minor + 1; later <= tables.newest; later += 1) {
@@ -40,7 +42,7 @@ function unknownKind(document: Document, { minor }: Release): ConfigProblem {
     const message = `Talos reads this only from 1.${later} on, and the machine gets 1.${minor}`;
     return error("document-early", path, message, "Remove it, or install a newer version");
   }
-  return error("document-unknown", path, "This kind of document is not known", "Correct its spelling");
+  return error("document-unknown", path, "This kind of document is not known", `Correct its spelling. ${ifNew}`);
 }
 
 /** Reads one value by its shape. Problems never quote a value, because it may be a secret. */
@@ -120,7 +122,8 @@ function unknownKey(key: string, known: readonly string[], parent: string): Conf
   // A missing space after a colon makes a secret part of a key.
   const shown = key.replace(/^([\w$-]{0,40})(.*)$/s, (_, word, rest) => (rest === "" ? word : `${word}…`));
   const meant = known.find((one) => one.toLowerCase() === key.toLowerCase());
-  const fix = meant ? `Write ${meant}` : known.length > 0 ? `Write one of ${listed(known)}` : "Remove it";
+  const otherwise = known.length > 0 ? `Write one of ${listed(known)}` : "Remove it";
+  const fix = meant ? `Write ${meant}` : `${otherwise}. ${ifNew}`;
   return error("key-unknown", parent === "" ? shown : `${parent}.${shown}`, "This key is not known", fix);
 }
 

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { decodeDocuments } from "./decode.ts";
 import { type Document, identityOf, isMap, parseDocuments } from "./documents.ts";
+import { secondsOf } from "./forms.ts";
 import { hidden, isHiddenKey, isHiddenKind, withoutSecrets } from "./hide.ts";
-import { releaseOf } from "./release.ts";
+import { releaseOf, type Shape, shapeAt, shapeOf } from "./release.ts";
 import { meaningOf } from "./scalars.ts";
 
 /** One difference between the declared and the running configuration. */
@@ -33,9 +34,21 @@ export function diffConfig(declared: string | readonly Document[], running: stri
   );
 }
 
-function read(config: string | readonly Document[], name: string): ReadonlyMap<string, Document> {
+function read(config: string | readonly Document[], name: string): ReadonlyMap<string, unknown> {
   const { documents } = decodeDocuments(typeof config === "string" ? parseDocuments(config, name) : config, releaseOf());
-  return new Map(documents.map((document) => [identityOf(document), document]));
+  return new Map(documents.map((document) => [identityOf(document), inOneSpelling(document, shapeOf(document, releaseOf()))]));
+}
+
+/** talosctl writes `5m` as `5m0s`, and 0 for some numbers that nobody has set. */
+function inOneSpelling(value: unknown, shape: Shape | undefined): unknown {
+  if (!shape || shape.is === "interface") return value;
+  if (Array.isArray(value)) return value.map((item) => inOneSpelling(item, shape.of));
+  if (isMap(value)) {
+    const entries = Object.entries(value).filter(([key, item]) => item !== 0 || !shape.keys?.[key] || shape.keys[key].pointer);
+    return Object.fromEntries(entries.map(([key, item]) => [key, inOneSpelling(item, shapeAt(shape, key))]));
+  }
+  const seconds = shape.is === "Duration" ? secondsOf(String(value)) : undefined;
+  return seconds === undefined ? value : `${seconds}s`;
 }
 
 interface Place {
@@ -96,6 +109,8 @@ const json = (value: unknown): string => JSON.stringify(value, (_, item) => mean
 /** The value without its empty members, so that a key set to null equals an absent one. */
 function plain(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plain);
+  // The Image Factory has two names for the same installer.
+  if (typeof value === "string") return value.replace(/\/metal-(?=installer(-secureboot)?\/[\da-f]{64}:)/, "/");
   if (!isMap(value)) return meaningOf(value);
   return Object.fromEntries(
     Object.entries(value)

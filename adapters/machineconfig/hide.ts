@@ -2,7 +2,7 @@ import { type Document, isMap } from "./documents.ts";
 
 /** Keys whose values are secrets, or texts written by the user that may contain secrets. */
 const keys =
-  /^(key|crt|token|secret|id|auth|password|passphrase|content|contents|environment|env|data|value|static|wireguard|identityToken|apiUrl|uniqueToken|authorization|.*Headers|.*(Secret|Token|Key|Password|Certificates?))$/i;
+  /^(key|crt|token|secret|id|auth|password|passphrase|content|contents|manifest|variables|environment|env|data|value|static|wireguard|identityToken|apiUrl|uniqueToken|authorization|.*Headers|.*(Secret|Token|Key|Password|Certificates?))$/i;
 /** Kinds of documents in which everything but the name is secret. */
 const kinds = /^(Kube(APIServerCA|AggregatorCA|ServiceAccount|EtcdEncryption)|DiscoveryIdentity|RegistryAuth|SideroLink)Config$/;
 /** A PEM block, as plain text or base64. It is hidden under every key. */

@@ -29,6 +29,8 @@ export interface Release {
   /** It is newer than every table, so it may read more than `kinds` says. */
   readonly newer: boolean;
   readonly kinds: ReadonlyMap<string, DocumentShape>;
+  /** Places that it reads although its table says otherwise, according to the user. */
+  readonly unchecked?: readonly string[] | undefined;
 }
 
 /** The minor versions that have a table. */

@@ -25,6 +25,8 @@ export interface ImportedMachine {
   readonly schematic?: Schematic;
   /** Written in the file, or computed from `schematic`. */
   readonly schematicId?: string;
+  readonly secureBoot?: true;
+  readonly arch?: "arm64";
   readonly labels: Readonly<Record<string, string>>;
   readonly taints: Readonly<Record<string, string>>;
   readonly modules: readonly string[];
@@ -37,9 +39,11 @@ export interface ImportedMachine {
 /**
  * Reads the machines of a talhelper `talconfig.yaml`: names, addresses, roles, schematics and patches. Each node gets the settings of its
  * group. Secrets are not read and templates are not run; `notes` lists what cannot be imported. Throws `LO_TALHELPER` for any other text.
+ *
+ * @param talenv the text of `talenv.yaml`, which has the values of variables
  */
-export function importTalhelper(text: string): ImportedCluster {
-  const [config, ...more] = parseDocuments(text, "talconfig.yaml");
+export function importTalhelper(text: string, talenv = ""): ImportedCluster {
+  const [config, ...more] = parseDocuments(withVariables(text, talenv), "talconfig.yaml");
   const clusterName = word(config?.clusterName);
   const endpoint = word(config?.endpoint);
   if (!config || more.length > 0 || clusterName === undefined || endpoint === undefined)
@@ -49,6 +53,8 @@ export function importTalhelper(text: string): ImportedCluster {
   const talosVersion = word(config.talosVersion);
   if (talosVersion === undefined) notes.push("talosVersion is not pinned: the version would change with talhelper's own");
   const kubernetesVersion = word(config.kubernetesVersion);
+  for (const given of [clusterName, talosVersion, kubernetesVersion])
+    if (given?.includes("${")) notes.push(`${given} comes from the environment; write it out`);
   const shared = patchesOf(config.patches, "patches", notes);
   const machines = config.nodes.map((node: unknown, index) => {
     const controls = flagOf(at(node, "controlPlane")) === true;
@@ -58,6 +64,15 @@ export function importTalhelper(text: string): ImportedCluster {
   const twice = machines.map(({ name }) => name).find((name, index, all) => all.indexOf(name) !== index);
   if (twice !== undefined) throw wrong(`two nodes are called ${twice}`);
   return { clusterName, endpoint, ...(talosVersion && { talosVersion }), ...(kubernetesVersion && { kubernetesVersion }), machines, notes };
+}
+
+/** Fills in the variables that have a value. Those that SOPS has encrypted stay as they are. */
+function withVariables(text: string, talenv: string): string {
+  const [variables] = parseDocuments(talenv, "talenv.yaml");
+  return text.replace(/(?<!\$)\$\{(\w+)\}/g, (written, name: string) => {
+    const value = textOf(at(variables, name));
+    return value === undefined || value.startsWith("ENC[") ? written : value;
+  });
 }
 
 interface NodeContext {
@@ -81,6 +96,7 @@ function machineOf(node: unknown, context: NodeContext): ImportedMachine {
     if (given.includes("${")) notes.push(`${name}: ${given} comes from the environment; write it out`);
   // A setting of the group applies if the node has none. Patches of both apply, the node's first.
   const of = (key: string) => at(node, key) ?? at(group, key);
+  const image = word(of("talosImageURL"));
   const installDisk = word(at(node, "installDisk"));
   const selector = at(node, "installDiskSelector");
   if (flagOf(at(node, "ignoreHostname")) === true) notes.push(`${name}: ignoreHostname is set; Lightsout names machines itself`);
@@ -91,8 +107,11 @@ function machineOf(node: unknown, context: NodeContext): ImportedMachine {
     macs: macsOf(of("networkInterfaces")),
     ...(installDisk !== undefined && { installDisk }),
     ...(isMap(selector) && { installDiskSelector: texts(selector) }),
-    ...schematicOf(name, of("schematic"), word(of("imageSchematic")), notes),
-    labels: texts(of("nodeLabels")),
+    ...(image === undefined ? schematicOf(name, of("schematic"), word(of("imageSchematic")), notes) : schematicIn(name, image, notes)),
+    ...((image?.includes("installer-secureboot/") ?? flagOf(at(of("machineSpec"), "secureboot"))) && { secureBoot: true }),
+    ...(at(of("machineSpec"), "arch") === "arm64" && { arch: "arm64" }),
+    // The file that talhelper writes has the values of templates.
+    labels: Object.fromEntries(Object.entries(texts(of("nodeLabels"))).filter(([, value]) => !isTemplate(value))),
     taints: texts(of("nodeTaints")),
     modules: maps(of("kernelModules"))
       .map((one) => word(one.name))
@@ -104,6 +123,14 @@ function machineOf(node: unknown, context: NodeContext): ImportedMachine {
     ],
     file: `clusterconfig/${clusterName}-${name}.yaml`,
   };
+}
+
+/** talhelper installs `talosImageURL`, whatever `schematic` says. */
+function schematicIn(name: string, image: string, notes: string[]): Pick<ImportedMachine, "schematicId"> {
+  const [, registry, id] = /^(.+)\/(?:metal-)?installer(?:-secureboot)?\/([\da-f]{64})$/.exec(image) ?? [];
+  if (id === undefined) notes.push(`${name}: ${image} is not an Image Factory's installer for bare metal`);
+  else if (registry !== "factory.talos.dev") notes.push(`${name}: write talos.registry: ${registry}`);
+  return id === undefined ? {} : { schematicId: id };
 }
 
 function schematicOf(
@@ -138,10 +165,11 @@ function patchesOf(given: unknown, where: string, notes: string[]): string[] {
   if (given === undefined || given === null) return [];
   const list = Array.isArray(given) ? given.filter((one): one is string => typeof one === "string") : [];
   if (!Array.isArray(given) || list.length !== given.length) notes.push(`${where}: every patch must be a text`);
-  if (list.some((one) => /\{\{|\$\{/.test(one))) notes.push(`${where}: templates and variables are not filled in; write the values out`);
+  if (list.some(isTemplate)) notes.push(`${where}: templates and variables are not filled in; write the values out`);
   return list;
 }
 
+const isTemplate = (text: string) => /\{\{|\$\{/.test(text);
 const texts = (value: unknown): Record<string, string> =>
   Object.fromEntries(
     Object.entries(isMap(value) ? value : {}).flatMap(([key, one]) => (isMap(one) || Array.isArray(one) ? [] : [[key, String(one ?? "")]])),

@@ -49,6 +49,7 @@ export function mergeTalos(
       version: nearest("version") ?? site?.version,
       kubernetes: nearest("kubernetes") ?? site?.kubernetes,
       schematic,
+      unchecked: nearest("unchecked"),
       disk: own?.disk,
       base: own?.config ?? (about.role === "control-plane" ? controlPlane : worker),
     }),

@@ -86,6 +86,10 @@ const shared = {
     .array(path)
     .default([])
     .describe("Files with strategic merge or JSON patches; those of defaults come first, then the pool's, then the machine's."),
+  unchecked: z
+    .array(text("a place as config check names it"))
+    .optional()
+    .describe("Keys and documents that only Talos judges, such as those of a later patch release."),
   labels: labels.default({}).describe("Labels of the Node; a key without a value is an empty text."),
   taints: taints.default({}).describe("Taints of the Node, as value:Effect."),
   modules: z.array(text("a kernel module such as nvidia")).default([]).describe("Kernel modules that are loaded."),

@@ -10,6 +10,7 @@ import { promisify } from "node:util";
 import { createFileRegistry, createRegistry, fromBinary, type Registry } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { expect, onTestFinished, test } from "vitest";
+import { checkMachineConfig, composeMachineConfig, diffConfig } from "#adapters/machineconfig/mod.ts";
 import { file_common } from "#adapters/os/talos/gen/common_pb.ts";
 import { file_events } from "#adapters/os/talos/gen/events_pb.ts";
 import { file_image } from "#adapters/os/talos/gen/image_pb.ts";
@@ -64,6 +65,30 @@ const membersOf = (registry: Registry): string[] =>
     if (type.kind === "enum") return named(type.values.map(({ name, number }) => [name, number]));
     return type.kind === "service" ? named(type.methods.map(({ name, methodKind }) => [name, methodKind])) : [];
   });
+
+test.skipIf(!talosctl)(
+  "the patches of a home cluster give what talosctl makes of them, and pass both checks",
+  { timeout: 120_000 },
+  async () => {
+    const cwd = mkdtempSync(join(tmpdir(), "lightsout-talosctl-"));
+    onTestFinished(() => rmSync(cwd, { recursive: true }));
+    const ctl = async (line: string) => (await run(talosctl ?? "", line.split(" "), { cwd, env: { HOME: cwd } })).stdout;
+    const patch = readFileSync(join(import.meta.dirname, "talos-home.yaml"), "utf8");
+    writeFileSync(join(cwd, "patch.yaml"), patch);
+    await ctl("gen config home https://10.0.10.10:6443 --talos-version v1.12 --kubernetes-version 1.35.0");
+    const expected = { role: "control-plane", hostname: "k8s-0", version: "v1.12.6", schematic: "a".repeat(64) } as const;
+    const base = readFileSync(join(cwd, "controlplane.yaml"), "utf8");
+    const { text } = composeMachineConfig({
+      base,
+      patches: [patch],
+      facts: { ...expected, installer: expected, disk: { serial: "0012" } },
+    });
+    expect(diffConfig(text, await ctl("machineconfig patch controlplane.yaml --patch @patch.yaml"))).toEqual([]);
+    expect(checkMachineConfig(text, expected)).toEqual([]);
+    writeFileSync(join(cwd, "ours.yaml"), text);
+    expect(await ctl("validate --mode metal --config ours.yaml")).toContain("is valid");
+  },
+);
 
 test.skipIf(!python)(
   "grpcio bootstraps and upgrades a simulated machine with Talos's protos, which agree with ours",

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { stringify } from "yaml";
 import { importNightwatch } from "#adapters/inventory/mod.ts";
@@ -22,9 +22,12 @@ export function importCommand(program: Command, shell: Shell): void {
     .description("convert the machines of a talconfig.yaml; standard error lists what cannot be converted")
     .argument("<file>", "talconfig.yaml")
     .action(
-      shell.action(async (file: string) =>
-        show(talhelperSection(importTalhelper(read(file, "the talconfig.yaml that `talhelper genconfig` reads")), dirname(file))),
-      ),
+      shell.action(async (file: string) => {
+        const talconfig = read(file, "the talconfig.yaml that `talhelper genconfig` reads");
+        const talenv = ["talenv.yaml", "talenv.yml"].map((name) => join(dirname(file), name)).find(existsSync);
+        const variables = talenv && read(talenv, "a talconfig.yaml whose talenv.yaml can be read");
+        return show(talhelperSection(importTalhelper(talconfig, variables), dirname(file)));
+      }),
     );
   group
     .command("nightwatch")

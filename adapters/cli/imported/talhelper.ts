@@ -31,7 +31,7 @@ export function talhelperSection(cluster: ImportedCluster, folder: string): { se
 }
 
 function entryOf(machine: ImportedMachine, at: (file: string) => string): object {
-  const { addresses, file, labels, macs, role, schematic, schematicId, taints } = machine;
+  const { addresses, arch, file, labels, macs, role, schematic, schematicId, secureBoot, taints } = machine;
   const disk = diskOf(machine);
   const extensions = schematic?.customization?.systemExtensions?.officialExtensions;
   const kernelArgs = schematic?.customization?.extraKernelArgs?.filter((one) => one !== "") ?? [];
@@ -43,6 +43,8 @@ function entryOf(machine: ImportedMachine, at: (file: string) => string): object
       config: at(file),
       ...(schematicId !== undefined && { schematic: kernelArgs.length > 0 ? { id: schematicId, kernelArgs } : schematicId }),
       ...(schematicId !== undefined && extensions && { extensions }),
+      ...(secureBoot && { secureBoot }),
+      ...(arch && { arch }),
       ...(disk && { disk }),
       ...(Object.keys(labels).length > 0 && { labels }),
       ...(Object.keys(taints).length > 0 && { taints }),

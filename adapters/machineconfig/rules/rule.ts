@@ -25,6 +25,8 @@ export interface Expected {
   readonly kernelArgs?: readonly string[];
   /** The DHCP server sends host names. */
   readonly dhcpHostname?: boolean;
+  /** Places that only Talos judges. */
+  readonly unchecked?: readonly string[];
 }
 
 /** The input of a rule. */
@@ -51,9 +53,9 @@ export const warning = (code: string, path: string, message: string, fix: string
   level: "warning",
 });
 
-/** Turns errors into warnings for a release that is newer than the tables: it may take what the newest known one refuses. */
-export const softened = (problems: readonly ConfigProblem[], { newer }: Release): ConfigProblem[] =>
-  problems.map((problem) => (newer ? { ...problem, level: "warning" } : problem));
+/** Turns errors into warnings where Talos may take more than the tables say: in a newer release, and at the places that the user names. */
+export const softened = (problems: readonly ConfigProblem[], { newer, unchecked }: Release): ConfigProblem[] =>
+  problems.map((problem) => (newer || unchecked?.includes(problem.path) ? { ...problem, level: "warning" } : problem));
 
 /** Whether a value says anything: it is not absent, empty, false or 0, nor a map of only such values. */
 export const isSet = (value: unknown): boolean =>

@@ -257,6 +257,19 @@ describe("import talhelper", () => {
     ]);
   });
 
+  it("takes versions from talenv.yaml, and the schematic and Secure Boot from talosImageURL", async () => {
+    const { run } = await createRig();
+    const id = "ab".repeat(32);
+    const controlPlane = { talosImageURL: `factory.talos.dev/installer-secureboot/${id}`, machineSpec: { arch: "arm64" } };
+    const worker = { nodeLabels: { image: "{{ .MachineConfig.MachineInstall.InstallImage }}" } };
+    writeFileSync(join(folder, "talenv.yaml"), "talosVersion: v1.12.6\nname: ENC[AES256_GCM,data:a]\n");
+    const file = talconfig({ ...cluster, talosVersion: `\${talosVersion}`, controlPlane, worker });
+    const { machines } = parseConfig((await run("import", "talhelper", file)).out, { file: "lightsout.yaml", folder, env: {} });
+    expect(machines[0]?.talos).toMatchObject({ version: "v1.12.6", schematic: { id }, secureBoot: true, arch: "arm64" });
+    const { err } = await run("import", "talhelper", talconfig({ ...cluster, clusterName: `\${name}` }));
+    expect(err).toContain(`\${name} comes from the environment`);
+  });
+
   it("writes paths relative to the folder of talconfig.yaml", () => {
     const { section } = talhelperSection(importTalhelper(stringify(cluster)), "talhelper");
     expect(section.talos.talosconfig).toBe("./talhelper/clusterconfig/talosconfig");

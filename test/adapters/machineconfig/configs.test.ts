@@ -207,3 +207,19 @@ describe("the difference to the running configuration", () => {
     expect(hostname).toContain("HostnameConfig");
   });
 });
+
+it("a key of a later patch release is passed on with a warning once it is listed as unchecked", async () => {
+  const patches = [file("later.yaml", "machine: {features: {later: 1.10}}")];
+  expect(await configs({ patches }).problems("gpu-01")).toMatchObject([
+    { level: "error", fix: expect.stringContaining("talos.unchecked") },
+  ]);
+  const listed = configs({ patches, unchecked: ["machine.features.later"] });
+  expect(await listed.problems("gpu-01")).toMatchObject([{ level: "warning", path: "machine.features.later" }]);
+  expect((await listed.render("gpu-01")).text).toContain("later: 1.10\n");
+});
+
+it("the older name of the same installer is no difference", async () => {
+  const { text } = await configs().render("gpu-01");
+  expect(await configs().diff("gpu-01", text.replace("/metal-installer/", "/installer/"))).toEqual([]);
+  expect(await configs().diff("gpu-01", text.replace("/metal-installer/", "/installer-secureboot/"))).toHaveLength(1);
+});

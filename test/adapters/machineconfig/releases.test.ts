@@ -110,3 +110,13 @@ it("scalars, kernel arguments and an overlay get from talconfig.yaml into lights
     schematic: { id: schematicId(schematic), kernelArgs: ["net.ifnames=0"] },
   });
 });
+
+it.each([
+  ["KubeInlineManifestConfig", "name: a, manifest: 'stringData: {a: hunter2}'"],
+  ["EnvironmentConfig", "variables: {PROXY_PASS: hunter2}"],
+])("a diff hides the content of a %s, like that of the old keys that it replaces", (kind, content) => {
+  const declared = document(kind, content);
+  const differences = [...diffConfig(declared, declared.replace("hunter2", "hunter3")), ...diffConfig(declared, "")];
+  expect(differences).toHaveLength(2);
+  expect(JSON.stringify(differences)).not.toContain("hunter");
+});

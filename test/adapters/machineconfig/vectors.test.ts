@@ -4,7 +4,15 @@ import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { decodeDocuments } from "#adapters/machineconfig/decode.ts";
 import { at, isMap } from "#adapters/machineconfig/documents.ts";
-import { checkMachineConfig, composeMachineConfig, parseDocuments, printDocuments, schematicId } from "#adapters/machineconfig/mod.ts";
+import { kubernetesComponents, kubernetesVersion, withKubernetes } from "#adapters/machineconfig/kubernetes.ts";
+import {
+  checkMachineConfig,
+  composeMachineConfig,
+  diffConfig,
+  parseDocuments,
+  printDocuments,
+  schematicId,
+} from "#adapters/machineconfig/mod.ts";
 import { applyPatch } from "#adapters/machineconfig/patch.ts";
 import { releaseOf } from "#adapters/machineconfig/release.ts";
 import { meaningOf } from "#adapters/machineconfig/scalars.ts";
@@ -118,6 +126,14 @@ describe.each([
     );
     expect(results).toHaveLength(336);
     expectAgreement(results, scalars, release);
+  });
+
+  it("an upgrade of Kubernetes changes the five images of a generated control plane, and a diff shows only those", () => {
+    const before = casesOf<{ controlplane: string }>("generated")[0]?.controlplane ?? "";
+    const after = kubernetesComponents.reduce((text, component) => withKubernetes(text, component, "v1.35.99") ?? text, before);
+    expect(kubernetesComponents.map((component) => kubernetesVersion(after, component))).toEqual(Array(5).fill("v1.35.99"));
+    expect(diffConfig(before, after)).toMatchObject(Array(5).fill({ is: "different", path: expect.stringMatching(/image$/) }));
+    expect(checkMachineConfig(after, { version })).toEqual(checkMachineConfig(before, { version }));
   });
 
   it.each(casesOf<{ controlplane: string; worker: string }>("generated"))("what talosctl generates passes the check: $name", (bases) => {
