@@ -44,8 +44,8 @@ export default defineFunction(
 
     const bootBefore = await noteBootId(machine, step, ports);
     await restoreIfAsleep(machine, step, ports);
-    await decommission(machine, { found, profile, snapshot }, step, ports);
-    await installMachine(machine, { is: "off", profile }, found.disks, step, ports);
+    const checked = await decommission(machine, { found, profile, snapshot }, step, ports);
+    await installMachine(machine, { is: "off", profile, checked }, found.disks, step, ports);
     if (isControlPlane) await step.run("it has no old etcd data", () => ports.restrictions.setOldEtcd(machine, undefined));
     await proveJoined(machine, step, ports, bootBefore);
     await uncordon(machine, step, ports);

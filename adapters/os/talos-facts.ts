@@ -125,12 +125,11 @@ export type TalosFact =
   | { readonly kind: "other"; readonly type: string };
 
 /**
- * - `refused`: another sequence held the lock, and nothing was done.
  * - `canceled`, `failed`: the sequence started but did not finish.
  * - `done`: the machine is going down. This does not mean that it came back.
  * - `lost`: the connection ended first, as it does when the machine goes down. Check the outcome in another way.
  */
 export interface SequenceEnd {
-  readonly end: "refused" | "canceled" | "failed" | "done" | "lost";
+  readonly end: "canceled" | "failed" | "done" | "lost";
   readonly seen: string;
 }

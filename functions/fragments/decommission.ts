@@ -5,7 +5,7 @@ import { spareCapacity } from "../rules/spare-capacity.ts";
 import { onlyIf } from "./agreed.ts";
 import { disarmEarlier } from "./arm.ts";
 import { demandAgreed } from "./disks.ts";
-import { demandAccepted } from "./dry-run.ts";
+import { type Checked, demandAccepted, demandNoNewRisk } from "./dry-run.ts";
 import { demandNoMember, leaveEtcd, removeDeadMember } from "./etcd.ts";
 import { demandNoErrors } from "./install.ts";
 import { forfeitLeadership } from "./leadership.ts";
@@ -59,14 +59,14 @@ async function healthyStorage(machine: string, ports: Wiping, signal: AbortSigna
 
 /**
  * Takes a machine out of service, removes it from etcd and switches it off. A working etcd member leaves by itself. If the machine does not
- * answer or its etcd is broken, its member is removed once the machine is proven off.
+ * answer or its etcd is broken, its member is removed once the machine is proven off. Returns the check that was last agreed to.
  */
 export async function decommission(
   machine: string,
   { found, profile, snapshot }: { readonly found: Found; readonly profile: BootProfile; readonly snapshot: Taken | undefined },
   step: Step,
   ports: Wiping,
-): Promise<void> {
+): Promise<Checked> {
   const { disks } = found;
   let isDrained = found.serves;
   const drainIfItServes = async ({ serves }: Found) => {
@@ -76,7 +76,7 @@ export async function decommission(
   const mayTakeDown = async (signal: AbortSignal) => {
     const read = await demandAgreed(machine, disks, ports, signal);
     await demandNoErrors(machine, ports);
-    await demandAccepted(machine, read, ports, signal);
+    demandNoNewRisk(machine, again, await demandAccepted(machine, read, ports, signal));
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable)) return;
     const why = isDrained ? "is not cordoned, and may have new pods" : "was dead when a person agreed to wipe it, and serves again";
@@ -119,7 +119,7 @@ export async function decommission(
   // A control plane that has left etcd must not look healthy.
   await (member ? switchOff() : orBackInService(machine, step, ports, switchOff));
   await stayOff(machine, step, ports, name);
-  if (!staysMember) return;
+  if (!staysMember) return again;
   const remove = { ...removeDeadMember(machine, member, ports), leaves: halfInstalled(machine) };
   await leaveSoonAfter(
     snapshot,
@@ -128,6 +128,7 @@ export async function decommission(
     step,
     ports,
   );
+  return again;
 }
 
 /** A snapshot that is older than this is taken again before a member leaves etcd. */

@@ -1,15 +1,19 @@
+import { createHash } from "node:crypto";
 import { DeviceError, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
+import { isOlder } from "../rules/versions.ts";
 import { type DiskPlan, targetOf } from "./disks.ts";
 
 type Asking = Pick<Ports, "inventory" | "configs" | "talos">;
 
-/** What a person must know about a configuration that the release to be installed has not checked. Empty if it has. */
-export type Doubts = {
-  /** The release, such as `v1.14`. */
+/** What dry runs have shown about a configuration. Runs of earlier versions have none of it. */
+export type Checked = {
+  /** Tells whether the configuration has changed. */
+  readonly digest?: string;
+  /** The version to be installed, if no machine could answer for it. */
   readonly unchecked?: string;
-  /** What another release says against the configuration. It may only lack a new feature. */
+  /** What another version says against the configuration. It may only lack a new feature. */
   readonly objection?: string;
 };
 
@@ -22,33 +26,60 @@ const releaseOf = (version: string) => version.split(".", 2).join(".");
  *
  * @param disks as they were read just now, which has proven the identity of a machine that answers
  */
-export async function demandAccepted(machine: string, disks: DiskPlan, ports: Asking, signal: AbortSignal): Promise<Doubts> {
-  const release = releaseOf(disks.version ?? ports.configs.declared(machine).version);
+export async function demandAccepted(machine: string, disks: DiskPlan, ports: Asking, signal: AbortSignal): Promise<Checked> {
+  const version = disks.version ?? ports.configs.declared(machine).version;
   const { text } = await ports.configs.render(machine, targetOf(disks));
+  const digest = createHash("sha256").update(text).digest("hex").slice(0, 16);
   const itself = disks.unread === undefined ? [machine] : [];
   let objection: string | undefined;
   for (const judges of [itself, controlPlanesOf(ports).filter((name) => name !== machine)]) {
     const answers = await Promise.all(judges.map((judge) => dryRun(judge, text, ports, signal)));
-    const binding = answers.find((answer) => answer?.release === release);
+    const binding = answers.find((answer) => answer && holdsFor(version, answer));
     if (binding?.refusal !== undefined) {
       throw new RefusedError(`The configuration of ${machine} is wrong. ${binding.refusal}`, {
         code: "LO_MACHINE_CONFIG",
         hint: "Correct its base or its patches. Nothing was installed",
       });
     }
-    if (binding) return {};
+    if (binding) return { digest };
     objection ??= answers.find((answer) => answer?.refusal !== undefined)?.refusal;
   }
-  return { unchecked: release, ...(objection !== undefined && { objection }) };
+  return { digest, unchecked: version, ...(objection !== undefined && { objection }) };
 }
 
+/** Whether Talos accepts the configuration now, or it is the one that Talos has accepted or a person has agreed to with its risk. */
+export function hasNoNewRisk(shown: Checked, now: Checked): boolean {
+  if (now.unchecked === undefined) return true;
+  if (shown.digest === undefined) return now.objection === undefined;
+  return now.digest === shown.digest && (shown.unchecked === undefined || shown.objection !== undefined || now.objection === undefined);
+}
+
+/** Refuses a wipe with a configuration that neither Talos has accepted nor a person has agreed to. */
+export function demandNoNewRisk(machine: string, shown: Checked, now: Checked): void {
+  if (hasNoNewRisk(shown, now)) return;
+  const news = now.objection ?? "It has changed during this run";
+  throw new RefusedError(`No machine with Talos ${now.unchecked} can check the configuration of ${machine}. ${news}`, {
+    code: "LO_MACHINE_CONFIG",
+    hint: "Nothing was wiped. Request it again",
+  });
+}
+
+interface Answer {
+  readonly tag: string;
+  readonly refusal: string | undefined;
+}
+
+/** An answer holds for its whole release, except that a later patch release may know more keys and kinds. */
+const holdsFor = (version: string, { refusal = "", tag }: Answer) =>
+  releaseOf(tag) === releaseOf(version) && !(isOlder(tag, version) && /unknown keys|not registered/.test(refusal));
+
 /** Returns `undefined` if the machine cannot be asked. */
-async function dryRun(judge: string, config: string, ports: Asking, signal: AbortSignal) {
+async function dryRun(judge: string, config: string, ports: Asking, signal: AbortSignal): Promise<Answer | undefined> {
   try {
     const talos = ports.talos.of(judge);
     const { tag } = await talos.version(signal);
     const why = await talos.judgeConfiguration(config, signal);
-    return { release: releaseOf(tag), refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} refuses it: ${why}` };
+    return { tag, refusal: why === undefined ? undefined : `Talos ${tag} on ${judge} refuses it: ${why}` };
   } catch (error) {
     if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
     throw error;

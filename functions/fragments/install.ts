@@ -6,14 +6,14 @@ import { onlyIf } from "./agreed.ts";
 import { endArm, whileArmed } from "./arm.ts";
 import { clearOverride, demandBootOnce } from "./boot.ts";
 import { type DiskPlan, demandAgreed, isDisk, mustBe, targetOf } from "./disks.ts";
-import { demandAccepted } from "./dry-run.ts";
+import { type Checked, demandAccepted, demandNoNewRisk } from "./dry-run.ts";
 import { demandNoMember } from "./etcd.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
 
 export type Installing = Pick<Ports, "inventory" | "power" | "talos" | "configs" | "netboot">;
 
 /** The state of a machine before its installation: off, with what it will load, or on and waiting for its first configuration. */
-export type Idle = { readonly is: "off"; readonly profile: BootProfile } | { readonly is: "maintenance" };
+export type Idle = { readonly is: "off"; readonly profile: BootProfile; readonly checked?: Checked } | { readonly is: "maintenance" };
 
 /** Timeout from the configuration to the installed system. It includes the download of the installer's image. */
 const installs = "30m";
@@ -72,7 +72,8 @@ export async function installMachine(machine: string, found: Idle, agreed: DiskP
   const condition = async (signal: AbortSignal) => {
     const read = await demandAgreed(machine, agreed, ports, signal);
     await demandNoErrors(machine, ports);
-    await demandAccepted(machine, read, ports, signal);
+    const checked = await demandAccepted(machine, read, ports, signal);
+    if (found.is === "off" && found.checked) demandNoNewRisk(machine, found.checked, checked);
     if (found.is === "off" && found.profile.wipe === true) await demandNoMember(machine, ports, signal);
   };
   if (found.is === "off" && way.by !== "media") {

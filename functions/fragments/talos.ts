@@ -36,10 +36,7 @@ export const takenOver = "another request has taken over";
 /** How long to listen for the events that show whether Talos has started an acknowledged sequence. */
 const listenMs = 10_000;
 
-/**
- * An acknowledgement does not mean that the sequence runs: if another sequence holds the lock, Talos reports the refusal only in its
- * events.
- */
+/** Adds to an acknowledgement what the events show. A sequence that another one locks out has none: only its missing effect shows that. */
 async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, permit: Permit): Promise<string> {
   if (receipt.actor === undefined) return receipt.answer;
   const listening = AbortSignal.any([permit.signal, AbortSignal.timeout(listenMs)]);
@@ -48,9 +45,7 @@ async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, 
     .follow(receipt.actor, listening)
     .catch(() => undefined);
   if (end?.end === "canceled") return `${receipt.answer}; ${end.seen}; ${takenOver}`;
-  if (end?.end !== "refused") return end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
-  const about = { target: machine, operation: permit.verb, effect: "none" } as const;
-  throw new DeviceError("LO_TALOS_REFUSED", about, end.seen, { hint: "Another sequence runs on it: talosctl events" });
+  return end ? `${receipt.answer}; ${end.seen}` : receipt.answer;
 }
 
 /** Whether the machine is going down, or has left `boot`. Silence counts as going down. Whether it comes back is checked after the act. */

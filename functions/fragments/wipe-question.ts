@@ -5,14 +5,14 @@ import type { Ports } from "../define.ts";
 import { isOlder } from "../rules/versions.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
-import { type Doubts, demandAccepted } from "./dry-run.ts";
+import { type Checked, demandAccepted, hasNoNewRisk } from "./dry-run.ts";
 import { findMember, type Member } from "./etcd.ts";
 import { savedOf } from "./sleeper.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity">;
 
 /** What was found on a machine that is to be wiped. */
-export type Found = Doubts & {
+export type Found = Checked & {
   /** Its kubelet reports, so the machine can be drained. */
   readonly serves: boolean;
   /** Its Talos answers as a member of our cluster. */
@@ -48,7 +48,7 @@ const questionOf = (machine: string, step: Step, ports: Looking, agreed?: DiskPl
     (shown.serves || !now.serves) &&
     (now.member === null || now.member.id === shown.member?.id) &&
     (shown.oldEtcd === true || !now.oldEtcd) &&
-    (now.objection === undefined || now.objection === shown.objection) &&
+    hasNoNewRisk(shown, now) &&
     (now.newer === undefined || now.newer === shown.newer),
 });
 
@@ -101,7 +101,7 @@ const podsNamed = 8;
 
 /**
  * Asks a person to agree to exactly this wipe. For a machine that is declared disposable nobody is asked, unless the site demands a second
- * person, the machine would get an older Talos, it has old etcd data, or another release of Talos refuses its configuration.
+ * person, the machine would get an older Talos, it has old etcd data, or no machine could check its configuration.
  */
 async function askToWipe(machine: string, found: Found, name: string, step: Step, ports: Looking): Promise<void> {
   const { disposable, role } = ports.inventory.machine(machine);
@@ -119,6 +119,6 @@ async function askToWipe(machine: string, found: Found, name: string, step: Step
   ];
   const ask = sentences.filter(Boolean).join(" ");
   const plan = { machine, role, version: disks.version, disks, pods, ...(member && { member }) };
-  const needed = !disposable || newer !== undefined || oldEtcd === true || objection !== undefined;
+  const needed = !disposable || newer !== undefined || oldEtcd === true || unchecked !== undefined;
   await step.approve(name, { ask, plan, within: "24h", kinds: ["wipes"], needed });
 }

@@ -7,6 +7,8 @@ export interface FakeConfigs extends MachineConfigs {
   declare(machine: string, change: { readonly [Part in keyof Declaration]?: Declaration[Part] | undefined } | undefined): void;
   /** The problems that `problems` reports, by machine. */
   readonly wrong: Map<string, readonly ConfigProblem[]>;
+  /** The machines whose configuration has a mistake that Talos refuses and `problems` does not find. */
+  readonly mistaken: Set<string>;
   /** The differences that `diff` reports instead of the real ones, by machine. */
   readonly differs: Map<string, readonly string[]>;
   /** The configuration as `render` returns it. */
@@ -58,7 +60,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       hint: "Declare its version and schematic",
     });
   };
-  const text = (machine: string, target: Target = {}) => {
+  const text = (machine: string, target: Target = {}): string => {
     const { schematic, disk, kubernetes = fakeKubernetes, version } = { ...of(machine), ...target };
     const role = machines.find(({ name }) => name === machine)?.role ?? "worker";
     return [
@@ -66,12 +68,14 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
       ...(disk ? [`disk: ${"serial" in disk ? disk.serial : disk.wwid}`] : []),
       `installer: ${installerOf(schematic, version)}`,
       ...componentsOf(role).map((component) => `${component}: ${kubernetes}`),
+      ...(configs.mistaken.has(machine) ? ["mistake: a value is not valid"] : []),
       "",
     ].join("\n");
   };
 
   const configs: FakeConfigs = {
     wrong: new Map(),
+    mistaken: new Set(),
     differs: new Map(),
     text,
     declare(machine, change) {

@@ -1,7 +1,7 @@
 import type { ConfigAnswer, MachineStatus, Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
 import { UnsupportedError } from "#events";
 import { wipeSystem } from "./boot.ts";
-import { differences } from "./configs.ts";
+import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
 import { type FakeDisk, minorOf } from "./system.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
@@ -27,7 +27,8 @@ export function createFakeTalos(scene: TalosScene): Talos {
     Array.from({ length: gpus() }, (_, index) => ({
       ...{ address: `0000:${(16 + index).toString(16)}:00.0`, vendorId: "0x10de", classId: "0x03", vendor: "NVIDIA Corporation" },
     }));
-  const judge = (config: string) => faults.refusesConfig ?? (config.includes("machine:") ? undefined : "the v1alpha1 document is missing");
+  const judge = (config: string) =>
+    faults.refusesConfig ?? (config.includes("machine:") ? lineOf(config, "mistake") : "the v1alpha1 document is missing");
   const take = (config: string) => {
     const refusal = judge(config);
     if (refusal !== undefined) throw fail("apply-config", "LO_TALOS_REFUSED", "none", refusal);

@@ -239,9 +239,9 @@ test("acts that are lost, refused or sent to the wrong machine report what happe
   await expect(reboot()).rejects.toMatchObject({ code: "LO_TALOS_CERTIFICATE", effect: "none" });
   system.faults.foreign = false;
   expect(did.reboot).toBe(0);
-  system.faults.sequences = { end: "refused", seen: "another sequence holds the lock" };
+  system.faults.sequences = { end: "failed", seen: "failed to unmount /var" };
   const { actor = "" } = await reboot();
-  expect((await rig.talos("gpu-1").follow(actor)).end).toBe("refused");
+  expect((await rig.talos("gpu-1").follow(actor)).end).toBe("failed");
   system.faults.sequences = undefined;
   const before = await rig.talos("gpu-1").bootId();
   system.faults.losesAnswers = true;

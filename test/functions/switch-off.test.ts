@@ -35,13 +35,13 @@ test("a power cut is always done by the BMC, whatever the state of Talos", async
   expect(rig.world.machine("gpu-02").did.shutdown).toBe(0);
 });
 
-test("a shutdown that another sequence blocks is tried once more, then a person is asked, and the power is not cut", async () => {
+test("a shutdown that another sequence locks out is reported to a person, and the power is not cut", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
-  box.system.faults.sequences = { end: "refused", seen: "shutdown: locked" };
+  box.system.faults.sequences = { end: "lost", seen: "none of its events was seen" };
   const run = await off(rig);
   expect(await rig.ended(run)).toBe("parked");
-  expect((await rig.lines(run)).join("\n")).toContain("locked");
+  expect((await rig.lines(run)).join("\n")).toContain("shutting-down acknowledged");
   expect(sent(rig)).toEqual([]);
   expect(box.power()).toBe("on");
 });

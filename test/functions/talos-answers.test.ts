@@ -4,7 +4,7 @@ import etcdRestore from "#functions/etcd-restore.ts";
 import { notStartedCold } from "#functions/fragments/upgraded.ts";
 import install from "#functions/install.ts";
 import upgrade from "#functions/upgrade.ts";
-import { breakSystem, cluster, endOf, inService, wasUntouched } from "./clusters.ts";
+import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
 import type { Rig } from "./rig.ts";
 
 const machine = "gpu-02";
@@ -42,7 +42,7 @@ describe("a configuration that Talos refuses", () => {
     await rig.answer(run, true);
     expect((await rig.journal(run)).find((entry) => entry.is === "asked")).toMatchObject({
       ask: expect.stringContaining(
-        "No machine with Talos v1.14 could check its new configuration. Talos v1.13.9 on cp-01 refuses it: not reg",
+        "No machine with Talos v1.14.0 could check its new configuration. Talos v1.13.9 on cp-01 refuses it: not reg",
       ),
     });
     expect(await rig.ended(run)).toBe("ok");
@@ -76,6 +76,46 @@ describe("a configuration that Talos refuses", () => {
     refuse(rig);
     expect(await endOf(rig, await rig.say("install-requested", { machine }))).toEqual(refusedBy("cp-01"));
     wasUntouched(rig.box);
+  });
+});
+
+describe("a configuration that no machine can check", () => {
+  test.each([
+    ["no machine runs its release", "v1.14.0", undefined],
+    ["only an earlier patch release does not know its keys", "v1.13.10", "unknown keys"],
+  ])("needs a person's yes, also for a disposable machine, if %s", async (_, version, refusesConfig) => {
+    const rig = await cluster({ worker: { disposable: true } });
+    rig.world.configs.declare(machine, { version });
+    for (const { system } of rig.world.machines()) system.faults.refusesConfig = refusesConfig;
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.clock.sleep(600_000);
+    expect((await rig.journal(run)).at(-1)).toMatchObject({
+      is: "asked",
+      ask: expect.stringContaining(`No machine with Talos ${version}`),
+    });
+    wasUntouched(rig.box);
+  });
+
+  test.each([
+    ["stops the wipe if it has changed since Talos accepted it", true, 0],
+    ["is installed if Talos has accepted it earlier", false, 1],
+  ])("%s", async (_, changes, wipes) => {
+    const rig = await cluster({ worker: { disposable: true } });
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.until("it is off", () => rig.box.power() === "off");
+    for (const { facts, system } of rig.world.machines()) system.faults.silent = facts.role === "control-plane";
+    if (changes) rig.world.configs.mistaken.add(machine);
+    expect([await rig.ended(run), rig.box.did.wipe]).toEqual([changes ? "refused" : "ok", wipes]);
+  });
+
+  test("stops the wipe if another release begins to refuse it after the yes", async () => {
+    const rig = await cluster();
+    rig.world.configs.declare(machine, { version: "v1.14.0" });
+    const ended = rebuilt(rig);
+    await rig.until("it is off", () => rig.box.power() === "off");
+    rig.world.configs.mistaken.add(machine);
+    expect(await ended).toMatchObject({ status: "refused", reason: expect.stringContaining("refuses it: a value is not valid") });
+    expect(rig.box.did.wipe).toBe(0);
   });
 });
 

@@ -68,10 +68,10 @@ test("a version that does not come up is rolled back, reported, and not tried ag
 
 test("a restart that is refused because another sequence runs leaves the upgrade installed for the next boot, and says so", async () => {
   const rig = await start();
-  rig.world.machine("gpu-01").system.faults.sequences = { end: "refused", seen: "reboot: locked" };
+  rig.world.machine("gpu-01").system.faults.sequences = { end: "lost", seen: "none of its events was seen" };
   const run = await ask(rig, "gpu-01");
   expect(await rig.ended(run)).toBe("parked");
-  expect((await rig.lines(run)).join("\n")).toContain("locked");
+  expect((await rig.lines(run)).join("\n")).toContain("boot id unchanged");
   expect(runs(rig, "gpu-01")).toBe("v1.13.9");
 });
 

@@ -13,6 +13,7 @@ const summaries: Readonly<Record<number, string>> = {
 /** Checks a configuration, and takes it unless this is a dry run. */
 export function applyConfiguration(scene: LabScene, { data, dryRun, mode: asked }: ApplyConfigurationRequest) {
   const { os } = scene;
+  if (os.faults.busyApplies-- > 0) refuse(Code.FailedPrecondition, "another apply configuration is already in progress");
   const text = new TextDecoder().decode(data);
   // Before 1.13 a smaller service answers in maintenance.
   const isSmall = os.config === undefined && scene.minor() < 13;

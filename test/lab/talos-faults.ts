@@ -2,6 +2,8 @@
 export interface TalosFaults {
   /** Another sequence holds the lock: every sequence is acknowledged, and refused in the events alone. */
   locked: boolean;
+  /** So many configurations are rejected, because the machine looks at another one. */
+  busyApplies: number;
   /** Every sequence is acknowledged, begins, and fails with these words. */
   sequenceFails: string | undefined;
   /** A drain, or the stop of the pods before a reboot, never ends: acknowledged, begun, and the machine stays up. */
@@ -27,6 +29,7 @@ export interface TalosFaults {
 
 export const createTalosFaults = (): TalosFaults => ({
   locked: false,
+  busyApplies: 0,
   sequenceFails: undefined,
   drainHangs: false,
   badVersions: new Map(),

@@ -55,7 +55,8 @@ function takeLock(life: Life, sequence: Sequence): boolean {
   const { faults, sequence: other } = life.os;
   const isFree = !other || (sequence.name === "reboot" && ["reboot", "reset"].includes(other.name));
   if (!sequence.takesOver && (faults.locked || !isFree)) {
-    tell(life, sequence, Action.NOOP, { code: Code.LOCKED, message: "sequence is locked" });
+    // Talos publishes this event without an actor.
+    tell(life, { ...sequence, actor: "" }, Action.NOOP, { code: Code.LOCKED, message: "sequence not started: locked" });
     return false;
   }
   if (other) {

@@ -9,6 +9,9 @@ const usedOnce = "a yes is used once, for what it was said to";
 /** Functions that take a serving machine down although nothing is urgent. */
 const planned: readonly string[] = ["rebuild", "upgrade", "drill", "power-cycle"];
 
+/** How long before a request its last check may have begun. */
+const lastCheckMs = 25_000;
+
 /** The run that last sent something to the machine. */
 function runOn(machine: string, { observed }: Site) {
   const id = observed.sent.findLast((sent) => sent.machine === machine)?.run;
@@ -20,6 +23,15 @@ export const diskInvariants: Readonly<Record<string, (written: Written, site: Si
   "no disk is written unless a person said yes to its serial"({ machine, serial, what }, site) {
     if (runOn(machine, site)?.yes.some((question) => question.includes(`serial ${serial}`))) return undefined;
     return `disk ${serial} of ${machine} is ${what}, and nobody agreed to that`;
+  },
+
+  "no disk is wiped for a configuration that Talos refuses, unless a person took that risk"({ machine, what }, site) {
+    const { observed, world } = site;
+    if (what !== "wiped" || !world.configs.mistaken.has(machine)) return undefined;
+    const start = observed.sent.findLast((sent) => sent.machine === machine && ["power-on", "os-reset"].includes(sent.verb));
+    if ((start?.at ?? 0) - (observed.mistakenAt.get(machine) ?? 0) < lastCheckMs) return undefined;
+    const wasWarned = runOn(machine, site)?.yes.some((question) => question.includes("could check its new configuration"));
+    return wasWarned ? undefined : `${machine} is wiped, and Talos refuses its configuration`;
   },
 
   [usedOnce]({ machine, version, what }, site) {

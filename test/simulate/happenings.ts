@@ -84,6 +84,17 @@ function withPhones(history: History): History {
   return { ...history, phones: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
+/** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */
+export function withMistakes(history: History): History {
+  const dice = createDice(history.seed + 3_000_000);
+  const mistakes = history.happenings.flatMap((one): Happening[] =>
+    one.what === "rebuild, agreed" && dice(3) === 0
+      ? [{ ...one, what: "a patch has a mistake", at: one.at - 30 + dice(120), lasts: 2 * one.lasts + 600 }]
+      : [],
+  );
+  return { ...history, happenings: [...history.happenings, ...mistakes].toSorted((one, other) => one.at - other.at) };
+}
+
 function draw(dice: Dice, days: number, machines: readonly string[], from: Readonly<Record<string, Kind>>): readonly Happening[] {
   const all = Object.entries(from).flatMap(([what, { larger, weight }]) =>
     Array.from({ length: larger && machines.length <= small ? 0 : weight }, () => what as What),

@@ -159,6 +159,15 @@ export const inMaintenance = {
     },
     tell: ({ lasts, machine }) => `for ${lasts} s lightsout.yaml declares the second disk of ${machine}`,
   },
+  "a patch has a mistake": {
+    weight: 0,
+    happen({ clock, later, observed, world }, { lasts, machine }) {
+      if (!world.configs.mistaken.has(machine)) observed.mistakenAt.set(machine, clock.mono());
+      world.configs.mistaken.add(machine);
+      later(lasts, () => world.configs.mistaken.delete(machine));
+    },
+    tell: ({ lasts, machine }) => `for ${lasts} s the configuration of ${machine} has a mistake that only Talos finds`,
+  },
   "another version is declared": {
     weight: 3,
     happen: ({ world }, { machine, nth }) => world.configs.declare(machine, { version: nth % 2 ? "v1.14.0" : "v1.13.9" }),

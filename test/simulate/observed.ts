@@ -88,6 +88,8 @@ export interface Observed {
   readonly runs: ReadonlyMap<string, SeenRun>;
   /** When each machine last had a fault that Lightsout did not cause. */
   readonly lastFaultAt: ReadonlyMap<string, number>;
+  /** When the configuration of each machine last became one that Talos refuses. */
+  readonly mistakenAt: Map<string, number>;
   /** All faults of machines, oldest first. */
   readonly failures: readonly { readonly machine: string; readonly at: number }[];
   /** When each machine last got an order, such as a power cycle or an upgrade. */
@@ -180,6 +182,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
 
   const observed: Observed = {
     now,
+    mistakenAt: new Map(),
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
     pool: createObservedPool(() => observed, world, ups),
     cordoned: new Set(),

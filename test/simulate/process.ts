@@ -4,6 +4,7 @@ import type { Chat } from "#adapters/chat/port.ts";
 import { submit } from "#adapters/http/submit.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { WhyPod } from "#adapters/operator/port.ts";
+import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Triggers } from "#adapters/triggers/port.ts";
 import { rememberCluster } from "#config/cluster-seen.ts";
 import { createDeclared } from "#config/declared.ts";
@@ -88,6 +89,7 @@ export interface Sabotage {
   readonly functions?: (functions: readonly FunctionSpec[]) => readonly FunctionSpec[];
   readonly store?: (store: EventStore) => EventStore;
   readonly chat?: (chat: Chat) => Chat;
+  readonly talos?: (talos: TalosMachines) => TalosMachines;
 }
 
 /** One process of Lightsout. */

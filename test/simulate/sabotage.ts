@@ -108,6 +108,14 @@ export const maintenanceSabotages: readonly (Omit<Sabotaged, "first"> & { readon
     happenings: [happening(600, "rebuild, agreed", "worker-4")],
   },
   {
+    does: "wipes without a dry run",
+    invariant: "no disk is wiped for a configuration that Talos refuses, unless a person took that risk",
+    sabotage: {
+      talos: (talos) => ({ ...talos, of: (...given) => ({ ...talos.of(...given), judgeConfiguration: async () => undefined }) }),
+    },
+    happenings: [happening(500, "a patch has a mistake", "worker-4", 3600), happening(600, "rebuild, agreed", "worker-4")],
+  },
+  {
     does: "restores without asking",
     invariant: "a yes is used once, for what it was said to",
     sabotage: unasked("etcd-restore"),

@@ -63,6 +63,7 @@ function repair({ observed, processes, world }: Scene): void {
   observed.stopped = undefined;
   for (const process of processes) process.thaw();
   world.api.reachable = true;
+  world.configs.mistaken.clear();
   observed.pool.setMains(true);
   for (const { bmc, host, isolate, system } of world.machines()) {
     isolate(false);

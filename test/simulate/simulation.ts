@@ -125,7 +125,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const start = async (name: string) => {
     const process = await startProcess({
       ...{ name, config: configNow(), store, time, pace, sabotage },
-      ports: { ...world.ports, supplies },
+      ports: { ...world.ports, supplies, ...(sabotage.talos && { talos: sabotage.talos(world.ports.talos) }) },
       chats: onCall ? [onCall.phones.chat] : [],
       // Each process gets a slightly different wall clock.
       wallOffsetMs: processes.length * 700,

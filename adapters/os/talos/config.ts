@@ -1,11 +1,11 @@
 import { Code } from "@connectrpc/connect";
 import { parse } from "yaml";
-import type { Permit } from "#events";
+import type { Clock, Permit } from "#events";
 import { UnsupportedError } from "#events";
 import type { ApplyMode, ApplyOptions, ConfigAnswer } from "../port.ts";
 import { only } from "./answer.ts";
 import type { Admitted, Client } from "./client.ts";
-import { withoutValues } from "./config-refusal.ts";
+import { isAnswer, objectionIn, withoutValues } from "./config-refusal.ts";
 import { answerOf, talosError } from "./failures.ts";
 import { type ApplyConfigurationResponse, MachineService, ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
 import { getText } from "./resources.ts";
@@ -64,18 +64,33 @@ export async function diffConfiguration(
   );
 }
 
-/** Returns why the machine would refuse a configuration. It asks in mode `try`: any other dry run stops the timer of a person's `try`. */
-export async function judgeConfiguration(client: Client, config: string, signal: AbortSignal | undefined): Promise<string | undefined> {
-  try {
-    await diffConfiguration(client, config, "try", signal);
-    return undefined;
-  } catch (error) {
-    const answer = answerOf(error);
-    if (answer?.code !== Code.InvalidArgument) throw error;
-    // Talos says this only of a configuration that has passed all its checks.
-    return answer.message.includes("can't be applied in immediate mode") ? undefined : answer.message.slice(0, 500);
+/** From 1.13 on a machine looks at one configuration at a time, and rejects others meanwhile. These are the pauses between tries. */
+const whileBusyMs = [100, 200, 400, 800, 1600];
+
+/** Returns why the machine's Talos would refuse to install a configuration. */
+export async function judgeConfiguration(client: Client, config: string, clock: Clock, signal?: AbortSignal): Promise<string | undefined> {
+  for (const ms of whileBusyMs) {
+    try {
+      return await judgeOnce(client, config, signal);
+    } catch (error) {
+      if (answerOf(error)?.code !== Code.FailedPrecondition) throw error;
+      await clock.sleep(ms * (0.5 + Math.random()), signal);
+    }
   }
+  return await judgeOnce(client, config, signal);
 }
+
+/** It asks in mode `try`: before 1.14 any other dry run stops the timer of a person's `try`. */
+const judgeOnce = (client: Client, config: string, signal: AbortSignal | undefined) =>
+  client.ask(MachineService, { operation: "apply-config --dry-run", signal }, async (calls, options) => {
+    try {
+      only(await calls.applyConfiguration({ data: bytes(config), mode: Mode.TRY, dryRun: true }, options));
+      return undefined;
+    } catch (error) {
+      if (isAnswer(error) && error.code === Code.InvalidArgument) return objectionIn(error.rawMessage, config);
+      throw withoutValues(error, config);
+    }
+  });
 
 /** Sends a configuration. The mode is always set, because the API's default is to reboot. */
 export async function applyConfiguration(

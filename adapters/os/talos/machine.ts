@@ -96,7 +96,11 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     reset: (permit, what) => reset(client, permit, what),
     configuration: (signal) => readConfiguration(client, signal),
     diffConfiguration: (config, mode, signal) => diffConfiguration(client, config, mode, signal),
-    judgeConfiguration: (config, signal) => judgeConfiguration(client, config, signal),
+    async judgeConfiguration(config, signal) {
+      // A worker that has taken the address of a control plane has a valid certificate too, and must not get the cluster's keys.
+      checkIdentity(machine, options.expected(), await readSystem(ask, signal));
+      return await judgeConfiguration(client, config, clock, signal);
+    },
     applyConfiguration: (permit, config, how) => applyConfiguration(client, permit, config, how),
     bootstrap: (permit, { recover = false } = {}) => bootstrap(client, permit, recover),
     kubeconfig: (signal) => readKubeconfig(client, signal),

@@ -31,6 +31,7 @@ export function createTalos(options: TalosOptions): TalosMachines {
   const load = (): Talosconfig => loadTalosconfig(talosconfig);
   load();
   const machines = new Map<string, { readonly address: string } & ReturnType<typeof createMachine>>();
+  let closed = false;
 
   return {
     of(machine, at) {
@@ -55,6 +56,7 @@ export function createTalos(options: TalosOptions): TalosMachines {
         clock,
         timeouts,
       });
+      if (closed) made.close();
       machines.set(key, { address: written, ...made });
       return made.talos;
     },
@@ -63,6 +65,7 @@ export function createTalos(options: TalosOptions): TalosMachines {
       return { expiresAt, roles };
     },
     async close() {
+      closed = true;
       for (const { close } of machines.values()) close();
       machines.clear();
     },

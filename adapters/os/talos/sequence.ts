@@ -8,7 +8,7 @@ export function judgeFact(fact: TalosFact): SequenceEnd | undefined {
   if (fact.kind === "task" && fact.task === "stopAllServices") return { end: "done", seen: "all services are stopped" };
   // A plain stop proves nothing: a sequence that is cancelled or fails stops first, and reports its error in the next event.
   if (fact.kind !== "sequence" || !fact.error) return undefined;
-  const end = ({ locked: "refused", canceled: "canceled", fatal: "failed" } as const)[fact.error.code];
+  const end = fact.error.code === "canceled" ? "canceled" : "failed";
   return { end, seen: `${fact.sequence}: ${fact.error.code}: ${fact.error.message}` };
 }
 

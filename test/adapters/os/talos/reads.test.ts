@@ -155,6 +155,7 @@ test("a machine without an address and a closed client fail at once", async () =
   expect(() => talos.of("m9")).toThrow("m9: talos: its address is not known");
   await machine.version();
   await talos.close();
+  expect(await verdict(talos.of("m1").version())).toBe("LO_TALOS_UNREACHABLE, none");
   expect(await verdict(machine.version())).toBe("LO_TALOS_UNREACHABLE, none");
 });
 

@@ -79,11 +79,15 @@ describe("a refused configuration", () => {
     ["cannot construct !!str `opens3s...` into bool", "cannot construct !!str (hidden) into bool"],
     ['parse "https://me:pw@a b": invalid', "parse (hidden): invalid"],
     ["failed to parse disk size opens3same: invalid", "failed to parse disk size (hidden): invalid"],
+    ["1 invalid key hunter2 in slot 1", "1 invalid key (hidden) in slot 1"],
+    ["unknown keys found during decoding:\ntoken:abc: null\n", "unknown keys found during decoding: token…"],
     ['"SysctlConfig" "v1alpha1": not registered', '"SysctlConfig" "v1alpha1": not registered'],
     ["unknown keys found during decoding:\na:\n  - b: |\n      pin: 1\n    c: {}\n", "unknown keys found during decoding: a.b, a.c"],
   ])("keeps its values out of %j", (said, rawMessage) => {
     const error = new ConnectError(said, Code.InvalidArgument, { "grpc-status": "3" });
-    expect(withoutValues(error, "token: opens3same\nurl: https://me:pw@a b\nkind: SysctlConfig\n")).toMatchObject({ rawMessage });
+    expect(
+      withoutValues(error, "token: opens3same\nshort: [hunter2, valid, 1]\nurl: https://me:pw@a b\nkind: SysctlConfig\n"),
+    ).toMatchObject({ rawMessage });
   });
 });
 
@@ -101,4 +105,35 @@ test.each([
 test("a machine that may not be asked has not judged a configuration", async () => {
   const { machine } = await createRig({ roles: ["os:operator"] });
   expect(await verdict(machine.judgeConfiguration("machine: {}\n"))).toBe("LO_TALOS_AUTH, none");
+});
+
+describe("a dry run", () => {
+  const call = callOf("worker-1.13", "dry run, TRY");
+  // The sentences are those of Talos 1.14.1's source.
+  const removed =
+    'the "ETCD" system volume is backed by a dedicated partition and its VolumeConfig cannot be removed; migrating a system volume off a dedicated partition is not supported';
+  const changed =
+    'VolumeConfig/LOG: the backing of the "LOG" system volume cannot be changed after creation (current: directory, requested: partition); migrating an existing system volume to or from a dedicated partition is not supported';
+
+  test.each([
+    [changed, undefined],
+    ["port is required", "* port is required"],
+  ])("does not hold the volumes of the machine that is asked against a new installation (%#)", async (other, refusal) => {
+    const message = `2 errors occurred:\n\t* ${other}\n\t* ${removed}\n\n`;
+    const { machine } = await replay([{ ...call, responses: [], code: Code.InvalidArgument, message }]);
+    expect(await machine.judgeConfiguration(configOf(call))).toBe(refusal);
+  });
+
+  test("is repeated while the machine looks at other configurations", async () => {
+    const { machine, os } = await createRig();
+    os.faults.busyApplies = 2;
+    expect(await machine.judgeConfiguration("machine: {nonsense: 1}\n")).toContain("unknown keys");
+  });
+
+  test("sends no secrets to another machine of the cluster that has the address", async () => {
+    const { machine, os } = await createRig();
+    Object.assign(os.faults, { busyApplies: 1, reports: { uuid: "4c4c4544-0042-3010-8057-b4c04f564433", serial: "OTHER42" } });
+    expect(await verdict(machine.judgeConfiguration(configOf(call)))).toBe("LO_TALOS_IDENTITY, none");
+    expect(os.faults.busyApplies).toBe(1);
+  });
 });

@@ -10,12 +10,19 @@ async function rebooted(rig: Rig, mode: "default" | "power-cycle" = "default"): 
   return actor ?? "";
 }
 
+async function lockedOut({ machine }: Rig): Promise<TalosEvent | undefined> {
+  for await (const event of machine.events({ from: "all" }))
+    if (event.fact.kind === "sequence" && event.fact.error?.code === "locked") return event;
+  return undefined;
+}
+
 describe("an acknowledged sequence", () => {
-  test("is refused if another sequence holds the lock, which only its events show", async () => {
+  test("is refused if another sequence holds the lock, which only an event without an actor shows", async () => {
     const rig = await createRig();
     rig.os.faults.locked = true;
     const before = await rig.machine.bootId();
-    expect(await rig.machine.follow(await rebooted(rig))).toEqual({ end: "refused", seen: "reboot: locked: sequence is locked" });
+    await rebooted(rig);
+    expect(await lockedOut(rig)).toEqual({ id: expect.any(String), fact: expect.objectContaining({ sequence: "reboot" }) });
     expect(await rig.machine.bootId()).toBe(before);
     expect(rig.host.count.reset).toBe(0);
   });
@@ -27,7 +34,8 @@ describe("an acknowledged sequence", () => {
     const stop = new AbortController();
     const following = rig.machine.follow(hanging, stop.signal);
     await rig.clock.sleep(200);
-    expect((await rig.machine.follow(await rebooted(rig))).end).toBe("refused");
+    await rebooted(rig);
+    expect(await lockedOut(rig)).toBeDefined();
     stop.abort(new Error("long enough"));
     await expect(following).rejects.toThrow("long enough");
     expect(rig.host.count.reset).toBe(0);
