@@ -119,6 +119,15 @@ describe("a configuration that no machine can check", () => {
   });
 });
 
+test("a control plane is rebuilt with 1.14, and then checks the configuration of the next one", async () => {
+  const rig = await cluster();
+  for (const name of ["cp-02", "cp-03"]) rig.world.configs.declare(name, { version: "v1.14.1" });
+  expect(await rebuilt(rig, "cp-02")).toMatchObject({ status: "ok" });
+  await inService(rig, "cp-02");
+  rig.world.configs.mistaken.add("cp-03");
+  expect((await endOf(rig, await rig.say("rebuild-requested", { machine: "cp-03" }))).reason).toContain("v1.14.1 on cp-02 refuses it");
+});
+
 test("a restore from a snapshot that etcd cannot read fails with Talos's reason, and the next restore works", async () => {
   const rig = await cluster({ functions: [etcdRestore, etcdBootstrap] });
   const { did, system } = rig.world.machine("cp-01");

@@ -150,6 +150,13 @@ test("a read stops when its signal is aborted, before and during the call", asyn
   await expect(reading).rejects.toThrow("no need any more");
 });
 
+test("a connection that opens while the client closes is closed too", async () => {
+  const { talos, machine } = await createRig();
+  const asked = verdict(machine.version());
+  await talos.close();
+  expect(await asked).toBe("LO_TALOS_UNREACHABLE, none");
+});
+
 test("a machine without an address and a closed client fail at once", async () => {
   const { talos, machine } = await createRig();
   expect(() => talos.of("m9")).toThrow("m9: talos: its address is not known");
