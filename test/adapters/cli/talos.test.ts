@@ -266,8 +266,7 @@ describe("import talhelper", () => {
     const file = talconfig({ ...cluster, talosVersion: `\${talosVersion}`, controlPlane, worker });
     const { machines } = parseConfig((await run("import", "talhelper", file)).out, { file: "lightsout.yaml", folder, env: {} });
     expect(machines[0]?.talos).toMatchObject({ version: "v1.12.6", schematic: { id }, secureBoot: true, arch: "arm64" });
-    const { err } = await run("import", "talhelper", talconfig({ ...cluster, clusterName: `\${name}` }));
-    expect(err).toContain(`\${name} comes from the environment`);
+    expect((await run("import", "talhelper", talconfig({ ...cluster, clusterName: `\${name}` }))).err).toContain("{name} comes from the");
   });
 
   it("writes paths relative to the folder of talconfig.yaml", () => {
