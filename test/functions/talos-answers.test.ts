@@ -4,7 +4,7 @@ import etcdRestore from "#functions/etcd-restore.ts";
 import { notStartedCold } from "#functions/fragments/upgraded.ts";
 import install from "#functions/install.ts";
 import upgrade from "#functions/upgrade.ts";
-import { breakSystem, cluster, endOf, inService, wasUntouched } from "./clusters.ts";
+import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
 import type { Rig } from "./rig.ts";
 
 const machine = "gpu-02";
@@ -42,7 +42,7 @@ describe("a configuration that Talos refuses", () => {
     await rig.answer(run, true);
     expect((await rig.journal(run)).find((entry) => entry.is === "asked")).toMatchObject({
       ask: expect.stringContaining(
-        "No machine with Talos v1.14 could check its new configuration. Talos v1.13.9 on cp-01 refuses it: not reg",
+        "No machine with Talos v1.14.0 could check its new configuration. Talos v1.13.9 on cp-01 refuses it: not reg",
       ),
     });
     expect(await rig.ended(run)).toBe("ok");
@@ -77,6 +77,55 @@ describe("a configuration that Talos refuses", () => {
     expect(await endOf(rig, await rig.say("install-requested", { machine }))).toEqual(refusedBy("cp-01"));
     wasUntouched(rig.box);
   });
+});
+
+describe("a configuration that no machine can check", () => {
+  test.each([
+    ["no machine runs its release", "v1.14.0", undefined],
+    ["only an earlier patch release does not know its keys", "v1.13.10", "unknown keys"],
+  ])("needs a person's yes, also for a disposable machine, if %s", async (_, version, refusesConfig) => {
+    const rig = await cluster({ worker: { disposable: true } });
+    rig.world.configs.declare(machine, { version });
+    for (const { system } of rig.world.machines()) system.faults.refusesConfig = refusesConfig;
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.clock.sleep(600_000);
+    expect((await rig.journal(run)).at(-1)).toMatchObject({
+      is: "asked",
+      ask: expect.stringContaining(`No machine with Talos ${version}`),
+    });
+    wasUntouched(rig.box);
+  });
+
+  test.each([
+    ["stops the wipe if it has changed since Talos accepted it", true, 0],
+    ["is installed if Talos has accepted it earlier", false, 1],
+  ])("%s", async (_, changes, wipes) => {
+    const rig = await cluster({ worker: { disposable: true } });
+    const run = await rig.say("rebuild-requested", { machine });
+    await rig.until("it is off", () => rig.box.power() === "off");
+    for (const { facts, system } of rig.world.machines()) system.faults.silent = facts.role === "control-plane";
+    if (changes) rig.world.configs.mistaken.add(machine);
+    expect([await rig.ended(run), rig.box.did.wipe]).toEqual([changes ? "refused" : "ok", wipes]);
+  });
+
+  test("stops the wipe if another release begins to refuse it after the yes", async () => {
+    const rig = await cluster();
+    rig.world.configs.declare(machine, { version: "v1.14.0" });
+    const ended = rebuilt(rig);
+    await rig.until("it is off", () => rig.box.power() === "off");
+    rig.world.configs.mistaken.add(machine);
+    expect(await ended).toMatchObject({ status: "refused", reason: expect.stringContaining("refuses it: a value is not valid") });
+    expect(rig.box.did.wipe).toBe(0);
+  });
+});
+
+test("a control plane is rebuilt with 1.14, and then checks the configuration of the next one", async () => {
+  const rig = await cluster();
+  for (const name of ["cp-02", "cp-03"]) rig.world.configs.declare(name, { version: "v1.14.1" });
+  expect(await rebuilt(rig, "cp-02")).toMatchObject({ status: "ok" });
+  await inService(rig, "cp-02");
+  rig.world.configs.mistaken.add("cp-03");
+  expect((await endOf(rig, await rig.say("rebuild-requested", { machine: "cp-03" }))).reason).toContain("v1.14.1 on cp-02 refuses it");
 });
 
 test("a restore from a snapshot that etcd cannot read fails with Talos's reason, and the next restore works", async () => {
