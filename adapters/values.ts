@@ -218,6 +218,22 @@ export const host = value(
   word(/^\[?[0-9A-Za-z.:-]+\]?$/, "10.0.10.21"),
 );
 
+/** A URL that matches `grammar`. `tidy` gives it the form in which it is used. */
+export const urlLike = (grammar: RegExp, example: string, otherwise: Refused, tidy = (url: string) => url) =>
+  value(
+    `a URL such as ${example}`,
+    (given) => (grammar.test(given) && URL.canParse(given) ? tidy(given) : otherwise),
+    like(grammar, example),
+  );
+
+const plainUrl = /^https?:\/\/[A-Za-z0-9.:[\]-]+(\/[A-Za-z0-9._/-]*)?$/;
+
+/** A URL to which paths are appended, without its last slash. By default it has only characters that are safe in a boot script. */
+export function baseUrl(example: string, grammar = plainUrl) {
+  const otherwise = new Refused("is not a valid URL", `Write it like ${example}, without a user, a query or spaces`);
+  return urlLike(grammar, example, otherwise, (url) => url.replace(/\/+$/, ""));
+}
+
 /**
  * A map with these keys and no others. If there is an unknown key, the issue's message lists the known keys, so that `findings` can suggest
  * the nearest one. Zod's own issue only contains the unknown keys.

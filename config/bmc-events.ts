@@ -11,6 +11,7 @@ import { createHints } from "#adapters/triggers/bmc/hints.ts";
 import { keepSubscriptions } from "#adapters/triggers/bmc/keeper.ts";
 import { createReceiver } from "#adapters/triggers/bmc/receiver.ts";
 import { allSubscribed } from "#adapters/triggers/bmc/records.ts";
+import { hostInUrl, hostOf } from "#adapters/url-host.ts";
 import { explain, LightsoutError, type RuntimeContext, type Stop, systemClock } from "#events";
 import type { BmcEventsConfig } from "./schema/bmc-events.ts";
 import type { Config } from "./schema.ts";
@@ -44,7 +45,7 @@ export async function startBmcEvents(config: Config, { listeners, operator, powe
 
 /** Where BMCs reach the receiver. */
 export const receiverUrl = ({ listen: { host, port }, url }: BmcEventsConfig): string =>
-  new URL(url ?? `https://${host.includes(":") ? `[${host}]` : host}:${port}`).href.replace(/\/$/, "");
+  new URL(url ?? `https://${hostInUrl(host)}:${port}`).href.replace(/\/$/, "");
 
 /** Where the BMCs of a configuration send their events. */
 export function destinationsOf({ bmcEvents, machines, site }: Config): Destinations {
@@ -59,7 +60,7 @@ export async function prepareReceiver(config: BmcEventsConfig): Promise<KeyPair>
   if (config.key.reveal().length < 32)
     throw new LightsoutError("LO_CONFIG", "bmcEvents.key has fewer than 32 characters", { hint: "Make one with: openssl rand -hex 32" });
   if (!config.tls) {
-    const [key, host] = [createKey(), new URL(receiverUrl(config)).hostname.replace(/[[\]]/g, "")];
+    const [key, host] = [createKey(), hostOf(receiverUrl(config))];
     return { key, cert: signOwn(key, { names: [host], now: systemClock.now(), days: 3650 }) };
   }
   try {

@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import type { Chat } from "#adapters/chat/port.ts";
 import { services } from "#adapters/chat/services.ts";
+import { finderOf } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { startNotifier } from "#adapters/notify/notifier.ts";
 import type { NotifyPolicy, NotifySite } from "#adapters/notify/site.ts";
@@ -31,7 +32,7 @@ export function tellPeople(
   const site: NotifySite = {
     ...parts,
     policy: policyOf(config),
-    placeOf: (name) => (inventory.has(name) ? inventory.machine(name) : undefined),
+    placeOf: finderOf(inventory),
     ingressOf: ingressName,
     heartbeat: heartbeat && createHeartbeat(heartbeat),
   };

@@ -3,6 +3,7 @@ import { createIsCovered } from "#adapters/cluster/covered.ts";
 import { watchServing } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
+import { finderOf } from "#adapters/inventory/mod.ts";
 import { watchArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import { watchPendingUpgrades, watchTalos } from "#adapters/os/watcher.ts";
@@ -51,7 +52,7 @@ export async function startWatchers(
 ): Promise<Pick<PowerWatcher, "readNow">> {
   const { arms, lookMs, ports, refused, started, stopAfterWorker, watchesCluster, watchesTalos, worker } = options;
   const { runtime, runs } = worker;
-  const placeOf = (name: string) => (ports.inventory.has(name) ? ports.inventory.machine(name) : undefined);
+  const placeOf = finderOf(ports.inventory);
   const sources: Record<string, Source> = {
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),

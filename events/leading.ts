@@ -4,6 +4,10 @@ import { startPolling } from "./loops.ts";
 import type { RuntimeContext } from "./runtime/context.ts";
 import type { Stop } from "./store.ts";
 
+/** Whether this worker is the leader now. Asks the store. */
+export const isLeader = async ({ store, worker }: Pick<RuntimeContext, "store" | "worker">): Promise<boolean> =>
+  leaderOf(await workersOf(store)) === worker();
+
 /**
  * Runs work that needs only one worker, such as a connection to a chat service: starts it when this worker becomes the leader, and stops it
  * when another does. While the store does not answer, nothing changes. Two workers can overlap, so the work must be safe to do twice.

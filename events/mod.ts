@@ -53,7 +53,7 @@ export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOf
 export { hasActed, lastAct, openObligations, outcomeOf, tookAway, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isSameJson } from "./json.ts";
-export { whileLeading } from "./leading.ts";
+export { isLeader, whileLeading } from "./leading.ts";
 export { clearLeases, type LeaseTimes, leaderOf, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";

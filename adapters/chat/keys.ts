@@ -1,5 +1,7 @@
 import { z } from "zod";
-import { like, Refused, Secret, secret, section, value } from "../values.ts";
+import { isLoopback } from "../http/loopback.ts";
+import { hostOf } from "../url-host.ts";
+import { baseUrl, like, Refused, Secret, secret, section, value } from "../values.ts";
 
 /** A section that can also be written as the value of its `main` key alone. */
 export function shortOrLong<Shape extends Record<string, z.ZodType>>(main: keyof Shape & string, shape: Shape) {
@@ -9,25 +11,14 @@ export function shortOrLong<Shape extends Record<string, z.ZodType>>(main: keyof
 }
 
 /** Whether nobody on the network can read what is sent to this URL. */
-export const isConfidential = ({ hostname, protocol }: URL): boolean =>
-  protocol === "https:" || protocol === "wss:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(hostname);
+export const isConfidential = (url: URL): boolean => url.protocol === "https:" || url.protocol === "wss:" || isLoopback(hostOf(url));
 
-const urlForm = /^https?:\/\/[^\s@?#]+$/;
-
-/** A URL that is no secret, without its last slash. */
-export const baseUrl = (example: string) =>
-  value(
-    `a URL such as ${example}`,
-    (given) =>
-      urlForm.test(given) && URL.canParse(given)
-        ? given.replace(/\/$/, "")
-        : new Refused("is not a URL without a login and a query", `Write it like ${example}`),
-    like(urlForm, example),
-  );
+/** The URL of a service. It is no secret, so it has no login and no query. */
+export const serviceUrl = (example: string) => baseUrl(example, /^https?:\/\/[^\s@?#]+$/);
 
 /** The URL of an API that gets a token. */
 export const apiUrl = (usual: string) =>
-  baseUrl(usual)
+  serviceUrl(usual)
     .refine((url) => isConfidential(new URL(url)), { message: "A token needs https", params: { fix: `Write it like ${usual}` } })
     .prefault(usual)
     .describe("URL of the service's API.");

@@ -7,9 +7,6 @@ export const bodyOf = ({ lines, text }: Message): string => [text, ...lines].joi
 export const titleOf = (site: string, { over, severity }: Message): string =>
   `${over ? "✅" : { urgent: "🚨", normal: "⚠️", news: "ℹ️" }[severity]} ${site}`;
 
-/** Shortens a text to `most` characters. */
-export const cut = (text: string, most: number): string => (text.length > most ? `${text.slice(0, most - 1)}…` : text).toWellFormed();
-
 /**
  * Divides a message's buttons and its page into buttons, and links for its text. Services refuse a whole message if one button leads to a
  * host without a domain.

@@ -1,9 +1,9 @@
 import { readFile } from "node:fs/promises";
-import { isIPv6 } from "node:net";
 import { Agent, request } from "undici";
 import { z } from "zod";
 import { explain, LightsoutError } from "#events";
 import { raceAbort } from "../race-abort.ts";
+import { hostInUrl } from "../url-host.ts";
 import type { Etcd } from "./port.ts";
 
 /** The client port of the members, and the PEM files of a client. */
@@ -43,7 +43,7 @@ export function createEtcdGateway(login: EtcdLogin, hostOf: (machine: string) =>
         try {
           const host = hostOf(machine);
           if (host === undefined) throw new Error("its address is not known");
-          const { data } = form.safeParse(await post(`https://${isIPv6(host) ? `[${host}]` : host}:${login.port}${path}`, login, signal));
+          const { data } = form.safeParse(await post(`https://${hostInUrl(host)}:${login.port}${path}`, login, signal));
           if (data === undefined) throw new Error("its answer is not one of etcd");
           return data;
         } catch (error) {

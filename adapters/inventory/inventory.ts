@@ -55,3 +55,9 @@ function known(machines: readonly Machine[]): string {
   const names = machines.slice(0, 8).map((machine) => machine.name);
   return `Known machines: ${names.join(", ")}${machines.length > names.length ? `, and ${machines.length - names.length} more` : ""}`;
 }
+
+/** Returns a function that finds a machine by its name. It returns `undefined` for a name that the inventory lacks. */
+export const finderOf =
+  (inventory: Inventory) =>
+  (name: string): Machine | undefined =>
+    inventory.has(name) ? inventory.machine(name) : undefined;

@@ -1,5 +1,5 @@
 import { approvalDecided, explain, LightsoutError, stableId } from "#events";
-import { cut } from "../chat/text.ts";
+import { cut } from "../cut.ts";
 import { withResponses } from "./advance.ts";
 import { type Caller, freeze, hold, type Send } from "./commands.ts";
 import { type Asked, isWithin, type Matter, type Matters, type Offer } from "./matter.ts";

@@ -11,7 +11,7 @@ import {
   wakeRequested,
 } from "#events";
 import { commands } from "../chat/port.ts";
-import { cut } from "../chat/text.ts";
+import { cut } from "../cut.ts";
 import type { Role } from "../operator/port.ts";
 import type { NotifySite } from "./site.ts";
 import { stateOf, statesOf } from "./wording.ts";

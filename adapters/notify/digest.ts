@@ -1,5 +1,5 @@
 import { listed, type RunSummary } from "#events";
-import { cut } from "../chat/text.ts";
+import { cut } from "../cut.ts";
 import { type Matters, newMatter } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
 

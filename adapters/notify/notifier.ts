@@ -1,4 +1,4 @@
-import { createControl, explain, type Found, leaderOf, patienceMs, type Source, type Stop, whileLeading, workersOf } from "#events";
+import { createControl, explain, type Found, isLeader, patienceMs, type Source, type Stop, whileLeading } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
 import { updating } from "./grouping.ts";
@@ -33,7 +33,7 @@ export function startNotifier(site: NotifySite, everyMs?: number): { readonly st
 }
 
 function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Found[] } {
-  const { clock, log, picture, store, worker } = site.runtime;
+  const { clock, log, picture, store } = site.runtime;
   const control = createControl(clock);
   const requests = new AbortController();
   const matters = createMatters(store);
@@ -57,7 +57,7 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
   let isBusy = false;
   const look = async () => {
     // The next leader may have begun before this one is stopped.
-    if (leaderOf(await workersOf(store)) !== worker()) return;
+    if (!(await isLeader(site.runtime))) return;
     await update();
     const all = await matters.all();
     if (control.ended) return;

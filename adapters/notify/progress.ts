@@ -1,5 +1,5 @@
 import { byItself, covers, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
-import { cut } from "../chat/text.ts";
+import { cut } from "../cut.ts";
 import type { Response } from "./advance.ts";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { Item } from "./grouping.ts";

@@ -1,6 +1,6 @@
 import { harmless, listed } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
-import { cut } from "../chat/text.ts";
+import { cut } from "../cut.ts";
 import type { MachineRow } from "../operator/port.ts";
 import type { Item } from "./grouping.ts";
 import type { Action, Matter } from "./matter.ts";

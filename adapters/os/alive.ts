@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import { Agent, request } from "undici";
 import { explain, LightsoutError } from "#events";
 import { raceAbort } from "../race-abort.ts";
+import { hostOf } from "../url-host.ts";
 import type { Os, Probed } from "./port.ts";
 
 const timeoutMs = 3000;
@@ -30,8 +31,6 @@ export const probeAlive: Os["probe"] = async (sign, signal) => {
     });
   }
 };
-
-const hostOf = ({ hostname }: URL) => hostname.replace(/^\[|\]$/g, "");
 
 /** Node has no ICMP sockets, so this runs the host's program. */
 async function ping(url: URL, signal: AbortSignal): Promise<Probed> {

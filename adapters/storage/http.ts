@@ -1,5 +1,6 @@
 import { request } from "undici";
 import { z } from "zod";
+import { authorizationOf } from "../authorization.ts";
 import { jsonOf } from "../json-of.ts";
 import type { Secret } from "../values.ts";
 import { clientOf, type Use } from "./gates.ts";
@@ -16,11 +17,7 @@ const hint = 'It must answer 200 with {"attached": [{"client": "an IP address or
 /** Reads the clients of any storage from a URL that the site provides. Follows no redirect. */
 export function readHttpGate(server: GateServer, { token, url }: { url: string; token?: Secret | undefined }): Promise<readonly Use[]> {
   return readFrom(server, async (dispatcher) => {
-    const headers = {
-      accept: "application/json",
-      "cache-control": "no-cache",
-      ...(token && { authorization: `Bearer ${token.reveal()}` }),
-    };
+    const headers = { accept: "application/json", "cache-control": "no-cache", ...authorizationOf({ token }) };
     const { body, statusCode } = await request(url, { dispatcher, headers });
     const { data } = answer.safeParse(jsonOf(await body.text()));
     if (statusCode !== 200) throw badAnswer(`it answered ${statusCode}`, [401, 403].includes(statusCode) ? "Check its token" : hint);

@@ -1,6 +1,7 @@
 import { type Agent, WebSocket } from "undici";
 import { z } from "zod";
 import { jsonOf } from "../json-of.ts";
+import { hostInUrl } from "../url-host.ts";
 import { type Secret, shown } from "../values.ts";
 import { ipOf, type Use } from "./gates.ts";
 import { badAnswer, type GateServer, line, readFrom } from "./server.ts";
@@ -17,7 +18,7 @@ const version = "Check that it is TrueNAS 25.04 or newer";
 export function readTrueNas(server: GateServer, at: { address: string; port: number; user: string; key: Secret }): Promise<readonly Use[]> {
   const { address, key, port, user } = at;
   return readFrom(server, async (agent) => {
-    const call = await open(`wss://${address.includes(":") ? `[${address}]` : address}:${port}/api/current`, agent);
+    const call = await open(`wss://${hostInUrl(address)}:${port}/api/current`, agent);
     const { data } = login.safeParse(await call("auth.login_ex", [{ mechanism: "API_KEY_PLAIN", username: user, api_key: key.reveal() }]));
     if (data?.response_type !== "SUCCESS") {
       const hint = "Check storage.truenas.user, and that the key is this user's and has neither expired nor been revoked";

@@ -1,16 +1,13 @@
 import { Agent, type buildConnector, request } from "undici";
 import { z } from "zod";
 import { type Clock, explain, LightsoutError, type Stop } from "#events";
+import { authorizationOf, type HttpLogin } from "../authorization.ts";
 import { jsonOf } from "../json-of.ts";
-import type { Secret } from "../values.ts";
 import { type Silences, silenceMs } from "./port.ts";
 
 /** How to reach an Alertmanager. */
-interface Server {
+interface Server extends HttpLogin {
   readonly url: string;
-  readonly token?: Secret | undefined;
-  readonly user?: string | undefined;
-  readonly password?: Secret | undefined;
   /** Opens a connection, and checks the certificate before anything is sent. */
   readonly connect: buildConnector.connector;
 }
@@ -33,16 +30,11 @@ const ownSilences = z.array(
 const checkLogin = "Check alertmanager.token, or user and password";
 const hints: Readonly<Record<number, string>> = { 400: "Its log says why; it may limit its silences", 401: checkLogin, 403: checkLogin };
 
-function loginOf({ password, token, user }: Server): { authorization?: string } {
-  if (token) return { authorization: `Bearer ${token.reveal()}` };
-  return password ? { authorization: `Basic ${Buffer.from(`${user}:${password.reveal()}`).toString("base64")}` } : {};
-}
-
 /** A client for the silences of Alertmanager 0.22 and later. It follows no redirect. */
 export function createSilences(server: Server, site: string, clock: Pick<Clock, "now">): Silences & { close: Stop } {
   const createdBy = `lightsout/${site}`;
   const dispatcher = new Agent({ connect: server.connect, maxResponseSize: mostBytes });
-  const headers = { "content-type": "application/json", ...loginOf(server) };
+  const headers = { "content-type": "application/json", ...authorizationOf(server) };
   /** How far Alertmanager's clock is ahead of ours. Silences end by its clock. */
   let aheadMs = 0;
   const timeIn = (ms: number) => new Date(clock.now() + aheadMs + ms).toISOString();

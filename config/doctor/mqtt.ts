@@ -1,5 +1,6 @@
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
+import { hostOf } from "#adapters/url-host.ts";
 import type { Config } from "../schema.ts";
 import { type Finding, ok, warning } from "./check.ts";
 
@@ -11,8 +12,7 @@ export async function checkMqtt({ mqtt, scale, site }: Config, signal: AbortSign
     for (const topic of topicsOf(site, mqtt.discovery).probes) await publish(topic, "", { retain: false });
   });
   const found = [ok("broker", `${mqtt.url} lets ${mqtt.user ?? "Lightsout"} publish`)];
-  const { hostname, protocol } = new URL(mqtt.url);
-  if (protocol === "mqtt:" && !isLoopback(hostname.replace(/[[\]]/g, "")))
+  if (mqtt.url.startsWith("mqtt:") && !isLoopback(hostOf(mqtt.url)))
     found.push(warning("encryption", "others on the network can read the login, and press the buttons", "Write mqtts:// in mqtt.url"));
   if (!mqtt.wake && !mqtt.sleep) return found;
   if (mqtt.user === undefined && mqtt.tls?.cert === undefined)

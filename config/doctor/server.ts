@@ -4,6 +4,7 @@ import { fingerprintOf } from "#adapters/http/certificate.ts";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
 import type { CapacityRow, MachineRow } from "#adapters/operator/port.ts";
+import { hostInUrl } from "#adapters/url-host.ts";
 import { hasTls, readCertificate } from "../api-certificate.ts";
 import { type Listen, listen } from "../schema/address.ts";
 import type { ApiTls } from "../schema/http.ts";
@@ -47,7 +48,7 @@ export async function findRunning(
 ): Promise<Running | undefined> {
   const local = host === "0.0.0.0" ? "127.0.0.1" : host === "::" ? "::1" : host;
   const secure = hasTls(tls, host);
-  const url = `${secure ? "https" : "http"}://${local.includes(":") ? `[${local}]` : local}:${port}`;
+  const url = `${secure ? "https" : "http"}://${hostInUrl(local)}:${port}`;
   try {
     const certificate = secure ? await readCertificate(tls) : undefined;
     const pinned = certificate ? createPinnedFetch(fingerprintOf(certificate)) : fetch;

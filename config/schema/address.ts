@@ -51,15 +51,3 @@ export const mac = value(
     "3c:ec:ef:12:34:56",
   ),
 );
-
-/** A URL to which paths are appended. It has only characters that are safe in a boot script. */
-export const baseUrl = (example: string) =>
-  value(
-    `a URL such as ${example}`,
-    (given) => {
-      const plain = given.replace(/\/+$/, "");
-      if (/^https?:\/\/[A-Za-z0-9.:[\]-]+(\/[A-Za-z0-9._/-]+)?$/.test(plain) && URL.canParse(plain)) return plain;
-      return new Refused("is not a valid URL", `Write it like ${example}, without a user, a query or spaces`);
-    },
-    like(/^https?:\/\/[A-Za-z0-9.:[\]-]+(\/[A-Za-z0-9._/-]*)?$/, example),
-  );

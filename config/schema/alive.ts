@@ -1,4 +1,4 @@
-import { isIPv6 } from "node:net";
+import { hostInUrl } from "#adapters/url-host.ts";
 import { Refused, value } from "#adapters/values.ts";
 
 const form = "ping, a port such as tcp:22, or a URL without login and query such as http://10.0.20.31/health";
@@ -14,5 +14,5 @@ export const alive = value(form, (given) => {
 /** A written sign as a URL. `undefined` if it needs the machine's address, and there is none. */
 export function signAt(written: string, address: string | undefined): string | undefined {
   if (written.startsWith("http")) return written;
-  return address && written.replace(/^\w+/, (scheme) => `${scheme}://${isIPv6(address) ? `[${address}]` : address}`);
+  return address && written.replace(/^\w+/, (scheme) => `${scheme}://${hostInUrl(address)}`);
 }

@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { path, secret, section, text } from "#adapters/values.ts";
-import { baseUrl, listen } from "./address.ts";
+import { baseUrl, path, secret, section, text } from "#adapters/values.ts";
+import { listen } from "./address.ts";
 
 /** `bmcEvents`: the receiver to which BMCs send their events. */
 export const bmcEvents = section({

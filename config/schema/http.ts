@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isLoopback } from "#adapters/http/loopback.ts";
-import { choice, flag, like, path, Refused, section, text, value } from "#adapters/values.ts";
-import { baseUrl, listen } from "./address.ts";
+import { baseUrl, choice, flag, like, path, Refused, section, text, value } from "#adapters/values.ts";
+import { listen } from "./address.ts";
 
 // SHA-256 of an empty text and of a lone line break. People get these if the command that makes a token fails.
 const ofNothing = [

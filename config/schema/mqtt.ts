@@ -1,17 +1,13 @@
 import { z } from "zod";
-import { choice, duration, flag, like, path, Refused, secret, section, text, user, value, word } from "#adapters/values.ts";
+import { choice, duration, flag, path, Refused, secret, section, text, urlLike, user, value, word } from "#adapters/values.ts";
 
-const urlForm = /^mqtts?:\/\/[A-Za-z0-9.:[\]-]+$/;
-const url = value(
-  "a URL such as mqtts://broker.home.example",
-  (given) =>
-    urlForm.test(given) && URL.canParse(given)
-      ? given
-      : new Refused(
-          "is not the URL of a broker",
-          "Write mqtts://host:port, or mqtt://host:port without TLS; user and password have their own keys",
-        ),
-  like(urlForm, "mqtts://broker.home.example"),
+const url = urlLike(
+  /^mqtts?:\/\/[A-Za-z0-9.:[\]-]+$/,
+  "mqtts://broker.home.example",
+  new Refused(
+    "is not the URL of a broker",
+    "Write mqtts://host:port, or mqtt://host:port without TLS; user and password have their own keys",
+  ),
 );
 
 const topicForm = /^[\w-]+(\/[\w-]+)*$/;

@@ -1,7 +1,8 @@
 import { z } from "zod";
 import { isLoopback } from "#adapters/http/loopback.ts";
-import { choice, flag, like, path, Refused, section, value } from "#adapters/values.ts";
-import { baseUrl, listen } from "./address.ts";
+import { hostOf } from "#adapters/url-host.ts";
+import { baseUrl, choice, flag, like, path, Refused, section, value } from "#adapters/values.ts";
+import { listen } from "./address.ts";
 import { present } from "./store.ts";
 
 const address = value(
@@ -77,7 +78,5 @@ export const netboot = section({
     );
   }
 });
-
-const hostOf = (url: string) => new URL(url).hostname.replace(/^\[|\]$/g, "");
 
 export type NetbootConfig = z.output<typeof netboot>;

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { serverTls } from "#adapters/power/tls.ts";
 import { ipOf } from "#adapters/storage/gates.ts";
-import { choice, host, like, named, Refused, secret, section, user, value, whole } from "#adapters/values.ts";
+import { choice, host, named, Refused, secret, section, urlLike, user, value, whole } from "#adapters/values.ts";
 
 const kinds = ["auto", "none", "ceph", "longhorn"] as const;
 
@@ -13,14 +13,10 @@ const truenas = section({
   tls: serverTls,
 });
 
-const urlForm = /^https?:\/\/[^\s@]+$/;
-const url = value(
-  "a URL such as https://nas.lan/attached",
-  (given) =>
-    urlForm.test(given) && URL.canParse(given)
-      ? given
-      : new Refused("is not a URL without a login", "Write it like https://nas.lan/attached"),
-  like(urlForm, "https://nas.lan/attached"),
+const url = urlLike(
+  /^https?:\/\/[^\s@]+$/,
+  "https://nas.lan/attached",
+  new Refused("is not a URL without a login", "Write it like https://nas.lan/attached"),
 );
 
 const http = section({

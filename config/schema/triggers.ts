@@ -2,9 +2,8 @@ import { z } from "zod";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { pin } from "#adapters/power/tls.ts";
 import { dataProblems } from "#adapters/triggers/rules.ts";
-import { anyWord, like, named, path, Refused, secret, section, shown, text, user, value } from "#adapters/values.ts";
+import { anyWord, baseUrl, like, named, path, Refused, secret, section, shown, text, user, value } from "#adapters/values.ts";
 import type { EventDefinition } from "#events";
-import { baseUrl } from "./address.ts";
 import type { Finding } from "./problem.ts";
 
 const labelForm = /^[A-Za-z_]\w*$/;

@@ -3,14 +3,13 @@ import {
   type Bucket,
   createControl,
   explain,
-  leaderOf,
+  isLeader,
   listed,
   type RuntimeContext,
   type Stop,
   scaleUpRequested,
   sleepRequested,
   stableId,
-  workersOf,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { createDemandKeeper } from "./demands.ts";
@@ -50,7 +49,7 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling, quiet
   let lastAt = clock.mono();
 
   const look = async (): Promise<number> => {
-    const leads = leaderOf(await workersOf(store)) === runtime.worker();
+    const leads = await isLeader(runtime);
     const fleet = leads ? await ports.capacity.fleet() : undefined;
     // A machine may have been busy while this process did not look, so all times count from the start again.
     if (!fleet?.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;

@@ -1,15 +1,14 @@
 import {
   createRecords,
   explain,
+  isLeader,
   isSameJson,
   type LedgerEntry,
-  leaderOf,
   type NewEntry,
   type RuntimeContext,
   type Stop,
   startPolling,
   type Worker,
-  workersOf,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { nextSeen, supplyOf, type UpsSeen } from "../rules/battery.ts";
@@ -33,12 +32,11 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
   const { inventory, supplies } = ports;
   const readers = supplies.map((supply) => createReader(supply, runtime));
   const [shutDown, bringBack] = [createShutdown(worker, ports), createReturn(worker, ports)];
-  const leads = async () => leaderOf(await workersOf(store)) === runtime.worker();
   let told: readonly NewEntry[] | undefined;
   let trouble: string | undefined;
 
   const look = async (signal: AbortSignal) => {
-    if (!(await leads())) {
+    if (!(await isLeader(runtime))) {
       told = undefined;
       return;
     }

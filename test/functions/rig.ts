@@ -1,6 +1,7 @@
 import { onTestFinished } from "vitest";
 import { findInCluster } from "#adapters/cluster/attention.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
+import { finderOf } from "#adapters/inventory/mod.ts";
 import {
   type Approvals,
   createMemoryStore,
@@ -146,7 +147,7 @@ export async function startRig(
     const { cluster, inventory } = world.ports;
     stops.push(await watchCluster({ cluster, runtime, runs, graceMs: 40_000 }));
     stops.push(await cluster.watch(createStormKeeper({ runtime, inventory, limits: storm })));
-    const placeOf = (machine: string) => (inventory.has(machine) ? inventory.machine(machine) : undefined);
+    const placeOf = finderOf(inventory);
     const stopScaler = await startScaler(runtime, ports);
     if (stopScaler) stops.push(stopScaler);
     const capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);

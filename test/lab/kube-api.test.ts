@@ -9,15 +9,15 @@ import {
   type V1Node,
   Watch,
 } from "@kubernetes/client-node";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { scaledClock } from "#events";
+import { eventually } from "#test/eventually.ts";
 import { createHost, type Host } from "./host.ts";
 import { createKubeApi, type KubeApi, type Member } from "./kube-api.ts";
 
 /** The simulator is judged by Kubernetes' own JavaScript client, which this project did not write. */
 
 const clock = scaledClock(100);
-const until = (check: () => void | Promise<void>) => vi.waitFor(check, { timeout: 10_000, interval: 10 });
 const opened: KubeApi[] = [];
 
 async function lab(names: string[], member: (host: Host) => Partial<Member> = () => ({})) {
@@ -56,7 +56,7 @@ describe("nodes", () => {
     if (!host) throw new Error("no host");
     const before = api.node("w1").status.nodeInfo.bootID;
     host.faults.hang = true;
-    await until(async () => expect(readyOf(await core.readNode({ name: "w1" }))).toBe("Unknown"));
+    await eventually(async () => expect(readyOf(await core.readNode({ name: "w1" }))).toBe("Unknown"));
     expect(api.node("w1").spec.taints?.map((taint) => `${taint.key}:${taint.effect}`)).toEqual([
       "node.kubernetes.io/unreachable:NoSchedule",
       "node.kubernetes.io/unreachable:NoExecute",
@@ -65,27 +65,27 @@ describe("nodes", () => {
 
     host.faults.missingGpus = 1;
     host.press("cycle", "test");
-    await until(async () => {
+    await eventually(async () => {
       const node = await core.readNode({ name: "w1" });
       expect(readyOf(node)).toBe("True");
       expect(node.status?.nodeInfo?.bootID).not.toBe(before);
       expect(node.status?.allocatable?.["nvidia.com/gpu"]).toBe("1");
     });
-    await until(() => expect(api.node("w1").spec.taints).toBeUndefined());
+    await eventually(() => expect(api.node("w1").spec.taints).toBeUndefined());
   });
 
   test("renew no lease during a network partition, although the host runs", async () => {
     const { api, core } = await lab(["w1"]);
     api.partition("w1", true);
-    await until(async () => expect(readyOf(await core.readNode({ name: "w1" }))).toBe("Unknown"));
+    await eventually(async () => expect(readyOf(await core.readNode({ name: "w1" }))).toBe("Unknown"));
     api.partition("w1", false);
-    await until(async () => expect(readyOf(await core.readNode({ name: "w1" }))).toBe("True"));
+    await eventually(async () => expect(readyOf(await core.readNode({ name: "w1" }))).toBe("True"));
   });
 
   test("with swapped names appear under each other's name", async () => {
     const { api, hosts } = await lab(["w1", "w2"]);
     api.swap("w1", "w2");
-    await until(() => expect(api.node("w1").status.nodeInfo.systemUUID).toBe(hosts[1]?.identity.uuid));
+    await eventually(() => expect(api.node("w1").status.nodeInfo.systemUUID).toBe(hosts[1]?.identity.uuid));
   });
 
   test("are not ready if the host is off at the start", async () => {
@@ -94,7 +94,7 @@ describe("nodes", () => {
     opened.push(api);
     expect(api.node("w1").status.conditions[0]?.status).toBe("Unknown");
     host.press("on", "test");
-    await until(() => expect(api.node("w1").status.conditions[0]?.status).toBe("True"));
+    await eventually(() => expect(api.node("w1").status.conditions[0]?.status).toBe("True"));
   });
 });
 
@@ -150,11 +150,11 @@ describe("pods", () => {
     api.addPdb({ name: "web", minAvailable: 1, matchLabels: labels });
     api.personCordons("w1");
     await evict("web-1");
-    await until(async () => {
+    await eventually(async () => {
       const { items } = await core.listNamespacedPod({ namespace: "default", fieldSelector: "spec.nodeName=w2" });
       expect(items.map((pod) => pod.status?.phase)).toEqual(["Running"]);
     });
-    await until(() => expect(api.pods("w1").map((pod) => pod.metadata.name)).toEqual(["web-2"]));
+    await eventually(() => expect(api.pods("w1").map((pod) => pod.metadata.name)).toEqual(["web-2"]));
   });
 
   test("on a dead Node are deleted by the out-of-service taint, except tolerating pods, and their volumes are detached", async () => {
@@ -164,7 +164,7 @@ describe("pods", () => {
     api.addPod({ name: "cni-x", namespace: "kube-system", node: "w1", owner: "DaemonSet", tolerations: [{ operator: "Exists" }] });
     api.addVolumeAttachment({ node: "w1", volume: "pvc-1" });
     if (hosts[0]) hosts[0].faults.hang = true;
-    await until(() => expect(api.node("w1").status.conditions[0]?.status).toBe("Unknown"));
+    await eventually(() => expect(api.node("w1").status.conditions[0]?.status).toBe("Unknown"));
     await core.deleteNamespacedPod({ name: "db-0", namespace: "default" });
     expect(api.pods("w1")).toHaveLength(3);
 
@@ -173,9 +173,9 @@ describe("pods", () => {
       { key: "node.kubernetes.io/out-of-service", value: "nodeshutdown", effect: "NoExecute" },
     ];
     await core.patchNode({ name: "w1", body: { spec: { taints } } }, setHeaderOptions("Content-Type", PatchStrategy.MergePatch));
-    await until(() => expect(api.pods("w1").map((pod) => pod.metadata.name)).toEqual(["cni-x"]));
+    await eventually(() => expect(api.pods("w1").map((pod) => pod.metadata.name)).toEqual(["cni-x"]));
     const storage = config.makeApiClient(StorageV1Api);
-    await until(async () => expect((await storage.listVolumeAttachment()).items).toEqual([]));
+    await eventually(async () => expect((await storage.listVolumeAttachment()).items).toEqual([]));
   });
 
   test("of a DaemonSet return after the taint is removed", async () => {
@@ -183,13 +183,13 @@ describe("pods", () => {
     api.addPod({ name: "plugin-x", node: "w1", owner: "DaemonSet" });
     const [host] = hosts;
     host?.press("force-off", "test");
-    await until(() => expect(api.node("w1").status.conditions[0]?.status).toBe("Unknown"));
+    await eventually(() => expect(api.node("w1").status.conditions[0]?.status).toBe("Unknown"));
     const body = { spec: { taints: [{ key: "node.kubernetes.io/out-of-service", effect: "NoExecute" }] } };
     await core.patchNode({ name: "w1", body }, setHeaderOptions("Content-Type", PatchStrategy.MergePatch));
-    await until(() => expect(api.pods("w1")).toEqual([]));
+    await eventually(() => expect(api.pods("w1")).toEqual([]));
     host?.press("on", "test");
     await core.patchNode({ name: "w1", body: { spec: { taints: null } } }, setHeaderOptions("Content-Type", PatchStrategy.MergePatch));
-    await until(() => expect(api.pods("w1").map((pod) => pod.status.phase)).toEqual(["Running"]));
+    await eventually(() => expect(api.pods("w1").map((pod) => pod.status.phase)).toEqual(["Running"]));
   });
 
   test("can have PodDisruptionBudgets, which are listed", async () => {
@@ -207,13 +207,13 @@ describe("watches", () => {
     const informer = makeInformer(config, "/api/v1/nodes", () => core.listNode());
     informer.on("update", (node) => seen.push(node.metadata?.annotations?.mark ?? ""));
     await informer.start();
-    await until(() => expect(api.watching()).toBe(1));
+    await eventually(() => expect(api.watching()).toBe(1));
     api.annotate("w1", "mark", "one");
-    await until(() => expect(seen).toContain("one"));
+    await eventually(() => expect(seen).toContain("one"));
     api.breakWatches("gone");
-    await until(() => expect(api.requests.filter(({ path }) => path === "/api/v1/nodes").length).toBeGreaterThan(1));
+    await eventually(() => expect(api.requests.filter(({ path }) => path === "/api/v1/nodes").length).toBeGreaterThan(1));
     api.annotate("w1", "mark", "two");
-    await until(() => expect(seen).toContain("two"));
+    await eventually(() => expect(seen).toContain("two"));
     await informer.stop();
   });
 
@@ -229,12 +229,12 @@ describe("watches", () => {
         () => undefined,
       );
     const first = await open(api.node("w1").metadata.resourceVersion ?? "0");
-    await until(() => expect(types).toContain("BOOKMARK"));
+    await eventually(() => expect(types).toContain("BOOKMARK"));
     first.abort();
     api.breakWatches("gone");
     types.length = 0;
     await open("1000");
-    await until(() => expect(types).toEqual(["ERROR"]));
+    await eventually(() => expect(types).toEqual(["ERROR"]));
   });
 
   test("the API can be down in four ways and comes back on the same port", async () => {

@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isRunning, kill } from "./child.ts";
 import { freePort } from "./free-port.ts";
 
 export interface Alertmanager {
@@ -32,21 +32,15 @@ export async function startAlertmanager(program: string, config: object = tellsN
   await writeFile(join(folder, "web.yml"), JSON.stringify(web));
   const files = ["--config.file=alertmanager.yml", "--web.config.file=web.yml", "--storage.path=data"];
   let child: ChildProcess | undefined;
-  const runs = () => child !== undefined && child.exitCode === null && child.signalCode === null;
 
   const server: Alertmanager = {
     url: `${"tls_server_config" in web ? "https" : "http"}://${address}`,
     async start() {
-      if (runs()) return;
+      if (isRunning(child)) return;
       child = spawn(program, [...files, `--web.listen-address=${address}`, "--cluster.listen-address="], { cwd: folder });
       await listening(child);
     },
-    async kill() {
-      if (!child || !runs()) return;
-      const gone = once(child, "exit");
-      child.kill("SIGKILL");
-      await gone;
-    },
+    kill: () => kill(child),
     async close() {
       await server.kill();
       await rm(folder, { recursive: true, force: true });

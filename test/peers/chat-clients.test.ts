@@ -19,7 +19,8 @@ import * as discord from "#adapters/chat/discord/payloads.ts";
 import * as slack from "#adapters/chat/slack/payloads.ts";
 import * as telegram from "#adapters/chat/telegram/payloads.ts";
 import { discordRig, slackRig, telegramRig } from "#test/adapters/chat/rigs.ts";
-import { ended, eventually, handClock, question, token } from "#test/contracts/chat/rig.ts";
+import { ended, handClock, question, token } from "#test/contracts/chat/rig.ts";
+import { eventually } from "#test/eventually.ts";
 
 // The services' usual clients drive our simulators. They send our payloads, so their types check these.
 

@@ -1,5 +1,4 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
@@ -8,6 +7,7 @@ import { promisify } from "node:util";
 import { onTestFinished } from "vitest";
 import { eventually } from "#test/adapters/triggers/site.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
+import { kill } from "./child.ts";
 import { freePort } from "./free-port.ts";
 
 const run = promisify(execFile);
@@ -65,7 +65,7 @@ keyfile ${file("key", key)}
       await eventually(() => broker.publish("hello", "there"));
     },
     async kill() {
-      await Promise.all(children.splice(0).map((child) => child.kill("SIGKILL") && once(child, "exit")));
+      await Promise.all(children.splice(0).map(kill));
     },
   };
   onTestFinished(() => broker.kill().then(() => rmSync(folder, { recursive: true })));

@@ -6,6 +6,7 @@ import { createConnection } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { isRunning, kill } from "./child.ts";
 import { freePort } from "./free-port.ts";
 
 export interface NatsServer {
@@ -47,25 +48,19 @@ export async function startConfiguredNats(program: string, config: (dataFolder: 
   const file = join(folder, "nats.conf");
   await writeFile(file, config(join(folder, "data")));
   let child: ReturnType<typeof spawn> | undefined;
-  const runs = () => child !== undefined && child.exitCode === null && child.signalCode === null;
 
   const server: NatsServer = {
     url: `127.0.0.1:${port}`,
     folder,
     async start() {
       // A second server could not listen, and the first would keep running after the test.
-      if (!runs()) child = spawn(program, ["-c", file, "-a", "127.0.0.1", "-p", String(port)], { stdio: "ignore" });
+      if (!isRunning(child)) child = spawn(program, ["-c", file, "-a", "127.0.0.1", "-p", String(port)], { stdio: "ignore" });
       for (let tries = 0; !(await answers(port)); tries += 1) {
         if (tries === 1000) throw new Error(`${program} does not answer on port ${port}`);
         await pause(15);
       }
     },
-    async kill() {
-      if (!child || !runs()) return;
-      const gone = once(child, "exit");
-      child.kill("SIGKILL");
-      await gone;
-    },
+    kill: () => kill(child),
     async close() {
       await server.kill();
       await rm(folder, { recursive: true, force: true });

@@ -1,15 +1,14 @@
+import { authorizationOf, type HttpLogin } from "../../authorization.ts";
+import { cut } from "../../cut.ts";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";
 import { createServer } from "../request.ts";
 import type { ChatOptions } from "../service.ts";
-import { alertSeverities, bodyOf, cut } from "../text.ts";
+import { alertSeverities, bodyOf } from "../text.ts";
 
-interface Address {
+interface Address extends HttpLogin {
   readonly url: string;
-  readonly token?: Secret | undefined;
-  readonly user?: string | undefined;
-  readonly password?: Secret | undefined;
   readonly ca?: Secret | undefined;
 }
 
@@ -20,10 +19,9 @@ const skewMs = 60_000;
 
 /** Creates the client of Alertmanager. Labels identify an alert, so the reference keeps its first severity, and its start. */
 export function createAlertmanager({ addresses, clock, site }: ChatOptions<Address>): Chat {
-  const postTo = perPerson(addresses, (person, { ca, password, token, url, user }) => {
-    const basic = password && Buffer.from(`${user}:${password.reveal()}`).toString("base64");
-    const headers = { authorization: token ? `Bearer ${token.reveal()}` : basic && `Basic ${basic}` };
-    const secrets = [token?.reveal(), basic, password?.reveal()];
+  const postTo = perPerson(addresses, (person, { ca, url, ...login }) => {
+    const headers = authorizationOf(login);
+    const secrets = [headers.authorization?.replace(/^\w+ /, ""), login.password?.reveal()];
     const server = createServer({ name: "Alertmanager", key: `people.${person}.alertmanager`, clock, ca, secrets });
     return async (alerts: readonly object[], signal: AbortSignal) => {
       const answer = await server.call({ url: `${url}/api/v2/alerts`, headers, body: alerts }, signal);

@@ -1,11 +1,11 @@
 import { secret, user } from "../../values.ts";
-import { baseUrl, ca, shortOrLong } from "../keys.ts";
+import { ca, serviceUrl, shortOrLong } from "../keys.ts";
 import { chatService } from "../service.ts";
 
 /** Alerts that an Alertmanager routes. */
 export const alertmanager = chatService({
   address: shortOrLong("url", {
-    url: baseUrl("http://alertmanager:9093").describe("URL of the Alertmanager."),
+    url: serviceUrl("http://alertmanager:9093").describe("URL of the Alertmanager."),
     token: secret.optional().describe("Reference to a bearer token; needs https."),
     user: user.optional().describe("User for basic authentication; needs https."),
     password: secret.optional().describe("Reference to that user's password."),

@@ -1,5 +1,6 @@
+import { cut } from "../../cut.ts";
 import { type Button, commands, type Message } from "../port.ts";
-import { bodyOf, buttonsAndLinks, cut, titleOf } from "../text.ts";
+import { bodyOf, buttonsAndLinks, titleOf } from "../text.ts";
 
 const component = { row: 1, button: 2 } as const;
 const option = { subcommand: 1, text: 3 } as const;

@@ -1,10 +1,11 @@
 import { z } from "zod";
+import { cut } from "../../cut.ts";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";
 import { createServer } from "../request.ts";
 import type { ChatOptions } from "../service.ts";
-import { alertSeverities, bodyOf, cut } from "../text.ts";
+import { alertSeverities, bodyOf } from "../text.ts";
 
 const accepted = z.object({ status: z.literal("success") });
 

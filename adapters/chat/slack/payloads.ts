@@ -1,5 +1,6 @@
+import { cut } from "../../cut.ts";
 import type { Button, Message } from "../port.ts";
-import { bodyOf, buttonsAndLinks, cut, titleOf } from "../text.ts";
+import { bodyOf, buttonsAndLinks, titleOf } from "../text.ts";
 
 const escaped = (text: string) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
 

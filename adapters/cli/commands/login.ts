@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
 import { isLoopback } from "#adapters/http/loopback.ts";
+import { hostOf } from "#adapters/url-host.ts";
 import { type Client, checkUrl, createClient, unreachable } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { findSite, type Login, type Logins, readLogins, targetOf, writeLogins } from "../logins.ts";
@@ -142,7 +143,7 @@ async function trustedKey(shell: Shell, url: string, wanted: string | undefined,
     import("#adapters/http/certificate.ts"),
     import("../../server-certificate.ts"),
   ]);
-  const at = { host: parsed.hostname.replace(/^\[|\]$/g, ""), port: Number(parsed.port || 443) };
+  const at = { host: hostOf(parsed), port: Number(parsed.port || 443) };
   const late = AbortSignal.timeout(10_000);
   const { certificate, untrusted } = await fetchServerCertificate(at, late).catch((error: unknown) => {
     const cause = late.aborted ? Object.assign(new Error("no answer"), { code: "ETIMEDOUT", syscall: "connect" }) : error;

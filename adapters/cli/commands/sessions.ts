@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import type { Link } from "#adapters/http/routes/session.ts";
 import type { SessionRow } from "#adapters/http/sessions.ts";
+import { hostOf } from "#adapters/url-host.ts";
 import { type Client, segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
@@ -26,7 +27,7 @@ export async function printLink(shell: Shell, { code, expires, name, role, url }
     ...renderUnicodeCompact(link, { border: 2 }).split("\n"),
     link,
     `It logs one browser in as ${name} (${role}). Open it within 10 minutes, and show it to nobody else.`,
-    ...(isLoopback(new URL(link).hostname) ? ["Only this computer can open it. For a phone, see http.listen and http.url."] : []),
+    ...(isLoopback(hostOf(link)) ? ["Only this computer can open it. For a phone, see http.listen and http.url."] : []),
   ]);
   return "ok";
 }

@@ -1,6 +1,7 @@
 import { Readable } from "node:stream";
 import { request as send } from "undici";
 import { type Clock, DeviceError, readAll, TooLongError } from "#events";
+import { jsonOf } from "../../json-of.ts";
 import { raceAbort } from "../../race-abort.ts";
 import type { ApiCall } from "./failures.ts";
 import { protocolError, refusedError, transportError } from "./failures.ts";
@@ -113,7 +114,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
           ...through,
         });
         const text = (await readAll(mostBytes, answer.body)).toString("utf8");
-        const body = parse(text);
+        const body = jsonOf(text);
         if (answer.statusCode >= 400) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers));
         if (body === undefined) throw protocolError(call, text);
         return { body, date: answer.headers.date };
@@ -186,7 +187,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         });
         if (statusCode !== 200) {
           const text = await withTimeout(signal, (reading) => raceAbort(readAll(mostBytes, body), reading)).then(String);
-          throw refusedError(call, statusCode, parse(text), text, undefined);
+          throw refusedError(call, statusCode, jsonOf(text), text, undefined);
         }
         return body;
       } catch (error) {
@@ -201,12 +202,4 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
 function retryAfter(headers: Record<string, string | string[] | undefined>): number | undefined {
   const seconds = Number(headers["retry-after"]);
   return Number.isFinite(seconds) && seconds > 0 ? seconds * 1000 : undefined;
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

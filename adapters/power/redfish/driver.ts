@@ -1,4 +1,5 @@
 import { milliseconds } from "#events";
+import { hostInUrl } from "../../url-host.ts";
 import { choice } from "../../values.ts";
 import { login, network, powerDriver } from "../driver.ts";
 import { fetchBmcCertificate, tls, tlsCheck } from "../tls.ts";
@@ -6,7 +7,7 @@ import { createRedfishPower, redfishCan } from "./power.ts";
 import { probeRedfish } from "./root.ts";
 
 /** Host and port, as in a URL. */
-const authority = (host: string, port: number) => `${host.includes(":") ? `[${host}]` : host}:${port}`;
+const authority = (host: string, port: number) => `${hostInUrl(host)}:${port}`;
 
 export const redfish = powerDriver({
   name: "Redfish",

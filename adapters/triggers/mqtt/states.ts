@@ -1,4 +1,5 @@
 import { type AttentionEntry, harmless } from "#events";
+import { cut } from "../../cut.ts";
 import type { CapacityRow, CapacityView, Health, MachineRow } from "../../operator/port.ts";
 
 // What is unknown is `undefined`, so it is absent from the JSON.
@@ -45,4 +46,4 @@ function wordFor(row: MachineRow, capacity: CapacityRow | undefined): string | u
 }
 
 /** Home Assistant refuses a state of more than 255 characters. */
-const short = (text: string) => Buffer.from(harmless(text.length > 255 ? `${text.slice(0, 254)}…` : text)).toString();
+const short = (text: string) => harmless(cut(text, 255));

@@ -1,17 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { Secret } from "#adapters/values.ts";
-import {
-  ended,
-  eventually,
-  failureOf,
-  handClock,
-  listening,
-  openChat,
-  question,
-  signal,
-  startInbox,
-  token,
-} from "#test/contracts/chat/rig.ts";
+import { ended, failureOf, handClock, listening, openChat, question, signal, startInbox, token } from "#test/contracts/chat/rig.ts";
+import { eventually } from "#test/eventually.ts";
 import { discordRig, ntfyRig, pagerDutyRig, slackRig, telegramRig, topic, webhookRig } from "./rigs.ts";
 
 describe("ntfy", () => {

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type CniOptions, createCni } from "#adapters/cni/mod.ts";
+import { eventually } from "#test/eventually.ts";
 
 async function folder(): Promise<string> {
   const made = await mkdtemp(join(tmpdir(), "lightsout-"));
@@ -14,7 +15,6 @@ const apply = async () => ["DaemonSet kube-system/cni"];
 const cni = (options: Partial<CniOptions>) => createCni({ by: undefined, apply, kubeconfig: () => "/site/kubeconfig", ...options });
 /** A test program, which Node runs. */
 const node = (script: string, ...args: string[]) => ({ command: [process.execPath, "-e", script, ...args] });
-const until = (check: () => void | Promise<void>) => vi.waitFor(check, { timeout: 10_000, interval: 20 });
 
 test("does nothing if no CNI is configured, because Talos installs its own", async () => {
   const own = cni({
@@ -92,13 +92,13 @@ test("a program that does not end is stopped, with everything that it started", 
   const installing = cni({ by: node(script) }).install(over.signal);
   installing.catch(() => undefined);
   let pid = 0;
-  await until(async () => {
+  await eventually(async () => {
     pid = Number(await readFile(file, "utf8"));
     expect(pid).toBeGreaterThan(0);
   });
   over.abort(new Error("the step is over"));
   await expect(installing).rejects.toThrow("the step is over");
-  await until(() => expect(() => process.kill(pid, 0)).toThrow());
+  await eventually(() => expect(() => process.kill(pid, 0)).toThrow());
 });
 
 test("a program fails if it ends after its deadline", async () => {

@@ -1,7 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Chat } from "#adapters/chat/port.ts";
 import { alertmanagerRig, discordRig, ntfyRig, pagerDutyRig, slackRig, telegramRig, webhookRig } from "#test/adapters/chat/rigs.ts";
-import { eventually, handClock } from "#test/contracts/chat/rig.ts";
+import { handClock } from "#test/contracts/chat/rig.ts";
+import { eventually } from "#test/eventually.ts";
 import { startPeople } from "./site.ts";
 
 const notify = { urgent: ["sam"] };

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { longestText } from "#adapters/chat/port.ts";
 import type { Clock } from "#events";
+import { eventually } from "#test/eventually.ts";
 import type { LabMessenger } from "#test/lab/messenger.ts";
-import { type AnsweringRig, eventually, handClock, listening, markup, question, signal, startInbox } from "./rig.ts";
+import { type AnsweringRig, handClock, listening, markup, question, signal, startInbox } from "./rig.ts";
 
 /** What every service does that listens. */
 export function answeringContract(start: (clock: Clock) => Promise<AnsweringRig>): void {

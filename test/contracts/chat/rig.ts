@@ -1,8 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { expect, onTestFinished, vi } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import type { Chat, Message, Sender } from "#adapters/chat/port.ts";
 import { services } from "#adapters/chat/services.ts";
 import { type Clock, explain } from "#events";
+import { eventually } from "#test/eventually.ts";
 import type { Seen } from "#test/lab/messenger.ts";
 import type { WebAnswer, WebService } from "#test/lab/web-service.ts";
 
@@ -58,8 +59,6 @@ export async function forTest<Service extends { close(): Promise<void> }>(starti
   onTestFinished(() => service.close());
   return service;
 }
-
-export const eventually = <Result>(check: () => Result | Promise<Result>) => vi.waitFor(check, { timeout: 30_000, interval: 5 });
 
 /** What a person is told about a call that must fail. */
 export const failureOf = (call: Promise<unknown>): Promise<string> => call.then(() => expect.unreachable("It has not failed"), explain);

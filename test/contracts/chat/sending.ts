@@ -2,7 +2,8 @@ import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { longestText } from "#adapters/chat/port.ts";
 import { type Clock, LightsoutError } from "#events";
-import { ended, eventually, failureOf, handClock, markup, question, type Rig, signal } from "./rig.ts";
+import { eventually } from "#test/eventually.ts";
+import { ended, failureOf, handClock, markup, question, type Rig, signal } from "./rig.ts";
 
 /** What every service does with a message. */
 export function deliveryContract(start: (clock: Clock) => Promise<Pick<Rig, "open" | "seen">>): void {

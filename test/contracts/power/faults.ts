@@ -2,8 +2,9 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import type { Power } from "#adapters/power/port.ts";
 import { effectOf } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
+import { eventually } from "#test/eventually.ts";
 import type { Host } from "#test/lab/host.ts";
-import { codeOf, type Differences, eventually, failure, type SimulatedRig } from "./rig.ts";
+import { codeOf, type Differences, failure, type SimulatedRig } from "./rig.ts";
 
 /**
  * What a power protocol promises when the machine or its BMC misbehaves. The simulator must read `faults.bmcDead` again before it

@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, effectOf, type Permit, UnsupportedError } from "#events";
-import { codeOf, type Differences, eventually, failure, type MakeRig, reads, use } from "./rig.ts";
+import { eventually } from "#test/eventually.ts";
+import { codeOf, type Differences, failure, type MakeRig, reads, use } from "./rig.ts";
 
 /** Tests boot overrides and optional capabilities. */
 export function offering(make: MakeRig, differs: Differences): void {

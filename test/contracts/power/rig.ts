@@ -1,6 +1,7 @@
-import { expect, onTestFinished, vi } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, LightsoutError, type Permit } from "#events";
+import { eventually } from "#test/eventually.ts";
 import type { Host, HostAction } from "#test/lab/host.ts";
 
 /** One machine behind a BMC of any kind, and the client under test. */
@@ -68,9 +69,6 @@ export function simulated(host: Host, client: Pick<PowerRig, "power" | "expectin
     },
   };
 }
-
-/** Waits until `check` no longer throws, for as long as a machine takes to go on or off. */
-export const eventually = (check: () => void | Promise<void>) => vi.waitFor(check, { timeout: 30_000, interval: 5 });
 
 /** Waits until the BMC says that the machine is in this state. */
 export const reads = (power: Power, state: "on" | "off") => eventually(async () => expect((await power.state()).state).toBe(state));
