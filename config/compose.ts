@@ -9,7 +9,7 @@ import { publishBootRefused } from "#adapters/netboot/mod.ts";
 import { createTestMessages } from "#adapters/notify/test-messages.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
+import { type Clock, type EventStore, type RuntimeLog, systemClock, type Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
@@ -32,9 +32,11 @@ import { openChats, tellPeople } from "./people.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
 import { createPowers, earlyLogin } from "./powers.ts";
+import type { Listen } from "./schema/address.ts";
 import type { Config } from "./schema.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
+import { createStops, type Stops } from "./stops.ts";
 import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
@@ -89,122 +91,137 @@ export interface ComposeOptions {
 
 /** Creates and connects all parts for one configuration. This is the only place that knows every part. */
 export async function compose(config: Config, options: ComposeOptions): Promise<Lightsout> {
-  const { log, clock = systemClock } = options;
-  const { site } = config;
-  const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
-  const functions = limited(await loadFunctions(config.functions), config);
-  const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
-  const stops: Stop[] = [];
-  const started = (stop: Stop) => void stops.unshift(stop);
-  const opened = <T extends { close(): Promise<void> }>(part: T): T => {
-    started(() => part.close());
-    return part;
-  };
+  const stops = createStops(options.log);
   try {
-    const store = options.shared?.store ?? opened(await openStore(config.store, site, systemClock, log));
-    const listeners = options.shared?.listeners ?? createListeners();
-    const cluster = opened(openCluster(config, { inventory, log, text: options.kubeconfigText }));
-    const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
-    const os = createOs(addressOf, clock);
-    const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store) }));
-    const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
-    const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log });
-    const tally = options.shared?.tally ?? createTally();
-    const drills = options.drills ?? false;
-    const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
-      ...{ store, clock, log: tally.over(log), inventory, functions, drills, prepare: earlyLogin(powers) },
-      world: {
-        configs,
-        power: powers,
-        supplies: await openSupplies(config),
-        cluster: cluster.cluster,
-        scheduling: cluster.scheduling,
-        os,
-        talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
-        etcd: await openEtcd(config, addressOf),
-        netboot: netboot.port,
-        snapshots: await openSnapshots(config, clock),
-        storage: openStorage(config, cluster, inventory, createPins(store)),
-        kubeconfig,
-        cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
-      },
-    });
-    const hinted = { worker, inventory, readinessOf: cluster.readinessOf };
-    const triggers = openTriggers(config, hinted);
-    const { arms } = netboot;
-    const refused = options.shared?.refused ?? (() => undefined);
-    const tokenUses = opened(createTokenUses(store, systemClock, log));
-    const chats = await openChats(config);
-    const operator = createOperatorApi({
-      ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
-      ...createDeclared({ config, ports, arms, refused }),
-      stopFile: stopped,
-      testMessages: createTestMessages(site, chats),
-      clusterHealth: cluster.health,
-      limits: stormLimits(config),
-      pinOf: async (machine, from) => createPins(from).get(machine),
-      tokens: () => tokenRows(config.http.tokens, tokenUses),
-      attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
-    });
-    const { tokens, url } = config.http;
-    const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
-    const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
-    const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
-    const app = createApp(operator, { pages, ...access, log, triggers, onUse: tokenUses.note, now: () => clock.now() });
-    const listen = options.listen ?? config.http.listen;
-    const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
-    const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
-    if (certificate) started(certificate.follow((pair) => http.renew(pair)));
-    if (config.nightwatch) started(await serveNightwatch(config.nightwatch, { operator, listeners, certificate, log }));
-    const boot = await netboot.listen((request) => void publishBootRefused(worker.runtime, request));
-    if (boot) opened(boot);
-    await worker.start();
-    const stopWorker = () => worker.stop();
-    started(stopWorker);
-    if (config.store.kind === "nats") started(await openNatsIngress(config.store, site, worker, log));
-    const watchesTalos = (options.talosconfigText ?? config.talos?.talosconfig) !== undefined;
-    const stopAfterWorker = (stop: Stop) => void stops.splice(stops.indexOf(stopWorker) + 1, 0, stop);
-    const notifier = tellPeople(config, { runtime: worker.runtime, operator, chats, inventory });
-    stopAfterWorker(notifier.stop);
-    const { readNow } = await startWatchers(config, {
-      worker,
-      ports,
-      arms,
-      watchesCluster: cluster.configured,
-      watchesTalos,
-      refused,
-      started,
-      stopAfterWorker,
-      sources: { notify: notifier.troubles, alerts: watchAlerts(config, hinted, started) },
-    });
-    if (config.autoscaler) {
-      const { serveAutoscaler } = await import("./autoscaler.ts");
-      await serveAutoscaler(config.autoscaler, { runtime: worker.runtime, ports, operator, listeners, started });
-    }
-    await sessions.sweep().catch((error) => log.note("warn", `sessions that have ended stay in the store: ${String(error)}`));
-    await startBmcEvents(config, { runtime: worker.runtime, power: powers, operator, listeners, readNow, started });
-    if (config.mqtt) {
-      const { startMqtt } = await import("./mqtt.ts");
-      stopAfterWorker(startMqtt(config.mqtt, { runtime: worker.runtime, operator, dashboard: config.http.url }));
-    }
-    const close = () => closeAll(stops, log);
-    return {
-      worker,
-      store,
-      inventory,
-      ports,
-      machines: async () => (await operator.machines({ live: true })).machines,
-      url: http.url,
-      ...(certificate?.fingerprint !== undefined && { fingerprint: certificate.fingerprint }),
-      ...(boot && { bootUrl: boot.url }),
-      close,
-    };
+    const parts = await openParts(config, options, stops);
+    const interfaces = await openInterfaces(config, parts, stops);
+    const addresses = await startListeners(config, { ...parts, ...interfaces }, stops, options.listen);
+    await startWork(config, { ...parts, ...interfaces }, stops);
+    const { inventory, ports, store, worker } = parts;
+    const machines = async () => (await interfaces.operator.machines({ live: true })).machines;
+    return { worker, store, inventory, ports, machines, ...addresses, close: stops.stopAll };
   } catch (error) {
-    await closeAll(stops, log);
+    await stops.stopAll();
     throw error;
   }
 }
 
-async function closeAll(stops: readonly Stop[], log: RuntimeLog): Promise<void> {
-  for (const stop of stops) await stop().catch((error) => log.note("warn", `while stopping: ${String(error)}`));
+type Parts = Awaited<ReturnType<typeof openParts>>;
+type Interfaces = Awaited<ReturnType<typeof openInterfaces>>;
+
+/** Opens the store and the adapters, and creates the worker over them. The worker is not started. */
+async function openParts(config: Config, options: ComposeOptions, { opened }: Stops) {
+  const { clock = systemClock, drills = false, log, shared } = options;
+  const { site } = config;
+  const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
+  const functions = limited(await loadFunctions(config.functions), config);
+  const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
+
+  const store = shared?.store ?? opened(await openStore(config.store, site, systemClock, log));
+  const listeners = shared?.listeners ?? createListeners();
+  const tally = shared?.tally ?? createTally();
+  const refused = shared?.refused ?? (() => undefined);
+
+  const cluster = opened(openCluster(config, { inventory, log, text: options.kubeconfigText }));
+  const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
+  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store) }));
+  const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
+  const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log });
+  const siteWorker = createSiteWorker(config, {
+    ...{ store, clock, log: tally.over(log), inventory, functions, drills, prepare: earlyLogin(powers) },
+    world: {
+      configs,
+      power: powers,
+      supplies: await openSupplies(config),
+      cluster: cluster.cluster,
+      scheduling: cluster.scheduling,
+      os: createOs(addressOf, clock),
+      talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
+      etcd: await openEtcd(config, addressOf),
+      netboot: netboot.port,
+      snapshots: await openSnapshots(config, clock),
+      storage: openStorage(config, cluster, inventory, createPins(store)),
+      kubeconfig,
+      cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
+    },
+  });
+  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot };
+}
+
+/** Creates what people and programs talk to: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
+async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
+  const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
+  const { arms } = parts.netboot;
+  const { tokens, url } = config.http;
+  const triggers = openTriggers(config, { worker, inventory, readinessOf: cluster.readinessOf });
+  const tokenUses = opened(createTokenUses(store, systemClock, log));
+  const chats = await openChats(config);
+  const operator = createOperatorApi({
+    ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
+    ...createDeclared({ config, ports, arms, refused }),
+    stopFile: parts.stopped,
+    testMessages: createTestMessages(config.site, chats),
+    clusterHealth: cluster.health,
+    limits: stormLimits(config),
+    pinOf: async (machine, from) => createPins(from).get(machine),
+    tokens: () => tokenRows(tokens, tokenUses),
+    attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
+  });
+  const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
+  const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
+  const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
+  const app = createApp(operator, { pages, ...access, log, triggers, onUse: tokenUses.note, now: () => clock.now() });
+  return { operator, chats, sessions, app };
+}
+
+/** Serves the API, nightwatch's API and the boot server, and returns where they are reached. */
+async function startListeners(
+  config: Config,
+  { app, listeners, log, netboot, operator, worker }: Parts & Interfaces,
+  { opened, started }: Stops,
+  listen: Listen | string = config.http.listen,
+): Promise<Pick<Lightsout, "url" | "fingerprint" | "bootUrl">> {
+  const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
+  const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
+  if (certificate) started(certificate.follow((pair) => http.renew(pair)));
+  if (config.nightwatch) started(await serveNightwatch(config.nightwatch, { operator, listeners, certificate, log }));
+  const boot = await netboot.listen((request) => void publishBootRefused(worker.runtime, request));
+  if (boot) opened(boot);
+  return {
+    url: http.url,
+    ...(certificate?.fingerprint !== undefined && { fingerprint: certificate.fingerprint }),
+    ...(boot && { bootUrl: boot.url }),
+  };
+}
+
+/** Starts the worker, and then everything that gives it events or reports on it. */
+async function startWork(config: Config, parts: Parts & Interfaces, { started }: Stops): Promise<void> {
+  const { chats, cluster, inventory, listeners, log, netboot, operator, ports, powers, refused, sessions, worker } = parts;
+  const { runtime } = worker;
+  // A stopping worker may wait minutes for its runs, and still leads meanwhile. So the work of the leader must stop after it.
+  const { started: stopAfterWorker, stopAll: stopLeading } = createStops(log);
+  started(stopLeading);
+  await worker.start();
+  started(() => worker.stop());
+
+  if (config.store.kind === "nats") started(await openNatsIngress(config.store, config.site, worker, log));
+  const notifier = tellPeople(config, { runtime, operator, chats, inventory });
+  stopAfterWorker(notifier.stop);
+  const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
+  const { readNow } = await startWatchers(config, {
+    ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
+    watchesCluster: cluster.configured,
+    watchesTalos: !ports.talos.absent,
+    sources: { notify: notifier.troubles, alerts },
+  });
+  if (config.autoscaler) {
+    const { serveAutoscaler } = await import("./autoscaler.ts");
+    await serveAutoscaler(config.autoscaler, { runtime, ports, operator, listeners, started });
+  }
+  await sessions.sweep().catch((error) => log.note("warn", `sessions that have ended stay in the store: ${String(error)}`));
+  await startBmcEvents(config, { runtime, power: powers, operator, listeners, readNow, started });
+  if (config.mqtt) {
+    const { startMqtt } = await import("./mqtt.ts");
+    stopAfterWorker(startMqtt(config.mqtt, { runtime, operator, dashboard: config.http.url }));
+  }
 }

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { explain, type Json, LightsoutError, type RuntimeLog, type Stop, type Worker } from "#events";
-import { keepRefused } from "../functions/operator/dead-letters.ts";
+import { keepRefused } from "#functions/operator/dead-letters.ts";
 import type { StoreConfig } from "./schema.ts";
 import { natsAddress } from "./stores.ts";
 

@@ -15,6 +15,7 @@ export const addressesOf =
     return address === undefined ? undefined : { host: address };
   };
 
+/** The checks of whether anything on a machine answers. */
 export const createOs = (addressOf: (machine: string) => ProbeAddress | undefined, clock: Clock): Os => ({
   ...createTlsProbe({ addressOf, clock }),
   probe: probeAlive,

@@ -31,7 +31,7 @@ export function tellPeople(
   if (parts.chats.length === 0 && !heartbeat) return { stop: async () => undefined, troubles: async () => [] };
   const site: NotifySite = {
     ...parts,
-    policy: policyOf(config),
+    policy: notifyPolicyOf(config),
     placeOf: finderOf(inventory),
     ingressOf: ingressName,
     heartbeat: heartbeat && createHeartbeat(heartbeat),
@@ -40,7 +40,7 @@ export function tellPeople(
 }
 
 /** Who is told what and when, with the defaults of the lists. */
-export function policyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
+export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
   const urgent = notify.urgent ?? notify.normal ?? reachable(people);
   const mornings = new Cron("0 9 * * *", { timezone });
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });

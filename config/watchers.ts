@@ -30,27 +30,26 @@ import { stormLimits } from "./policy.ts";
 import { schedulesOf, startSchedules } from "./schedules.ts";
 import type { Config } from "./schema.ts";
 
+interface WatcherOptions {
+  readonly worker: Worker;
+  readonly ports: Ports;
+  readonly arms: Arms | undefined;
+  readonly watchesCluster: boolean;
+  readonly watchesTalos: boolean;
+  /** Intervals that override the defaults. */
+  readonly lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
+  /** Why a newer configuration is not in use. */
+  readonly refused: () => RefusedConfig | undefined;
+  /** Further causes that need a person. */
+  readonly sources?: Readonly<Record<string, Source>>;
+  readonly started: (stop: Stop) => void;
+  /** Like `started`, but for what is stopped after the worker. */
+  readonly stopAfterWorker: (stop: Stop) => void;
+}
+
 /** Starts all watchers and schedules. Each one's stop function is passed to `started` as soon as it runs. */
-export async function startWatchers(
-  config: Config,
-  options: {
-    worker: Worker;
-    ports: Ports;
-    arms: Arms | undefined;
-    watchesCluster: boolean;
-    watchesTalos: boolean;
-    /** Intervals that override the defaults. */
-    lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
-    /** Why a newer configuration is not in use. */
-    refused: () => RefusedConfig | undefined;
-    /** Further causes that need a person. */
-    sources?: Readonly<Record<string, Source>>;
-    started: (stop: Stop) => void;
-    /** Like `started`, but for what is stopped after the worker. */
-    stopAfterWorker: (stop: Stop) => void;
-  },
-): Promise<Pick<PowerWatcher, "readNow">> {
-  const { arms, lookMs, ports, refused, started, stopAfterWorker, watchesCluster, watchesTalos, worker } = options;
+export async function startWatchers(config: Config, options: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
+  const { arms, lookMs, ports, refused, started, stopAfterWorker, watchesCluster, worker } = options;
   const { runtime, runs } = worker;
   const placeOf = finderOf(ports.inventory);
   const sources: Record<string, Source> = {
@@ -67,21 +66,38 @@ export async function startWatchers(
   };
   started(forgetRemoved(worker, ports));
   started(await startRounds(runtime, runs));
-  if (watchesCluster) {
-    const { inventory } = ports;
-    const keepStorms = createStormKeeper({ runtime, inventory, limits: stormLimits(config) });
-    const shown = findInCluster({ runtime, placeOf });
-    sources.cluster = shown.find;
-    const cluster = withObservers(ports.cluster, keepStorms, shown.saw);
-    const graceMs = milliseconds(config.grace);
-    started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
-    started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
-    const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);
-    if (stopScaler) {
-      started(stopScaler);
-      sources.capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
-    }
-  }
+  if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options));
+  const { readNow } = startMachineWatchers(config, options);
+  if (arms) started(await watchArms({ arms, runtime, runs }));
+  const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
+  // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
+  // one to update the list. So it must continue until the worker has stopped.
+  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, own: () => refusedConfiguration(refused()) }));
+  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
+  const { accept } = worker;
+  const { clock, log, site } = runtime;
+  started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));
+  return { readNow };
+}
+
+/** Watches Nodes, storms, the certificates of kubelets and pending pods. Returns the sources of what needs a person there. */
+async function startClusterWatchers(config: Config, { lookMs, ports, started, worker }: WatcherOptions): Promise<Record<string, Source>> {
+  const { runtime, runs } = worker;
+  const { inventory } = ports;
+  const keepStorms = createStormKeeper({ runtime, inventory, limits: stormLimits(config) });
+  const shown = findInCluster({ runtime, placeOf: finderOf(inventory) });
+  const cluster = withObservers(ports.cluster, keepStorms, shown.saw);
+  const graceMs = milliseconds(config.grace);
+  started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
+  started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
+  const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);
+  if (!stopScaler) return { cluster: shown.find };
+  started(stopScaler);
+  return { cluster: shown.find, capacity: async () => findInCapacity(await ports.capacity.fleet(), ports) };
+}
+
+/** Watches the power of the machines, and their Talos. */
+function startMachineWatchers(config: Config, { lookMs, ports, started, watchesTalos, worker: { runtime } }: WatcherOptions): PowerWatcher {
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
   const powerWatcher = watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) });
@@ -93,16 +109,7 @@ export async function startWatchers(
     started(watchTalos({ talos, machines: names, runtime, configs, ...(lookMs && { everyMs: lookMs.talos }) }));
     started(watchPendingUpgrades(talos, runtime));
   }
-  if (arms) started(await watchArms({ arms, runtime, runs }));
-  const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
-  // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
-  // one to update the list. So it must continue until the worker has stopped.
-  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, own: () => refusedConfiguration(refused()) }));
-  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
-  const { accept } = worker;
-  const { clock, log, site } = runtime;
-  started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));
-  return { readNow: powerWatcher.readNow };
+  return powerWatcher;
 }
 
 /**

@@ -29,7 +29,11 @@ export async function checkReceiver({ bmcEvents }: Config, runs: boolean, now: n
 /** Checks the subscription of one BMC. Only reads. */
 export type SubscriptionCheck = (power: Power, signal: AbortSignal) => Promise<Finding[]>;
 
-/** @param runs whether a Lightsout runs, which should have made the subscriptions */
+/**
+ * Creates the check for the BMCs of a configuration.
+ *
+ * @param runs whether a Lightsout runs, which should have made the subscriptions
+ */
 export function subscriptionCheck(config: Config, runs: boolean): SubscriptionCheck {
   const destinations = destinationsOf(config);
   const name = "events";

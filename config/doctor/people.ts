@@ -1,7 +1,7 @@
 import type { Chat } from "#adapters/chat/port.ts";
 import { type Recipient, recipientsOf } from "#adapters/notify/audience.ts";
 import { listed } from "#events";
-import { openChats, policyOf } from "../people.ts";
+import { notifyPolicyOf, openChats } from "../people.ts";
 import type { Config } from "../schema.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";
 
@@ -19,7 +19,7 @@ const checkAddress = ({ chat, name, person }: Recipient, withinMs: number) =>
   });
 
 function* judgeLists(config: Config, chats: readonly Chat[]): Iterable<Finding> {
-  const { normal, roles, urgent, url } = policyOf(config);
+  const { normal, roles, urgent, url } = notifyPolicyOf(config);
   const told = [...new Set([...urgent, ...normal])];
   if (told.length === 0) {
     if (config.machines.some(({ trust }) => trust !== "observe"))

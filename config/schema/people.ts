@@ -45,12 +45,15 @@ export type NotifyConfig = z.output<typeof notify>;
 export const reachable = (all: PeopleConfig): string[] =>
   Object.entries(all).flatMap(([name, person]) => (Object.values(person.addresses).some((one) => one !== undefined) ? [name] : []));
 
+type Report = (at: readonly (string | number)[], message: string, fix: string) => void;
+
 /** Reports what would keep a message from its person, or would let one person answer as another. */
-export function checkPeople(
-  all: PeopleConfig,
-  told: NotifyConfig,
-  report: (at: readonly (string | number)[], message: string, fix: string) => void,
-): void {
+export function checkPeople(all: PeopleConfig, told: NotifyConfig, report: Report): void {
+  checkLists(all, told, report);
+  checkAddresses(all, told, report);
+}
+
+function checkLists(all: PeopleConfig, told: NotifyConfig, report: Report): void {
   const known = reachable(all);
   for (const list of ["urgent", "normal", "news"] as const) {
     for (const [index, name] of (told[list] ?? []).entries()) {
@@ -61,6 +64,9 @@ export function checkPeople(
       else report(at, "Nobody in people has this name", near ? `Did you mean ${near}?` : "Add the person to people");
     }
   }
+}
+
+function checkAddresses(all: PeopleConfig, told: NotifyConfig, report: Report): void {
   for (const [kind, { account, identify }] of Object.entries(services)) {
     const owners = new Map<string | undefined, string>();
     for (const [name, person] of Object.entries(all)) {
