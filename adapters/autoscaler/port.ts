@@ -2,16 +2,16 @@ import type { Template } from "../scheduling/port.ts";
 
 /**
  * The pools that cluster-autoscaler scales. A change is stored whole or not at all, and the next `view` shows it. Calls throw
- * `RefusedError` for what must not be done; any other error may pass.
+ * `RefusedError` for what must not be done; any other error may be temporary.
  */
 export interface NodeGroups {
   /** Lets the next `view` read the fleet again. */
   refresh(): void;
   /** Many calls share one view. It asks no device and no API. */
   view(): Promise<GroupsView>;
-  /** Wakes so many more machines. */
+  /** Wakes `count` more machines. */
   increase(group: string, count: number, signal: AbortSignal): Promise<void>;
-  /** Takes back so many wakes that have failed, or that have no Node yet. */
+  /** Takes back `count` wakes that have failed, or that have no Node yet. */
   decrease(group: string, count: number, signal: AbortSignal): Promise<void>;
   /** Puts machines to sleep, or takes back their wakes. Idempotent. */
   remove(group: string, nodes: readonly NodeName[], signal: AbortSignal): Promise<void>;
@@ -35,7 +35,7 @@ export interface Group {
   readonly max: number;
   /** The instances that are not being deleted. */
   readonly target: number;
-  /** Sleepers are no instances. */
+  /** Sleepers are not listed. */
   readonly instances: readonly Instance[];
   /** How long a machine must be unneeded before it sleeps, and how long a wake may take. */
   readonly unneededMs: number;

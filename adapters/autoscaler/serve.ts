@@ -19,7 +19,7 @@ type Provider = { readonly handle: ReturnType<typeof connectNodeAdapter>; tls: M
 /** The default deadline of cluster-autoscaler's calls. */
 const deadlineMs = 5000;
 
-const withCodes: Interceptor = (next) => (request) =>
+const withGrpcCodes: Interceptor = (next) => (request) =>
   next(request).catch((error: unknown) => {
     if (error instanceof ConnectError) throw error;
     throw new ConnectError(explain(error), error instanceof RefusedError ? Code.FailedPrecondition : Code.Unavailable);
@@ -33,26 +33,26 @@ export async function serveGroups(
 ) {
   const handle = connectNodeAdapter({
     // A web page could send the other two protocols to a loopback address.
-    ...{ connect: false, grpcWeb: false, readMaxBytes: 16 * 2 ** 20, interceptors: [withCodes] },
+    ...{ connect: false, grpcWeb: false, readMaxBytes: 16 * 2 ** 20, interceptors: [withGrpcCodes] },
     routes: (router) => router.service(CloudProvider, createService(groups, gpuLabel)),
   });
-  const place = `${listen.host} ${listen.port}`;
-  const server = servers.get(place) ?? (await listenAt(listen, tls));
+  const address = `${listen.host} ${listen.port}`;
+  const server = servers.get(address) ?? (await listenAt(listen, tls));
   const { providers } = server;
-  const mine: Provider = { handle, tls };
-  server.use(tls);
-  providers.push(mine);
-  servers.set(place, server);
+  const provider: Provider = { handle, tls };
+  server.useTls(tls);
+  providers.push(provider);
+  servers.set(address, server);
   return {
     port: server.port,
     renew(fresh: MutualTls): void {
-      if (providers.at(-1) === mine) server.use(fresh);
-      mine.tls = fresh;
+      if (providers.at(-1) === provider) server.useTls(fresh);
+      provider.tls = fresh;
     },
     async close(): Promise<void> {
-      providers.splice(providers.indexOf(mine), 1);
-      if (providers.length > 0) return server.use(providers.at(-1)?.tls);
-      servers.delete(place);
+      providers.splice(providers.indexOf(provider), 1);
+      if (providers.length > 0) return server.useTls(providers.at(-1)?.tls);
+      servers.delete(address);
       await server.close();
     },
   };
@@ -76,7 +76,7 @@ async function listenAt({ host, port }: Listen, first: MutualTls | undefined) {
   return {
     providers,
     port: (server.address() as AddressInfo).port,
-    use(tls: MutualTls | undefined): void {
+    useTls(tls: MutualTls | undefined): void {
       if (isSameJson(tls, used)) return;
       if (!secure || !tls) {
         throw new LightsoutError("LO_RELOAD", "autoscaler.tls cannot be turned on or off at the same address while it runs", {

@@ -15,7 +15,7 @@ export interface Connection {
 }
 
 const connectMs = 60_000;
-/** A connection that lasts so long ends a row of failures. */
+/** After a connection that has lasted this long, failures are counted from the start. */
 const stableMs = 100_000;
 // Discord revokes the token of a bot that logs in 1,000 times in a day.
 const longestPauseMs = 120_000;
@@ -80,7 +80,7 @@ function createDeadline(clock: Clock, passed: () => void) {
 }
 
 /** Returns a function that tells whether an id is new to it. It remembers the last 10,000. */
-export function createFirstTime(): (id: string) => boolean {
+export function createIsNew(): (id: string) => boolean {
   const seen = new Set<string>();
   return (id) => {
     if (seen.has(id)) return false;

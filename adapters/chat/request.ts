@@ -5,7 +5,7 @@ import { jsonOf } from "../json-of.ts";
 import type { Secret } from "../values.ts";
 import { isConfidential } from "./keys.ts";
 
-interface ServerOptions {
+interface ClientOptions {
   /** The service's name in errors. */
   readonly name: string;
   /** Its key in `lightsout.yaml`, for hints. */
@@ -30,15 +30,15 @@ interface Call {
   readonly timeoutMs?: number | undefined;
 }
 
-/** A server's answer. `json` is `undefined` if the text is none. */
+/** A server's answer. `json` is `undefined` if the text is not JSON. */
 export interface Answer {
   readonly status: number;
   readonly text: string;
   readonly json: unknown;
 }
 
-/** The HTTP API of a service. No error contains a URL or one of the secrets, and no redirect is followed. */
-export interface Server {
+/** The client of a service's HTTP API. No error contains a URL or one of the secrets, and no redirect is followed. */
+export interface Client {
   /** Waits out a short 429 and tries again. During a long one, it returns that answer again without asking. */
   call(call: Call, signal: AbortSignal): Promise<Answer>;
   /** Sends one request, and leaves the body to the caller. */
@@ -66,13 +66,13 @@ export function unreachable(name: string, error: unknown): LightsoutError {
 }
 
 /** Creates the client of a service's API. */
-export function createServer(options: ServerOptions): Server {
+export function createClient(options: ClientOptions): Client {
   const { ca, key, name } = options;
   // With HTTP/2, a dead connection would be used again after a request on it has timed out.
   const dispatcher = new Agent({ allowH2: false, maxResponseSize: 16 * 2 ** 20, ...(ca && { connect: { ca: ca.reveal() } }) });
   const fail = (error: unknown) => Promise.reject(unreachable(name, error));
 
-  const open: Server["open"] = async ({ body, headers, method = "POST", url }, signal) => {
+  const open: Client["open"] = async ({ body, headers, method = "POST", url }, signal) => {
     if (headers?.authorization && !isConfidential(new URL(url))) throw chatError(`A token for ${name} needs https`, `Correct ${key}`);
     const all = { "user-agent": "lightsout", ...(body && { "content-type": "application/json; charset=utf-8" }), ...headers };
     const text = typeof body === "object" ? JSON.stringify(body) : body;
@@ -83,7 +83,7 @@ export function createServer(options: ServerOptions): Server {
     const text = await response.body.text();
     return { status: response.statusCode, text, json: jsonOf(text), retryAfter: Number(response.headers["retry-after"]) };
   };
-  const refused: Server["refused"] = ({ status, text }, hint) => {
+  const refused: Client["refused"] = ({ status, text }, hint) => {
     const said = options.secrets.reduce<string>((left, secret) => (secret ? left.replaceAll(secret, "‹secret›") : left), text);
     const usual = status === 429 ? "It takes no more requests for now" : status >= 500 ? "The service has a fault" : `Check ${key}`;
     // The error page of a proxy may repeat the URL in any encoding.
@@ -105,9 +105,9 @@ export function createServer(options: ServerOptions): Server {
 }
 
 function withinLimits(
-  { clock, retryAfter }: ServerOptions,
+  { clock, retryAfter }: ClientOptions,
   once: (call: Call, signal: AbortSignal) => Promise<Answer & { readonly retryAfter: number }>,
-): Server["call"] {
+): Client["call"] {
   const reached = new Map<string, { readonly until: number; readonly answer: Answer }>();
   return async (call, signal) => {
     const { limit = call.url } = call;

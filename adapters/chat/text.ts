@@ -3,7 +3,7 @@ import type { Button, Message } from "./port.ts";
 /** All that a message says, as plain text. */
 export const bodyOf = ({ lines, text }: Message): string => [text, ...lines].join("\n");
 
-/** The line above a message: which site speaks, and how pressing it is. */
+/** The line above a message: its severity and its site. */
 export const titleOf = (site: string, { over, severity }: Message): string =>
   `${over ? "✅" : { urgent: "🚨", normal: "⚠️", news: "ℹ️" }[severity]} ${site}`;
 

@@ -49,12 +49,7 @@ export function withItems(matter: Matter, items: readonly Item[], now: number, p
   const keys = items.flatMap((item) => [...item.keys, ...item.places]);
   const runs = items.flatMap(({ run }) => run ?? []);
 
-  const actions: Action[] = [];
-  if (canApprove) actions.push({ does: "approve", questions: asked });
-  if (canApprove || asked.length === 1) actions.push({ does: "refuse", questions: asked });
-  if (severity === "urgent" && !alarm.answered && !canApprove) actions.push({ does: "acknowledge" });
-  if (machines.length > 0 && machines.length <= mostHeld) actions.push({ does: "hold", machines });
-  if (machines.length > 0 || severity === "urgent") actions.push({ does: "freeze" });
+  const actions = actionsFor({ alarm, asked, machines, severity }, canApprove);
   const offers = alarm.count > matter.alarm.count ? matter.offers.filter(({ action }) => "questions" in action) : matter.offers;
   return {
     ...inState(matter, "open", now),
@@ -77,6 +72,18 @@ export const withoutItems = (matter: Matter, progress: Pick<Matter, "state" | "t
 
 const inState = (matter: Matter, state: Matter["state"], now: number): Matter =>
   matter.state === state ? matter : { ...matter, state, stateSince: now };
+
+/** What the buttons of a message do, the most important first. */
+function actionsFor(matter: Pick<Matter, "alarm" | "asked" | "machines" | "severity">, canApprove: boolean): Action[] {
+  const { alarm, asked, machines, severity } = matter;
+  const actions: Action[] = [];
+  if (canApprove) actions.push({ does: "approve", questions: asked });
+  if (canApprove || asked.length === 1) actions.push({ does: "refuse", questions: asked });
+  if (severity === "urgent" && !alarm.answered && !canApprove) actions.push({ does: "acknowledge" });
+  if (machines.length > 0 && machines.length <= mostHeld) actions.push({ does: "hold", machines });
+  if (machines.length > 0 || severity === "urgent") actions.push({ does: "freeze" });
+  return actions;
+}
 
 /** One offer for each action, and the earlier offers whose questions are all still open. */
 function offersFor(matter: string, actions: readonly Action[], before: readonly Offer[], asked: readonly Asked[], now: number): Offer[] {

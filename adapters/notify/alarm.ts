@@ -35,15 +35,15 @@ export function alarmFor(matter: Matter, items: readonly Item[], now: number): P
   const isEscalating = isUnanswered && severity === "urgent";
   const isUrgent = fresh.some((problem) => problem.isUrgent);
   // While the last alarm is unanswered, an edit is enough for what is less urgent, and at first for more of the same.
-  const isLess = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
-  const isSame = isUnanswered && isWithin(togetherMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
-  if (fresh.length === 0 || isLess || isSame) return { alarm, known };
+  const isLessUrgent = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
+  const isMoreOfTheSame = isUnanswered && isWithin(togetherMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
+  if (fresh.length === 0 || isLessUrgent || isMoreOfTheSame) return { alarm, known };
   const count = alarm.count + 1;
   const first = isEscalating ? alarm.first : count;
   return { known, alarm: { count, first, at: now, ...(alarm.answered && !isUrgent && { answered: true }) } };
 }
 
-/** That a problem is urgent counts as a second problem, so that one which gets worse is news. */
+/** An urgent problem has a second name. So a known problem that becomes urgent starts a new alarm. */
 function problemsOf({ id, kind, machines, question, severity }: Item): Problem[] {
   const named = (isUrgent: boolean): Problem[] => {
     const prefix = isUrgent ? "urgent " : "";
@@ -57,6 +57,6 @@ function problemsOf({ id, kind, machines, question, severity }: Item): Problem[]
       return { name: `${prefix}${kind} ${machine}`, isUrgent, follows };
     });
   };
-  // Whoever has left a machine alone while that could wait must still hear when it no longer can.
+  // A person who has left a machine alone must still be told when its matter becomes urgent.
   return severity === "urgent" ? [{ name: severity, isUrgent: true, follows: [] }, ...named(true), ...named(false)] : named(false);
 }

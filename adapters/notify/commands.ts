@@ -87,6 +87,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
   },
   async runs([machine, ...more], _, { operator, policy }) {
     if (more.length > 0) return undefined;
+    // Throws for an unknown machine.
     if (machine !== undefined) await operator.held(machine);
     const lines: string[] = [];
     for await (const { function: name, key, reason, startedAt, status } of operator.runs(machine)) {
@@ -138,6 +139,7 @@ export async function hold(
       hint: "Without a duration, a hold lasts until its release",
     });
   const end = length ? runtime.clock.now() + milliseconds(length) : Number.POSITIVE_INFINITY;
+  // Throws for an unknown machine.
   await operator.held(machine);
   const before = (await operator.holds()).find(({ name, scope }) => scope === "machine" && name === machine);
   if (before && (before.until === undefined || Date.parse(before.until) >= end))

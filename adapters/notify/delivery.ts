@@ -46,10 +46,10 @@ export function createDelivery(to: Recipient, site: NotifySite, audience: Audien
       if (!request) return;
       unrecorded.set(id, await request(AbortSignal.any([stop, AbortSignal.timeout(requestMs)])));
     }
-    const now = unrecorded.get(id);
+    const message = unrecorded.get(id);
     await matters.change(id, ({ sent: { [to.name]: _, ...others }, ...matter }) => ({
       ...matter,
-      sent: now ? { ...others, [to.name]: now } : others,
+      sent: message ? { ...others, [to.name]: message } : others,
     }));
     unrecorded.delete(id);
   }
@@ -99,7 +99,7 @@ function requestFor(matter: Matter, to: Recipient, audience: Audience, now: numb
     const at = sent?.severity === severity && sent.alarm >= matter.alarm.first ? sent.at : now;
     return async (signal) => {
       const reference = await chat.send(person, message, signal);
-      return { id, reference, alarm, severity, at, replaces, ...stateOf(message, matter, now) };
+      return { id, reference, alarm, severity, at, replaces, ...versionOf(message, matter, now) };
     };
   }
   return sent && editFor(matter, sent, messageOf(matter, { ...sent, answers }, policy), to, now);
@@ -112,7 +112,7 @@ function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }:
     const replaced = { ...plainMessage(old.id, "news", "A newer message replaces this."), over: true };
     return (signal) => chat.edit(person, old.reference, replaced, signal).then(() => ({ ...sent, replaces }));
   }
-  const next = { ...sent, ...stateOf(message, matter, now) };
+  const next = { ...sent, ...versionOf(message, matter, now) };
   const age = Math.abs(now - sent.editedAt);
   const expires = !sent.over && chat.repeatMs !== undefined && age >= chat.repeatMs / 2;
   if (next.essence !== sent.essence || (next.whole !== sent.whole && age >= detailsMs) || expires)
@@ -120,7 +120,8 @@ function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }:
   return undefined;
 }
 
-const stateOf = (message: Message, { notes, severity, state }: Matter, now: number) => ({
+/** What is stored of a message to find out later whether it needs an edit. */
+const versionOf = (message: Message, { notes, severity, state }: Matter, now: number) => ({
   editedAt: now,
   over: message.over,
   whole: stableId(JSON.stringify(message)),

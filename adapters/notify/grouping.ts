@@ -24,12 +24,12 @@ const mostItems = 500;
 /** A machine that is found off usually gets a recovery within this time, and that asks a question which has buttons. */
 const recoveryBeginsMs = 2 * 60_000;
 
-/** The notifier's own work. A message that this fails could only be sent when it no longer does, so the watchdog tells that. */
-export const updating = "update the messages";
+/** The notifier's own work, as the attention list names it. While it fails no matter can be written, so the watchdog tells people. */
+export const updateTask = "update the messages";
 
-/** Reads what people must be told. News are left to the digest. */
+/** Reads what people must be told. News is left to the digest. */
 export async function readItems({ operator, placeOf, runtime }: NotifySite, runs: ReadonlyMap<string, RunSummary>): Promise<Item[]> {
-  const entries = (await operator.attention()).filter(({ id, severity }) => severity !== "news" && id !== `notify/${updating}`);
+  const entries = (await operator.attention()).filter(({ id, severity }) => severity !== "news" && id !== `notify/${updateTask}`);
   const questions = new Map(entries.some(({ run }) => run) ? (await operator.questions()).map((one) => [one.run, one]) : []);
   return entries.flatMap((entry) => {
     const { id, machines, run = "", since } = entry;

@@ -1,12 +1,12 @@
 import { createControl, explain, type Found, isLeader, patienceMs, type Source, type Stop, whileLeading } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
-import { updating } from "./grouping.ts";
+import { updateTask } from "./grouping.ts";
 import { createInboxes } from "./inbox.ts";
-import { createMatters } from "./matter.ts";
+import { createMatters, type Matters } from "./matter.ts";
 import type { NotifySite } from "./site.ts";
 import { createUpdate, settleMs } from "./update.ts";
-import { startWatchdog, type Vitals } from "./watchdog.ts";
+import { startWatchdog, type UpdateStatus } from "./watchdog.ts";
 
 /** How often the notifier looks while no matter is open. A change of the attention list wakes it at once. */
 const idleMs = 60_000;
@@ -32,22 +32,16 @@ export function startNotifier(site: NotifySite, everyMs?: number): { readonly st
   return { stop: whileLeading(site.runtime, start, everyMs), troubles: async () => troubles() };
 }
 
+/** The work of the leader: it updates the matters, delivers them, and listens for answers. */
 function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Found[] } {
   const { clock, log, picture, store } = site.runtime;
   const control = createControl(clock);
   const requests = new AbortController();
   const matters = createMatters(store);
   const update = createUpdate(site, matters);
-  const audience: Audience = {
-    policy: site.policy,
-    recipients: recipientsOf(site.chats),
-    isUnreachable: ({ name }) => clock.mono() - (deliveries.get(name)?.failure()?.since ?? clock.mono()) >= unreachableMs,
-  };
-  const deliveries: ReadonlyMap<string, Delivery> = new Map(
-    audience.recipients.map((to) => [to.name, createDelivery(to, site, audience, matters, requests.signal)]),
-  );
-  const vitals: Vitals = { updatedAt: clock.mono() };
-  /** Why something fails, by what it is. */
+  const { audience, deliveries } = createDeliveries(site, matters, requests.signal);
+  const status: UpdateStatus = { updatedAt: clock.mono() };
+  /** Why a task fails, by the name of the task. */
   const failing = new Map<string, string | undefined>();
   const reporter = (what: string) => (why: string | undefined) => {
     if (why !== undefined && failing.get(what) === undefined && !control.ended) log.note("warn", `cannot ${what}: ${why}`);
@@ -63,12 +57,12 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
     if (control.ended) return;
     for (const delivery of deliveries.values()) delivery.deliver(all);
     isBusy = all.some(({ severity }) => severity !== "news");
-    vitals.updatedAt = clock.mono();
+    status.updatedAt = clock.mono();
   };
   const looking = (async () => {
     while (!control.ended) {
-      vitals.why = await look().then(() => undefined, explain);
-      reporter(updating)(vitals.why);
+      status.why = await look().then(() => undefined, explain);
+      reporter(updateTask)(status.why);
       await clock.sleep(gatherMs, control.signal).catch(() => undefined);
       await control.wait(isBusy ? settleMs : idleMs);
     }
@@ -77,7 +71,7 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
   const inboxOf = createInboxes(site, matters, control.wake);
   const stops = [
     picture.onChange((bucket) => bucket === "attention" && control.wake()),
-    startWatchdog(site, audience, vitals, reporter("send the heartbeat")),
+    startWatchdog(site, audience, status, reporter("send the heartbeat")),
     ...site.chats.flatMap((chat) => chat.listen?.({ ...inboxOf(chat.kind), trouble: reporter(`get answers from ${chat.kind}`) }) ?? []),
   ];
   return {
@@ -92,6 +86,20 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
       await finished;
     },
   };
+}
+
+/** One delivery for each recipient, by name. The audience learns from their failures who cannot be reached. */
+function createDeliveries(site: NotifySite, matters: Matters, stop: AbortSignal) {
+  const { clock } = site.runtime;
+  const audience: Audience = {
+    policy: site.policy,
+    recipients: recipientsOf(site.chats),
+    isUnreachable: ({ name }) => clock.mono() - (deliveries.get(name)?.failure()?.since ?? clock.mono()) >= unreachableMs,
+  };
+  const deliveries: ReadonlyMap<string, Delivery> = new Map(
+    audience.recipients.map((to) => [to.name, createDelivery(to, site, audience, matters, stop)]),
+  );
+  return { audience, deliveries };
 }
 
 function entriesOf([what, why]: readonly [string, string | undefined]): Found[] {

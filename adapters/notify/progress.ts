@@ -14,23 +14,31 @@ export interface Restrictions {
 }
 
 /** Reads what people have done about a matter: in chat, on the dashboard or with the CLI. */
-export async function readResponses(matter: Matter, items: readonly Item[], now: Restrictions, site: NotifySite): Promise<Response[]> {
+export async function readResponses(matter: Matter, items: readonly Item[], active: Restrictions, site: NotifySite): Promise<Response[]> {
   const { alarm, asked, machines } = matter;
   const open = new Set(items.map(({ question }) => question?.nonce));
   const decisions = await Promise.all(asked.filter(({ nonce }) => !open.has(nonce)).map((one) => readDecision(one, items, site)));
-  const since = ({ by, since }: Pick<Hold, "by" | "since">, did: string, leaves: readonly string[], answersAll: boolean): Response[] => {
+  const responseOf = (
+    { by, since }: Pick<Hold, "by" | "since">,
+    did: string,
+    leaves: readonly string[],
+    answersAll: boolean,
+  ): Response[] => {
     const at = Date.parse(since);
     return at >= alarm.at ? [{ note: `${by} ${did} (${site.policy.localTime(at)}).`, answersAll, knows: leaves.map(leftAlone) }] : [];
   };
-  const holds = now.holds.filter((hold) => Date.parse(hold.since) >= alarm.at);
-  const held = machines.filter((name) => holds.some((hold) => covers(hold, { pool: "", ...site.placeOf(name), name })));
-  const hold = holds.find((one) => held.some((name) => covers(one, { pool: "", ...site.placeOf(name), name })));
+  const holds = active.holds.filter((hold) => Date.parse(hold.since) >= alarm.at);
+  const isHeldBy = (hold: Hold, name: string) => covers(hold, { pool: "", ...site.placeOf(name), name });
+  const held = machines.filter((name) => holds.some((hold) => isHeldBy(hold, name)));
+  const hold = holds.find((one) => held.some((name) => isHeldBy(one, name)));
   // Whoever answers one question, or holds one machine, may not have seen the others.
   const othersAsk = asked.some(({ nonce }) => open.has(nonce));
   return [
     ...decisions.flat().map((decision) => ({ ...decision, answersAll: decision.answersAll && !othersAsk })),
-    ...(now.freeze && now.freeze.by !== byItself && machines.length > 0 ? since(now.freeze, "froze everything", machines, true) : []),
-    ...(hold ? since(hold, `put a hold on ${listed(held)}`, held, held.length === machines.length) : []),
+    ...(active.freeze && active.freeze.by !== byItself && machines.length > 0
+      ? responseOf(active.freeze, "froze everything", machines, true)
+      : []),
+    ...(hold ? responseOf(hold, `put a hold on ${listed(held)}`, held, held.length === machines.length) : []),
   ];
 }
 
@@ -70,7 +78,7 @@ export async function readLastRun({ runs }: Matter, operator: NotifySite["operat
 
 interface Ending extends Pick<Matter, "text" | "lines"> {
   /** The run has succeeded, but a machine is not shown as Ready and on. The fleet picture may be behind. */
-  readonly isDoubtful: boolean;
+  readonly isUnconfirmed: boolean;
 }
 
 /** What a message says in the end. It says "back in service" only of machines that are Ready after a run that has succeeded. */
@@ -78,9 +86,9 @@ export async function readEnding(matter: Matter, { operator, placeOf }: NotifySi
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
   const { isOk, summary } = await readLastRun(matter, operator);
-  const isDoubtful = isOk && rows.some((row) => !row.asleep && (stateOf(row) !== "Ready" || row.powerState === "off"));
+  const isUnconfirmed = isOk && rows.some((row) => !row.asleep && (stateOf(row) !== "Ready" || row.powerState === "off"));
   const isBack = isOk && rows.length > 0 && rows.every((row) => stateOf(row) === "Ready");
-  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isDoubtful };
+  if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
   const text = summary ? `${summary.function} of ${summary.key} has ended: ${summary.reason}` : `No longer needs you: ${matter.text}`;
-  return { text: cut(text, 500), lines: statesOf(rows), isDoubtful };
+  return { text: cut(text, 500), lines: statesOf(rows), isUnconfirmed };
 }

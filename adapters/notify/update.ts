@@ -9,7 +9,7 @@ import type { NotifySite } from "./site.ts";
 /** A matter ends when nothing has happened for this long. The attention list needs some seconds to show what a run has left. */
 export const settleMs = 15_000;
 /** How long the end of a matter waits for the fleet picture to show what its run has done. */
-const doubtMs = 3 * 60_000;
+const confirmMs = 3 * 60_000;
 /** A matter that is over is kept at most this long for a service that does not take its last edit. */
 const keptMs = 24 * 3_600_000;
 
@@ -27,7 +27,7 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
   /** A machine that boots quickly is back before its power is read again. Until then, the list says that it is off. */
   async function isOutdated(matter: Matter, items: readonly Item[]): Promise<boolean> {
     if (matter.state !== "working" || items.length === 0 || items.some(({ kind }) => kind !== "off")) return false;
-    return idleMs(matter) < doubtMs && (await readLastRun(matter, site.operator)).isOk;
+    return idleMs(matter) < confirmMs && (await readLastRun(matter, site.operator)).isOk;
   }
 
   /** How a matter without entries goes on. */
@@ -41,8 +41,8 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
       const lines = matter.recurs ? ["This has stopped for now, but it has returned before."] : [];
       return (stored) => withoutItems(stored, { state: "working", text: stored.text, lines }, now);
     }
-    const { isDoubtful, ...ending } = await readEnding(matter, site);
-    if (isDoubtful && idleMs(matter) < doubtMs) return (stored) => stored;
+    const { isUnconfirmed, ...ending } = await readEnding(matter, site);
+    if (isUnconfirmed && idleMs(matter) < confirmMs) return (stored) => stored;
     idleSince.delete(matter.id);
     return (stored) => withoutItems(stored, { state: "over", ...ending }, now);
   }

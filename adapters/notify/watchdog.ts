@@ -7,11 +7,11 @@ import { plainMessage } from "./wording.ts";
 
 /** Uptime Kuma expects a call each minute by default. */
 const everyMs = 45_000;
-/** A process that has stood still has had no chance to ask the store. So the watchdog must also have looked so often in vain. */
+/** A paused process could not ask the store. So time alone is not enough: this many looks must also have found no update. */
 const leastLooks = 4;
 
 /** What the watchdog knows of the notifier. */
-export interface Vitals {
+export interface UpdateStatus {
   /** When the matters were last compared with the store, on the monotonic clock. */
   updatedAt: number;
   /** Why that has failed since. */
@@ -20,40 +20,45 @@ export interface Vitals {
 
 /**
  * Tells people when the notifier itself cannot work. The heartbeat stops if the store does not answer or nobody of `urgent` can be reached.
- * A store that stays away is also told directly, because the attention list is in that store.
+ * If the store stays away, people are also told directly, because the attention list is in that store.
  */
-export function startWatchdog(site: NotifySite, audience: Audience, vitals: Vitals, onHeartbeat: (why: string | undefined) => void): Stop {
+export function startWatchdog(
+  site: NotifySite,
+  audience: Audience,
+  status: UpdateStatus,
+  onHeartbeat: (why: string | undefined) => void,
+): Stop {
   const { clock, log, store } = site.runtime;
   const recipients = audience.recipients.filter(({ person }) => site.policy.urgent.includes(person));
   const told = new Map<string, { readonly id: string; readonly reference: string }>();
 
-  const tell = async ({ chat, name, person }: (typeof recipients)[number], isBlind: boolean, signal: AbortSignal) => {
+  const tell = async ({ chat, name, person }: (typeof recipients)[number], isStalled: boolean, signal: AbortSignal) => {
     const before = told.get(name);
-    const text = `Lightsout of ${site.operator.site} cannot see what needs a person: ${vitals.why ?? "its store does not answer"}`;
+    const text = `Lightsout of ${site.operator.site} cannot see what needs a person: ${status.why ?? "its store does not answer"}`;
     if (!before) {
-      const id = stableId(site.runtime.worker(), vitals.updatedAt, name);
-      if (isBlind) told.set(name, { id, reference: await chat.send(person, plainMessage(id, "urgent", text), signal) });
-    } else if (!isBlind) {
+      const id = stableId(site.runtime.worker(), status.updatedAt, name);
+      if (isStalled) told.set(name, { id, reference: await chat.send(person, plainMessage(id, "urgent", text), signal) });
+    } else if (!isStalled) {
       await chat.edit(person, before.reference, { ...plainMessage(before.id, "urgent", "Lightsout works again."), over: true }, signal);
       told.delete(name);
     } else if (chat.repeatMs) await chat.edit(person, before.reference, plainMessage(before.id, "urgent", text), signal);
   };
 
-  const tellAll = (isBlind: boolean, signal: AbortSignal) =>
+  const tellAll = (isStalled: boolean, signal: AbortSignal) =>
     Promise.all(
       recipients.map((one) =>
-        tell(one, isBlind, signal).catch((error: unknown) => log.note("warn", `cannot tell ${one.name}: ${explain(error)}`)),
+        tell(one, isStalled, signal).catch((error: unknown) => log.note("warn", `cannot tell ${one.name}: ${explain(error)}`)),
       ),
     );
 
-  let last = { updatedAt: vitals.updatedAt, looks: 0 };
+  let last = { updatedAt: status.updatedAt, looks: 0 };
   const look = async (stop: AbortSignal) => {
-    last = { updatedAt: vitals.updatedAt, looks: last.updatedAt === vitals.updatedAt ? last.looks + 1 : 0 };
-    const isBlind = clock.mono() - vitals.updatedAt >= patienceMs && last.looks >= leastLooks;
-    if (!isBlind && told.size === 0 && !site.heartbeat) return;
+    last = { updatedAt: status.updatedAt, looks: last.updatedAt === status.updatedAt ? last.looks + 1 : 0 };
+    const isStalled = clock.mono() - status.updatedAt >= patienceMs && last.looks >= leastLooks;
+    if (!isStalled && told.size === 0 && !site.heartbeat) return;
     const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMs)]);
-    const telling = tellAll(isBlind, signal);
-    const canTell = !isBlind && (recipients.length === 0 || !recipients.every(audience.isUnreachable));
+    const telling = tellAll(isStalled, signal);
+    const canTell = !isStalled && (recipients.length === 0 || !recipients.every(audience.isUnreachable));
     if (canTell) onHeartbeat(await site.heartbeat?.(signal).then(() => undefined, explain));
     await telling;
   };

@@ -19,7 +19,7 @@ export type Order = {
 };
 
 /** A pool of the fleet, with its orders by machine. */
-export interface Scene {
+export interface PoolState {
   readonly fleet: Fleet;
   readonly pool: Pool;
   readonly orders: ReadonlyMap<string, Order>;
@@ -51,7 +51,7 @@ export function statusOf(member: Member, order: Order | undefined): Omit<Instanc
 }
 
 /** The sleepers that can be woken together, the cheapest first. With `forPods`, those that pending pods fit come before them. */
-export function wakeable({ fleet, orders, pool }: Scene, { policy, scheduling }: Planning, forPods: boolean): Member[] {
+export function wakeable({ fleet, orders, pool }: PoolState, { policy, scheduling }: Planning, forPods: boolean): Member[] {
   const free = pool.members.filter(
     (one) => one.state === "asleep" && isInGroup(one) && !one.run && !orders.has(one.name) && whyNotWoken(one, fleet.now) === undefined,
   );
@@ -69,15 +69,15 @@ export function wakeable({ fleet, orders, pool }: Scene, { policy, scheduling }:
 }
 
 /** A pool as cluster-autoscaler sees it. */
-export function groupOf(scene: Scene, ports: Planning): Group {
-  const { orders, pool } = scene;
+export function groupOf(poolState: PoolState, ports: Planning): Group {
+  const { orders, pool } = poolState;
   const members = pool.members.filter(isInGroup);
   const instances = members.flatMap((member) => {
     const status = statusOf(member, orders.get(member.name));
     return status ? { id: providerIdOf(member, ports.inventory.site), ...status } : [];
   });
   const target = instances.filter(({ state }) => state !== "deleting").length;
-  const max = target + wakeable(scene, ports, false).length;
+  const max = target + wakeable(poolState, ports, false).length;
   const outside = pool.members.filter((one) => one.state === "serving" && !statusOf(one, orders.get(one.name))).length;
   const templates = members.flatMap(({ learned }) => learned.template ?? []);
   const longest = (ms: (member: Member) => number) => members.reduce((most, member) => Math.max(most, ms(member)), 0);
@@ -87,6 +87,6 @@ export function groupOf(scene: Scene, ports: Planning): Group {
     min: Math.min(max, Math.max(0, pool.minimum - outside)),
     unneededMs: longest(idleMs),
     provisionMs: bootMs + members.length * milliseconds(ports.policy.coldStart.stagger),
-    next: () => wakeable(scene, ports, true)[0]?.learned.template ?? templates[0],
+    next: () => wakeable(poolState, ports, true)[0]?.learned.template ?? templates[0],
   };
 }

@@ -52,12 +52,42 @@ export function createOrderKeeper(
   { capacity, scheduling }: Pick<Ports, "capacity" | "scheduling">,
   submit: Submit,
 ) {
-  const { ledger, site, store } = runtime;
+  const { site } = runtime;
   const stored = createOrders(runtime);
-  const source = `lightsout/${site}/autoscaler`;
+  const advance = createAdvance(runtime, scheduling, submit);
+  return async (signal: AbortSignal): Promise<unknown[]> => {
+    const fleet = await capacity.fleet();
+    const errors: unknown[] = [];
+    const each = <Item>(items: readonly Item[], work: (item: Item) => Promise<void>) =>
+      forEachConcurrently(items, 16, async (item) => {
+        if (!signal.aborted) await work(item).catch((error: unknown) => errors.push(error));
+      });
+    for (const pool of fleet.load ? poolsOf(fleet) : []) {
+      const before = await stored.of(pool.name);
+      const changed = new Map<string, Order | undefined>();
+      await each([...before], async ([machine, order]) => {
+        const member = fleet.members.get(machine);
+        const next = member && (await advance(order, member, fleet, signal));
+        if (next !== order) changed.set(machine, next);
+      });
+      const write = (orders: Map<string, Order>) => {
+        for (const [machine, next] of changed) {
+          if (!isSameJson(orders.get(machine), before.get(machine))) continue;
+          if (next) orders.set(machine, next);
+          else orders.delete(machine);
+        }
+      };
+      if (changed.size > 0) await stored.change(pool.name, write);
+      await each(pool.members.filter(needsId), (member) => scheduling.setProviderId(member.name, providerIdOf(member, site), signal));
+    }
+    return errors;
+  };
+}
 
-  /** Returns what is left of the order. */
-  const advance = async (order: Order, member: Member, { now, open }: Fleet, signal: AbortSignal): Promise<Order | undefined> => {
+/** Returns a function that does the next thing for one order. That returns the order as it stands then, or `undefined` if it is over. */
+function createAdvance({ ledger, site, store }: RuntimeContext, scheduling: Ports["scheduling"], submit: Submit) {
+  const source = `lightsout/${site}/autoscaler`;
+  return async (order: Order, member: Member, { now, open }: Fleet, signal: AbortSignal): Promise<Order | undefined> => {
     const { entry, name: machine, state } = member;
     const { at, failed, to, withdrawn } = order;
     if (failed !== undefined) return entry.asleep && state !== "waking" && !withdrawn ? order : undefined;
@@ -88,34 +118,6 @@ export function createOrderKeeper(
       (backoff?.until ?? 0) > until ? {} : { backoff: { of: "wake", until, why } },
     );
     return { ...order, failed: why.slice(0, 200) };
-  };
-
-  return async (signal: AbortSignal): Promise<unknown[]> => {
-    const fleet = await capacity.fleet();
-    const errors: unknown[] = [];
-    const each = <Item>(items: readonly Item[], work: (item: Item) => Promise<void>) =>
-      forEachConcurrently(items, 16, async (item) => {
-        if (!signal.aborted) await work(item).catch((error: unknown) => errors.push(error));
-      });
-    for (const pool of fleet.load ? poolsOf(fleet) : []) {
-      const before = await stored.of(pool.name);
-      const changed = new Map<string, Order | undefined>();
-      await each([...before], async ([machine, order]) => {
-        const member = fleet.members.get(machine);
-        const next = member && (await advance(order, member, fleet, signal));
-        if (next !== order) changed.set(machine, next);
-      });
-      const write = (orders: Map<string, Order>) => {
-        for (const [machine, next] of changed) {
-          if (!isSameJson(orders.get(machine), before.get(machine))) continue;
-          if (next) orders.set(machine, next);
-          else orders.delete(machine);
-        }
-      };
-      if (changed.size > 0) await stored.change(pool.name, write);
-      await each(pool.members.filter(needsId), (member) => scheduling.setProviderId(member.name, providerIdOf(member, site), signal));
-    }
-    return errors;
   };
 }
 

@@ -1,16 +1,19 @@
 import { listed, type NewEntry } from "#events";
 import { outageText, readingText, type UpsSeen } from "../rules/battery.ts";
-import type { Stuck } from "./sequences.ts";
+import type { Stuck } from "./orders.ts";
+
+const unreadMs = 120_000;
+const flickerMs = 30_000;
 
 /** What people must know about a UPS. A flicker and a single missed reading are left out. */
 export function entriesOfUps(seen: UpsSeen, now: number): NewEntry[] {
   const { at = 0, name, on, outage, reading } = seen;
   const about = { machines: [], commands: ["lightsout doctor"], why: seen.why ?? (reading ? readingText(reading) : "") };
-  if (on === "unknown" && (outage || now - at >= 120_000)) {
+  if (on === "unknown" && (outage || now - at >= unreadMs)) {
     const what = `${outage ? outageText(seen) : `The state of UPS ${name} is unknown`}: no stage begins, and no machine comes back`;
     return [{ ...about, id: `ups/${name}`, severity: outage ? "urgent" : "normal", what }];
   }
-  if (!outage || (!outage.reachedStage && outage.batteryMs < 30_000)) return [];
+  if (!outage || (!outage.reachedStage && outage.batteryMs < flickerMs)) return [];
   const what = reading?.status.includes("FSD") ? `UPS ${name} reports a forced shutdown, until upsd is restarted` : outageText(seen);
   return [{ ...about, id: `ups/${name}`, severity: on === "battery" ? "urgent" : "normal", what }];
 }

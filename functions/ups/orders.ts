@@ -19,6 +19,24 @@ export const endedAs = (order: Order, status: string): boolean => hasEnded(order
 /** Whether a freeze or the STOP file holds the order's run back. */
 export const isFrozen = ({ summary }: Pick<Order, "summary">): boolean => summary?.status === "waiting" && summary.guard === "freeze";
 
+/** Why an order makes no progress: a guard holds it back, or its run has ended without success. */
+export function obstacle(order: Order): string | undefined {
+  const { guard, reason, status } = order.summary ?? {};
+  return (hasEnded(order) ? !endedAs(order, "ok") : status === "waiting" && guard !== undefined) ? reason : undefined;
+}
+
+/** A machine that is not switched as the UPS demands, and why. */
+export interface Stuck {
+  readonly machine: string;
+  readonly why: string;
+}
+
+/** The machine with the reason, if its order has an obstacle or is late. */
+export function stuckOf(machine: string, order: Order, isLate: boolean): Stuck[] {
+  const why = obstacle(order) ?? (isLate ? (order.summary?.reason ?? "its run has not begun") : undefined);
+  return why === undefined ? [] : [{ machine, why }];
+}
+
 /**
  * Orders runs of one function, and follows them. This is kept in memory only: another worker finds the unfinished runs in the store, and a
  * second run on a machine finds nothing left to do.
@@ -49,7 +67,8 @@ export function createOrders<Data extends { machine: string }>(
       }
     },
     /** Whether the run ended long enough ago for another attempt. The pause doubles from 30 seconds to 16 minutes. */
-    mayRepeat: (order: Order): boolean => hasEnded(order) && clock.mono() - order.at >= 30_000 * 2 ** Math.min(order.attempt, 5),
+    mayRepeat: (order: Order | undefined): boolean =>
+      order !== undefined && hasEnded(order) && clock.mono() - order.at >= 30_000 * 2 ** Math.min(order.attempt, 5),
     async give(data: Data, cause: string): Promise<void> {
       const id = stableId(name, data.machine, runtime.worker(), clock.mono());
       await bus.publish(event, data, { id, source });

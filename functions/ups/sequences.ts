@@ -14,7 +14,7 @@ import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
 import { batteryReason, dueSince, type UpsSeen } from "../rules/battery.ts";
 import { stagesOf } from "../rules/stages.ts";
-import { createOrders, endedAs, hasEnded, isFrozen, type Order } from "./orders.ts";
+import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
 
 /** What is known in one round of the watcher. */
 export interface Round {
@@ -25,20 +25,8 @@ export interface Round {
   readonly ledger: ReadonlyMap<string, { readonly value: LedgerEntry }>;
 }
 
-/** A machine that is not switched as the UPS demands, and why. */
-export interface Stuck {
-  readonly machine: string;
-  readonly why: string;
-}
-
 /** How long the next group waits for a machine to go off; less if the battery is low. */
 const groupMs = { usual: 180_000, low: 45_000 };
-
-/** Why an order does not get on: a guard holds it back, or its run has ended without success. */
-function obstacle(order: Order): string | undefined {
-  const { guard, reason, status } = order.summary ?? {};
-  return (hasEnded(order) ? !endedAs(order, "ok") : status === "waiting" && guard !== undefined) ? reason : undefined;
-}
 
 /** Returns a function that orders the next shutdowns in each round: workers, then storage, then control planes. */
 export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inventory">): (round: Round) => Promise<Stuck[]> {
@@ -80,8 +68,7 @@ export function createShutdown(worker: Worker, { inventory }: Pick<Ports, "inven
     }
     return due.flatMap((machine) => {
       const order = orders.of(machine);
-      const why = order && (obstacle(order) ?? (isLate(order) ? (order.summary?.reason ?? "its run has not begun") : undefined));
-      return why === undefined ? [] : [{ machine, why }];
+      return order ? stuckOf(machine, order, isLate(order)) : [];
     });
   };
 }
@@ -94,12 +81,9 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
   let lastAt = Number.NEGATIVE_INFINITY;
 
   const nextOf = (machines: readonly Machine[], storage: Round["storage"]): string | undefined => {
-    const stages = [true, false].flatMap((stores) =>
-      stagesOf(
-        machines.filter(({ name }) => storage.has(name) === stores),
-        policy.coldStart.pools,
-      ),
-    );
+    const holdsStorage = ({ name }: Machine) => storage.has(name);
+    const groups = [machines.filter(holdsStorage), machines.filter((machine) => !holdsStorage(machine))];
+    const stages = groups.flatMap((group) => stagesOf(group, policy.coldStart.pools));
     const etcdAt = stages.findLastIndex(({ etcd }) => etcd);
     for (const [index, stage] of stages.entries()) {
       const fresh = stage.machines.find((name) => !orders.of(name));
@@ -112,20 +96,11 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
       };
       if (stage.machines.some(boots)) return undefined;
     }
-    return machines.find(({ name }) => [orders.of(name)].some((order) => order && orders.mayRepeat(order)))?.name;
+    return machines.find(({ name }) => orders.mayRepeat(orders.of(name)))?.name;
   };
 
-  return async ({ feedsOf, ledger, storage }) => {
-    const causes = new Map<string, string>();
-    const stuck: Stuck[] = [];
-    for (const { value } of ledger.values()) {
-      const { machine, quarantine, shed, since = "" } = value;
-      if (!shed || !inventory.has(machine)) continue;
-      if (feedsOf(machine).length === 0) stuck.push({ machine, why: "no UPS in the configuration feeds it any more" });
-      if (!feedsOf(machine).some(({ steady }) => steady)) continue;
-      if (quarantine) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
-      else causes.set(machine, since);
-    }
+  return async (round) => {
+    const { causes, stuck } = findDueBack(round, inventory);
     await orders.update(causes);
     for (const machine of causes.keys()) {
       const order = orders.of(machine);
@@ -133,17 +108,29 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
       // Otherwise all machines would start at once when the freeze ends.
       if (isFrozen(order)) lastAt = clock.mono();
       const isLate = order.attempt > 0 || clock.mono() - order.at > 2 * milliseconds(bootPatience(machine, ports));
-      const why = obstacle(order) ?? (isLate ? (order.summary?.reason ?? "its run has not begun") : undefined);
-      if (why !== undefined) stuck.push({ machine, why });
+      stuck.push(...stuckOf(machine, order, isLate));
     }
     if (causes.size === 0 || clock.mono() - lastAt < milliseconds(policy.coldStart.stagger)) return stuck;
-    const machine = nextOf(
-      inventory.machines().filter(({ name }) => causes.has(name)),
-      storage,
-    );
+    const due = inventory.machines().filter(({ name }) => causes.has(name));
+    const machine = nextOf(due, round.storage);
     if (machine === undefined) return stuck;
     lastAt = clock.mono();
     await orders.give({ machine }, causes.get(machine) ?? "");
     return stuck;
   };
+}
+
+/** `causes` has the shed machines whose mains is steady again. `stuck` has those that cannot be brought back. */
+function findDueBack({ feedsOf, ledger }: Round, inventory: Ports["inventory"]) {
+  const causes = new Map<string, string>();
+  const stuck: Stuck[] = [];
+  for (const { value } of ledger.values()) {
+    const { machine, quarantine, shed, since = "" } = value;
+    if (!shed || !inventory.has(machine)) continue;
+    if (feedsOf(machine).length === 0) stuck.push({ machine, why: "no UPS in the configuration feeds it any more" });
+    if (!feedsOf(machine).some(({ steady }) => steady)) continue;
+    if (quarantine) stuck.push({ machine, why: `it is quarantined: ${quarantine.reason}` });
+    else causes.set(machine, since);
+  }
+  return { causes, stuck };
 }

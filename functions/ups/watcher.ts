@@ -20,6 +20,8 @@ import { feedsOf, type Supply, upsKey } from "./supplies.ts";
 const gapMs = 60_000;
 /** While only the numbers of a reading change, it is stored this often. */
 const storeEveryMs = 60_000;
+/** How often the cluster is asked which machines hold storage. */
+const storageEveryMs = 600_000;
 const storageKey = "ups-storage";
 
 /**
@@ -64,18 +66,11 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
     await createRecords<string[]>(store.kv, "capacity").change(storageKey, (now = []) => (isSameJson(now, found) ? undefined : found));
   };
 
-  const stops = [
-    startPolling(
-      clock,
-      (signal) => look(signal).catch((error: unknown) => warn(error, signal)),
-      () => everyMs,
-    ),
-    startPolling(
-      clock,
-      (signal) => noteStorage(signal).catch((error: unknown) => warn(error, signal)),
-      () => 600_000,
-    ),
-  ];
+  const repeat = (work: (signal: AbortSignal) => Promise<void>, pauseMs: number) => {
+    const round = (signal: AbortSignal) => work(signal).catch((error: unknown) => warn(error, signal));
+    return startPolling(clock, round, () => pauseMs);
+  };
+  const stops = [repeat(look, everyMs), repeat(noteStorage, storageEveryMs)];
   return async () => void (await Promise.all(stops.map((stop) => stop())));
 }
 
@@ -84,7 +79,7 @@ function createReader(supply: Supply, { clock, log, store }: RuntimeContext): (s
   const { device, name } = supply;
   const records = createRecords<UpsSeen>(store.kv, "capacity");
   const unread: UpsSeen = { name, on: "unknown" };
-  const essence = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
+  const withoutNumbers = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
   let last: { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number } | undefined;
   return async (signal) => {
     const reading = await device.read(signal).catch(explain);
@@ -100,7 +95,9 @@ function createReader(supply: Supply, { clock, log, store }: RuntimeContext): (s
     const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
     const stored = await records.change(upsKey(name), (before = unread) => {
       const next = nextSeen(before, reading, supply, time);
-      return isSameJson(essence(before), essence(next)) && Math.abs((next.at ?? 0) - (before.at ?? 0)) < storeEveryMs ? undefined : next;
+      return isSameJson(withoutNumbers(before), withoutNumbers(next)) && Math.abs((next.at ?? 0) - (before.at ?? 0)) < storeEveryMs
+        ? undefined
+        : next;
     });
     return stored ?? unread;
   };

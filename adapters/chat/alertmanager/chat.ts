@@ -3,7 +3,7 @@ import { cut } from "../../cut.ts";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";
-import { createServer } from "../request.ts";
+import { createClient } from "../request.ts";
 import type { ChatOptions } from "../service.ts";
 import { alertSeverities, bodyOf } from "../text.ts";
 
@@ -22,11 +22,11 @@ export function createAlertmanager({ addresses, clock, site }: ChatOptions<Addre
   const postTo = perPerson(addresses, (person, { ca, url, ...login }) => {
     const headers = authorizationOf(login);
     const secrets = [headers.authorization?.replace(/^\w+ /, ""), login.password?.reveal()];
-    const server = createServer({ name: "Alertmanager", key: `people.${person}.alertmanager`, clock, ca, secrets });
+    const client = createClient({ name: "Alertmanager", key: `people.${person}.alertmanager`, clock, ca, secrets });
     return async (alerts: readonly object[], signal: AbortSignal) => {
-      const answer = await server.call({ url: `${url}/api/v2/alerts`, headers, body: alerts }, signal);
+      const answer = await client.call({ url: `${url}/api/v2/alerts`, headers, body: alerts }, signal);
       // Alertmanager answers without a body. A page with status 200 comes from something else.
-      if (answer.status >= 300 || answer.text.trim() !== "") throw server.refused(answer);
+      if (answer.status >= 300 || answer.text.trim() !== "") throw client.refused(answer);
     };
   });
   const alertOf = (person: string, reference: string, message: Message) => {

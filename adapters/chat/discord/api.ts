@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "#events";
 import type { Secret } from "../../values.ts";
-import { type Answer, createServer } from "../request.ts";
+import { type Answer, createClient } from "../request.ts";
 
 /** `notify.discord`. */
 export interface DiscordAccount {
@@ -27,11 +27,11 @@ const retryAfter = z.object({ retry_after: z.number() }).transform((body) => bod
 
 /** Creates the client of Discord's HTTP API. */
 export function createApi({ api, token }: DiscordAccount, clock: Clock) {
-  const server = createServer({ name: "Discord", key: "notify.discord", clock, secrets: [token.reveal()], retryAfter });
+  const client = createClient({ name: "Discord", key: "notify.discord", clock, secrets: [token.reveal()], retryAfter });
   const headers = { authorization: `Bot ${token.reveal()}`, "user-agent": "DiscordBot (lightsout, 1)" };
   return {
     call: (method: string, path: string, body: object | undefined, signal: AbortSignal) =>
-      server.call({ method, url: `${api}/v10${path}`, headers, body, limit: path.replace(/\/messages\/\d+$/, "/messages") }, signal),
-    read: <Body>(answer: Answer, body: z.ZodType<Body>): Body => server.read(answer, body, hints[answer.status]),
+      client.call({ method, url: `${api}/v10${path}`, headers, body, limit: path.replace(/\/messages\/\d+$/, "/messages") }, signal),
+    read: <Body>(answer: Answer, body: z.ZodType<Body>): Body => client.read(answer, body, hints[answer.status]),
   };
 }

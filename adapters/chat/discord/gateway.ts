@@ -14,7 +14,7 @@ const frame = z.object({ op: z.number(), d: z.unknown().optional(), s: z.number(
 const hello = z.object({ heartbeat_interval: z.number().min(1000) });
 const started = z.object({ session_id: z.string(), resume_gateway_url: socketUrl });
 const application = withId.extend({ interactions_endpoint_url: z.string().nullish() });
-const entrance = z.object({ url: socketUrl, session_start_limit: z.object({ remaining: z.number() }) });
+const gatewayInfo = z.object({ url: socketUrl, session_start_limit: z.object({ remaining: z.number() }) });
 
 type Session = z.output<typeof started>;
 
@@ -79,7 +79,7 @@ async function prepare(api: DiscordApi, signal: AbortSignal): Promise<string> {
   const id = await readApplication(api, signal);
   // Buttons work without the command, so a refusal does not end the try.
   await api.call("POST", `/applications/${id}/commands`, slashCommand, signal);
-  const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), entrance);
+  const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), gatewayInfo);
   if (logins.remaining < 1) throw chatError("Discord allows this bot no more logins today", "Check that no other program uses it");
   return url;
 }

@@ -1,4 +1,4 @@
-import { type Connection, createFirstTime } from "../listen.ts";
+import { type Connection, createIsNew } from "../listen.ts";
 import type { Inbox } from "../port.ts";
 import { chatError } from "../request.ts";
 import type { NtfyEvent, Topic } from "./topic.ts";
@@ -8,7 +8,7 @@ const silenceMs = 120_000;
 
 /** Returns what `keepListening` calls to follow a person's topics. */
 export function subscription(site: string, person: string, open: () => Topic, inbox: Inbox): (connection: Connection) => Promise<void> {
-  const isFirst = createFirstTime();
+  const isNew = createIsNew();
   const replyTo = ({ id, message, tags, title, topic }: NtfyEvent, ageMs: number) => {
     // A protected server lets everybody write to the second topic. So it takes nonces only, and never a command.
     if (topic === open().answers) return /^[\w.-]{1,60}$/.test(message) ? inbox.press({ person }, message) : undefined;
@@ -27,7 +27,7 @@ export function subscription(site: string, person: string, open: () => Topic, in
         ready();
       }
       const sequence = `re-${event.id}`;
-      if (event.event !== "message" || replies.has(sequence) || !isFirst(event.id)) continue;
+      if (event.event !== "message" || replies.has(sequence) || !isNew(event.id)) continue;
       const message = await replyTo(event, Math.max(0, openedAt - event.time) * 1000);
       if (message) void answer((stopped) => topic.publish({ title: `💬 ${site}`, message, priority: 2, sequence_id: sequence }, stopped));
     }

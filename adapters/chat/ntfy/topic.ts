@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "#events";
 import { jsonOf } from "../../json-of.ts";
-import { chatError, createServer } from "../request.ts";
+import { chatError, createClient } from "../request.ts";
 import { type NtfyAddress, topicsOf } from "./address.ts";
 
 const event = z.object({
@@ -41,7 +41,7 @@ export function openTopic(person: string, address: NtfyAddress, clock: Clock) {
   if (!topics) throw chatError(`${key} is not the URL of a topic`, "Write https://ntfy.sh/ and at most 64 letters, digits, - and _");
   const { answers, base, topic } = topics;
   const token = address.token?.reveal();
-  const server = createServer({ name: "ntfy", key, clock, ca: address.ca, secrets: [answers, topic, token], retryAfter: dayUsedUp });
+  const client = createClient({ name: "ntfy", key, clock, ca: address.ca, secrets: [answers, topic, token], retryAfter: dayUsedUp });
   const headers = { authorization: token && `Bearer ${token}` };
   const hintFor = (status: number) =>
     status === 401 || status === 403 ? `Give ${key} a token that may read and write the topic, and read <topic>-answers` : undefined;
@@ -50,14 +50,14 @@ export function openTopic(person: string, address: NtfyAddress, clock: Clock) {
     answers,
     perDay: address.perDay ?? (base === "https://ntfy.sh" ? 250 : Number.POSITIVE_INFINITY),
     async publish(notification: Notification, signal: AbortSignal): Promise<void> {
-      const answer = await server.call({ url: `${base}/`, headers, body: { topic, ...notification } }, signal);
-      server.read(answer, event, hintFor(answer.status));
+      const answer = await client.call({ url: `${base}/`, headers, body: { topic, ...notification } }, signal);
+      client.read(answer, event, hintFor(answer.status));
     },
     /** The last ten minutes of both topics. Without `poll`, also what comes later. */
     async *events({ poll }: { poll: boolean }, signal: AbortSignal): AsyncGenerator<NtfyEvent> {
       const url = `${base}/${topic},${answers}/json?since=10m${poll ? "&poll=1" : ""}`;
-      const { body, statusCode: status } = await server.open({ url, method: "GET", headers }, signal);
-      if (status !== 200) throw server.refused({ status, text: await body.text() }, hintFor(status));
+      const { body, statusCode: status } = await client.open({ url, method: "GET", headers }, signal);
+      if (status !== 200) throw client.refused({ status, text: await body.text() }, hintFor(status));
       const decoder = new TextDecoder();
       let rest = "";
       for await (const chunk of body) {

@@ -3,7 +3,7 @@ import { cut } from "../../cut.ts";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";
-import { createServer } from "../request.ts";
+import { createClient } from "../request.ts";
 import type { ChatOptions } from "../service.ts";
 import { alertSeverities, bodyOf } from "../text.ts";
 
@@ -12,11 +12,11 @@ const accepted = z.object({ status: z.literal("success") });
 /** Creates the client of PagerDuty. A message is one alert, which is resolved when its cause ends. */
 export function createPagerDuty({ addresses, clock, site }: ChatOptions<{ readonly key: Secret; readonly api: string }>): Chat {
   const enqueueFor = perPerson(addresses, (person, { api, key }) => {
-    const server = createServer({ name: "PagerDuty", key: `people.${person}.pagerduty`, clock, secrets: [key.reveal()] });
+    const client = createClient({ name: "PagerDuty", key: `people.${person}.pagerduty`, clock, secrets: [key.reveal()] });
     return async (message: Message, signal: AbortSignal) => {
       const event = message.over ? { event_action: "resolve" } : triggerOf(site, message);
       const body = { routing_key: key.reveal(), dedup_key: message.id, ...event };
-      server.read(await server.call({ url: `${api}/v2/enqueue`, body }, signal), accepted);
+      client.read(await client.call({ url: `${api}/v2/enqueue`, body }, signal), accepted);
     };
   });
   return {

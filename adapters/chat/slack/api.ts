@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "#events";
 import type { Secret } from "../../values.ts";
-import { type Answer, createServer } from "../request.ts";
+import { type Answer, createClient } from "../request.ts";
 
 /** `notify.slack`. */
 export interface SlackAccount {
@@ -29,19 +29,19 @@ export const errorOf = (answer: Answer): string | undefined => failed.safeParse(
 
 /** Creates the client of Slack's Web API. */
 export function createApi({ api, app, bot }: SlackAccount, clock: Clock) {
-  const server = createServer({ name: "Slack", key: "notify.slack", clock, secrets: [app.reveal(), bot.reveal()] });
+  const client = createClient({ name: "Slack", key: "notify.slack", clock, secrets: [app.reveal(), bot.reveal()] });
   // Not every method takes JSON, but all take a form.
   const call = (method: string, fields: Fields, signal: AbortSignal) => {
     const token = method.startsWith("apps.") ? app : bot;
     const headers = { authorization: `Bearer ${token.reveal()}`, "content-type": "application/x-www-form-urlencoded" };
     const form = new URLSearchParams();
     for (const [key, value] of Object.entries(fields)) form.set(key, typeof value === "string" ? value : JSON.stringify(value));
-    return server.call({ url: `${api}/${method}`, headers, body: String(form) }, signal);
+    return client.call({ url: `${api}/${method}`, headers, body: String(form) }, signal);
   };
   const read = <Body>(answer: Answer, body: z.ZodType<Body>): Body => {
     const error = errorOf(answer);
-    if (error) throw server.refused(answer, hints.find(([said]) => said.test(error))?.[1]);
-    return server.read(answer, body);
+    if (error) throw client.refused(answer, hints.find(([said]) => said.test(error))?.[1]);
+    return client.read(answer, body);
   };
   return {
     call,
@@ -56,6 +56,6 @@ export function createApi({ api, app, bot }: SlackAccount, clock: Clock) {
       } while (cursor);
     },
     /** Replies through the `response_url` of a press or a command, which needs no token. */
-    respond: (url: string, body: object, signal: AbortSignal) => server.call({ url, body }, signal),
+    respond: (url: string, body: object, signal: AbortSignal) => client.call({ url, body }, signal),
   };
 }

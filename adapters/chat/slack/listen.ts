@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type Clock, explain } from "#events";
-import { type Connection, createFirstTime } from "../listen.ts";
+import { type Connection, createIsNew } from "../listen.ts";
 import type { Inbox } from "../port.ts";
 import { chatError } from "../request.ts";
 import { openSocket, socketUrl } from "../socket.ts";
@@ -31,7 +31,7 @@ const frame = z.object({
   envelope_id: z.string().optional(),
   payload: sent.optional().catch(undefined),
 });
-const entrance = z.object({ url: socketUrl });
+const socketInfo = z.object({ url: socketUrl });
 
 interface Context {
   readonly api: SlackApi;
@@ -45,13 +45,13 @@ const pingMs = 15_000;
 /** Returns what `keepListening` calls to receive presses and commands in Socket Mode. */
 export function socketMode(context: Context): (connection: Connection) => Promise<void> {
   const { api, clock } = context;
-  const isFirst = createFirstTime();
+  const isNew = createIsNew();
   return async ({ answer, expectWithin, ready, signal }) => {
-    const { url } = api.read(await api.call("apps.connections.open", {}, signal), entrance);
+    const { url } = api.read(await api.call("apps.connections.open", {}, signal), socketInfo);
     const socket = openSocket(url, frame, clock, signal);
     for await (const { envelope_id: envelope, payload, reason, type } of socket.frames) {
       if (envelope) socket.send({ envelope_id: envelope });
-      if (payload && isFirst(payload.trigger_id)) void answer((stopped) => reply(context, payload, stopped));
+      if (payload && isNew(payload.trigger_id)) void answer((stopped) => reply(context, payload, stopped));
       if (type === "hello") {
         socket.pingEvery(pingMs, () => expectWithin(3 * pingMs));
         ready();

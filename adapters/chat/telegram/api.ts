@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Clock } from "#events";
 import type { Secret } from "../../values.ts";
-import { type Answer, createServer } from "../request.ts";
+import { type Answer, createClient } from "../request.ts";
 
 /** `notify.telegram`. */
 export interface TelegramAccount {
@@ -25,11 +25,11 @@ const retryAfter = z.object({ parameters: z.object({ retry_after: z.number() }) 
 
 /** Creates the client of the Bot API. */
 export function createApi({ api, ca, token }: TelegramAccount, clock: Clock) {
-  const server = createServer({ name: "Telegram", key: "notify.telegram", clock, ca, secrets: [token.reveal()], retryAfter });
+  const client = createClient({ name: "Telegram", key: "notify.telegram", clock, ca, secrets: [token.reveal()], retryAfter });
   return {
     call: (method: string, body: Readonly<Record<string, unknown>>, signal: AbortSignal, timeoutMs?: number) =>
-      server.call({ url: `${api}/bot${token.reveal()}/${method}`, body, limit: String(body.chat_id ?? method), timeoutMs }, signal),
+      client.call({ url: `${api}/bot${token.reveal()}/${method}`, body, limit: String(body.chat_id ?? method), timeoutMs }, signal),
     read: <Result>(answer: Answer, result: z.ZodType<Result>): Result =>
-      server.read(answer, z.object({ ok: z.literal(true), result }), hints.find(([said]) => said.test(answer.text))?.[1]).result,
+      client.read(answer, z.object({ ok: z.literal(true), result }), hints.find(([said]) => said.test(answer.text))?.[1]).result,
   };
 }

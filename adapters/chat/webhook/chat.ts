@@ -3,7 +3,7 @@ import type { Secret } from "../../values.ts";
 import { signWebhook } from "../../webhook-signature.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";
-import { chatError, createServer } from "../request.ts";
+import { chatError, createClient } from "../request.ts";
 import type { ChatOptions } from "../service.ts";
 
 interface Address {
@@ -18,19 +18,15 @@ export function createWebhook({ addresses, clock, site }: ChatOptions<Address>):
     const key = `people.${person}.webhook`;
     if (!/^https?:\/\/[^/@]+\//.test(URL.parse(url.reveal())?.href ?? ""))
       throw chatError(`${key}.url is not a URL without a login`, "Write it like https://hooks.example/lightsout");
-    const server = createServer({ name: "The webhook", key, clock, ca, secrets: [] });
-    return async (
-      type: string,
-      delivery: string,
-      { id, lines, machines, over, severity, text, url: page }: Message,
-      signal: AbortSignal,
-    ) => {
+    const client = createClient({ name: "The webhook", key, clock, ca, secrets: [] });
+    return async (type: string, delivery: string, message: Message, signal: AbortSignal) => {
+      const { id, lines, machines, over, severity, text, url: page } = message;
       const now = clock.now();
       const data = { id, site, person, severity, over, text, lines, machines, url: page };
       const body = JSON.stringify({ type, timestamp: new Date(now).toISOString(), data });
-      const { status } = await server.call({ url: url.reveal(), headers: signWebhook(secret, { id: delivery, now, body }), body }, signal);
+      const { status } = await client.call({ url: url.reveal(), headers: signWebhook(secret, { id: delivery, now, body }), body }, signal);
       // The answer is not quoted, because it may repeat any part of the URL.
-      if (status >= 300) throw server.refused({ status, text: "" });
+      if (status >= 300) throw client.refused({ status, text: "" });
     };
   });
   return {
