@@ -54,7 +54,7 @@ export { hasActed, lastAct, openObligations, outcomeOf, tookAway, waitsFor } fro
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isSameJson } from "./json.ts";
 export { isLeader, whileLeading } from "./leading.ts";
-export { clearLeases, type LeaseTimes, leaderOf, watcherOf, workersOf } from "./leases.ts";
+export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";

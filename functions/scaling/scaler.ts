@@ -37,7 +37,7 @@ const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
  * @param quietMs the time between two rounds if nothing changes and no machine is wanted
  */
 export async function startScaler(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Stop | undefined> {
-  const { clock, log, picture, store } = runtime;
+  const { clock, log, picture } = runtime;
   const anySleeps = async () =>
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
   if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;

@@ -21,7 +21,7 @@ const gapMs = 60_000;
 /** While only the numbers of a reading change, it is stored this often. */
 const storeEveryMs = 60_000;
 /** How often the cluster is asked which machines hold storage. */
-const storageEveryMs = 600_000;
+const askClusterMs = 600_000;
 const storageKey = "ups-storage";
 
 /**
@@ -70,7 +70,7 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
     const round = (signal: AbortSignal) => work(signal).catch((error: unknown) => warn(error, signal));
     return startPolling(clock, round, () => pauseMs);
   };
-  const stops = [repeat(look, everyMs), repeat(noteStorage, storageEveryMs)];
+  const stops = [repeat(look, everyMs), repeat(noteStorage, askClusterMs)];
   return async () => void (await Promise.all(stops.map((stop) => stop())));
 }
 

@@ -121,10 +121,9 @@ function withLogin({ sites }: Logins, name: string, login: Login): Logins {
 
 const withScheme = (text: string): string => {
   if (text.includes("://")) return text;
-  const host = URL.canParse(`https://${text}`) ? new URL(`https://${text}`).hostname : "";
-  return `${isLocal(host) ? "http" : "https"}://${text}`;
+  const host = URL.canParse(`https://${text}`) ? hostOf(`https://${text}`) : "";
+  return `${isLoopback(host) ? "http" : "https"}://${text}`;
 };
-const isLocal = (hostname: string): boolean => isLoopback(hostname.replace(/^\[|\]$/g, ""));
 
 /**
  * The fingerprint of the server key to trust. `undefined` if a certificate authority vouches for the server and no fingerprint was given,
@@ -133,7 +132,7 @@ const isLocal = (hostname: string): boolean => isLoopback(hostname.replace(/^\[|
 async function trustedKey(shell: Shell, url: string, wanted: string | undefined, before: string | undefined): Promise<string | undefined> {
   const parsed = new URL(url);
   if (parsed.protocol === "http:") {
-    if (isLocal(parsed.hostname)) return undefined;
+    if (isLoopback(hostOf(parsed))) return undefined;
     throw new Failure("usage", `${url} is not encrypted: others on the network could read your token`, {
       hint: "Write https://. To use it unencrypted, set LIGHTSOUT_URL and LIGHTSOUT_TOKEN instead of logging in",
     });
