@@ -27,6 +27,11 @@ test("the README shows the current node-lost function", () => {
   expect(read("README.md")).toContain(`\`\`\`ts\n${read("functions/node-lost.ts")}\`\`\``);
 });
 
+test("the README's index lists every page", () => {
+  const [, index = ""] = read("README.md").split("## Documentation");
+  expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual(["README.md"]);
+});
+
 test("code that a page shows from a file is in that file", () => {
   const shown = pages.flatMap((page) =>
     [...read(page).matchAll(/^```ts\n\/\/ ((?:adapters|config|events|functions|test)\/\S+)\n([\s\S]*?)^```$/gm)].map(
