@@ -8,7 +8,7 @@ import { readCron } from "./cron.ts";
 import { schedulesOf } from "./schedules.ts";
 import type { Config } from "./schema.ts";
 
-const scheduleTexts: Readonly<Record<string, string>> = {
+const words: Readonly<Record<string, string>> = {
   "etcd-snapshot": "etcd is saved",
   "drift-check": "The machines are compared with what is declared",
 };
@@ -21,14 +21,14 @@ export function openDashboard(
   const { ports, started, worker } = parts;
   if (config.watts || ports.policy.scale.size > 0) started(keepHistory(worker.runtime, ports, config.timezone));
   // Finding a time in a time zone is slow, so it is done once a minute.
-  const dueAfter = remembered((minute: number) => {
+  const after = remembered((minute: number) => {
     const now = minute * 60_000;
     const due = schedulesOf(config).map(({ cron, name }) => ({
       at: readCron(cron, config.timezone)?.next(now),
-      what: scheduleTexts[name] ?? name,
+      what: words[name] ?? name,
     }));
     return [...due, { at: ports.policy.quietUntil(now), what: "The quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
   }, 1);
-  const scheduled = (now: number) => dueAfter(Math.floor(now / 60_000));
+  const scheduled = (now: number) => after(Math.floor(now / 60_000));
   return dashboardRoutes(createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled }));
 }
