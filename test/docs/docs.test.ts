@@ -69,7 +69,7 @@ test("what ARCHITECTURE.md says is in a file is there", () => {
 
 test("every npm script that the pages name exists", () => {
   for (const page of pages) {
-    for (const [, name = ""] of read(page).matchAll(/(?:^|`|\$ )npm (?:run )?(?!install|pack|root)([a-z:-]+)/gm))
+    for (const [, name = ""] of read(page).matchAll(/(?:^|`|\$ )npm (?:run )?(?!install|pack|root)([a-z][a-z:-]*)/gm))
       expect(Object.keys(scripts), page).toContain(name);
   }
 });
