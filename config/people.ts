@@ -1,6 +1,7 @@
 import { Cron } from "croner";
 import type { Chat } from "#adapters/chat/port.ts";
 import { services } from "#adapters/chat/services.ts";
+import { finderOf } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { startNotifier } from "#adapters/notify/notifier.ts";
 import type { NotifyPolicy, NotifySite } from "#adapters/notify/site.ts";
@@ -30,8 +31,8 @@ export function tellPeople(
   if (parts.chats.length === 0 && !heartbeat) return { stop: async () => undefined, troubles: async () => [] };
   const site: NotifySite = {
     ...parts,
-    policy: policyOf(config),
-    placeOf: (name) => (inventory.has(name) ? inventory.machine(name) : undefined),
+    policy: notifyPolicyOf(config),
+    placeOf: finderOf(inventory),
     ingressOf: ingressName,
     heartbeat: heartbeat && createHeartbeat(heartbeat),
   };
@@ -39,7 +40,7 @@ export function tellPeople(
 }
 
 /** Who is told what and when, with the defaults of the lists. */
-export function policyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
+export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
   const urgent = notify.urgent ?? notify.normal ?? reachable(people);
   const mornings = new Cron("0 9 * * *", { timezone });
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });

@@ -3,14 +3,13 @@ import {
   type Bucket,
   createControl,
   explain,
-  leaderOf,
+  isLeader,
   listed,
   type RuntimeContext,
   type Stop,
   scaleUpRequested,
   sleepRequested,
   stableId,
-  workersOf,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { createDemandKeeper } from "./demands.ts";
@@ -38,7 +37,7 @@ const watched: readonly Bucket[] = ["capacity", "ledger", "runs", "settings"];
  * @param quietMs the time between two rounds if nothing changes and no machine is wanted
  */
 export async function startScaler(runtime: RuntimeContext, ports: Scaling, quietMs = 60_000): Promise<Stop | undefined> {
-  const { clock, log, picture, store } = runtime;
+  const { clock, log, picture } = runtime;
   const anySleeps = async () =>
     (await picture.records<Learned>("capacity")).values().some(({ value }) => value.sleep && ports.inventory.has(value.machine));
   if (ports.policy.scale.size === 0 && !(await anySleeps())) return undefined;
@@ -50,7 +49,7 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling, quiet
   let lastAt = clock.mono();
 
   const look = async (): Promise<number> => {
-    const leads = leaderOf(await workersOf(store)) === runtime.worker();
+    const leads = await isLeader(runtime);
     const fleet = leads ? await ports.capacity.fleet() : undefined;
     // A machine may have been busy while this process did not look, so all times count from the start again.
     if (!fleet?.load || clock.mono() - lastAt > 3 * quietMs) round = undefined;

@@ -27,6 +27,11 @@ test("the README shows the current node-lost function", () => {
   expect(read("README.md")).toContain(`\`\`\`ts\n${read("functions/node-lost.ts")}\`\`\``);
 });
 
+test("the README's index lists every page", () => {
+  const [, index = ""] = read("README.md").split("## Documentation");
+  expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual(["README.md"]);
+});
+
 test("code that a page shows from a file is in that file", () => {
   const shown = pages.flatMap((page) =>
     [...read(page).matchAll(/^```ts\n\/\/ ((?:adapters|config|events|functions|test)\/\S+)\n([\s\S]*?)^```$/gm)].map(
@@ -64,7 +69,7 @@ test("what ARCHITECTURE.md says is in a file is there", () => {
 
 test("every npm script that the pages name exists", () => {
   for (const page of pages) {
-    for (const [, name = ""] of read(page).matchAll(/(?:^|`|\$ )npm (?:run )?(?!install|pack|root)([a-z:]+)/gm))
+    for (const [, name = ""] of read(page).matchAll(/(?:^|`|\$ )npm (?:run )?(?!install|pack|root)([a-z][a-z:-]*)/gm))
       expect(Object.keys(scripts), page).toContain(name);
   }
 });

@@ -168,7 +168,7 @@ test("recognises the running Lightsout by its certificate, and reports tokens th
   expect(one(await ask({ listen: new URL(lightsout.url).host }), "server", "listener").result).toBe("failure");
 
   const tokens = [token("anna", "admin"), token("ben", "operator", { expires: "2026-01-10" })];
-  write({ more: { http: { listen: "0.0.0.0:0", tls: "off", tokens }, approvals: { wipes: "somebody-else" } } });
+  write({ more: { http: { listen: "0.0.0.0:0", tls: "off", tokens }, people: {}, approvals: { wipes: "somebody-else" } } });
   const server = async (day: string) =>
     complaints(await ask({ now: () => Date.parse(day) })).filter((line) => /server\/(access|TLS)/.test(line));
   expect(await server("2026-01-01")).toEqual([
