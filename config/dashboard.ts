@@ -5,6 +5,7 @@ import type { ScreenSources } from "#functions/operator/screen/board.ts";
 import { keepHistory } from "#functions/operator/screen/history.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { readCron } from "./cron.ts";
+import { isBuiltin } from "./functions.ts";
 import { schedulesOf } from "./schedules.ts";
 import type { Config } from "./schema.ts";
 
@@ -30,5 +31,5 @@ export function openDashboard(
     return [...due, { at: ports.policy.quietUntil(now), what: "The quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
   }, 1);
   const scheduled = (now: number) => after(Math.floor(now / 60_000));
-  return dashboardRoutes(createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled }));
+  return dashboardRoutes(createScreen({ ...parts, runtime: worker.runtime, runs: worker.runs, scheduled, isBuiltin }));
 }

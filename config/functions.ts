@@ -60,6 +60,9 @@ const builtinFunctions: readonly FunctionSpec[] = [
   csrApprover,
 ];
 
+/** Whether a function is one of ours. Its id does not tell, because a site's own function may have taken it. */
+export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunctions.some((builtin) => builtin.handler === handler);
+
 const publicModules: Readonly<Record<string, string>> = {
   lightsout: import.meta.resolve("#functions/mod.ts"),
   "lightsout/testing": import.meta.resolve("#functions/testing/mod.ts"),

@@ -62,6 +62,8 @@ export interface Tile {
   readonly bootMs?: number | undefined;
   readonly run?: string | undefined;
   readonly lost?: true | undefined;
+  /** What is wrong with a machine that is held. */
+  readonly trouble?: string | undefined;
   /** It has a BMC, and has never passed a drill. */
   readonly undrilled?: true | undefined;
 }
@@ -77,6 +79,10 @@ export interface RunLine {
   readonly startedAt: number;
   readonly updatedAt: number;
   readonly nextWake?: number | undefined;
+  /** A guard lets it wait. */
+  readonly heldBack?: boolean;
+  /** It has ended without its act, because that was no longer needed. */
+  readonly needless?: boolean;
   /** The order that reverses it, while the machine is as the run left it. */
   readonly undo?: "wake" | "sleep" | "on" | "off" | undefined;
 }

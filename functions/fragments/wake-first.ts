@@ -1,7 +1,12 @@
-import type { Step } from "#events";
+import type { Entry, Step } from "#events";
 import type { Sleep } from "../scaling/records.ts";
 import { uncordon } from "./service.ts";
 import { type Waking, wakeSleeper } from "./waking.ts";
+
+const prefix = "wake: ";
+
+/** Whether `wakeFirst` has written this entry of a journal. */
+export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(prefix);
 
 /**
  * Wakes a sleeper for a run that holds it, with the checks of `wake`. The machine then serves, so it sleeps again when it is idle, also if
@@ -15,7 +20,7 @@ export async function wakeFirst(
 ): Promise<Step> {
   if (!sleep) return step;
   const { machine } = event.data;
-  const waking = prefixed("wake: ", step);
+  const waking = prefixed(step);
   await wakeSleeper({ machine }, { sleep, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
   await uncordon(machine, waking, ports);
   // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.
@@ -28,7 +33,7 @@ export async function wakeFirst(
 }
 
 /** A run may use a step's name only once, and it may switch the machine on and uncordon it again later. */
-const prefixed = (prefix: string, step: Step): Step => ({
+const prefixed = (step: Step): Step => ({
   ...step,
   read: (name, ...rest) => step.read(prefix + name, ...rest),
   run: (name, ...rest) => step.run(prefix + name, ...rest),

@@ -5,7 +5,7 @@ import type { Board } from "../../operator/port.ts";
 import { me, messageOf } from "./api.ts";
 import { onKey } from "./keys.ts";
 import { board, follow } from "./live.ts";
-import { dialog } from "./parts/dialog.ts";
+import { closeDialog, dialog } from "./parts/dialog.ts";
 import { html, say, type View } from "./parts/marks.ts";
 import { shell } from "./parts/shell.ts";
 import { route } from "./route.ts";
@@ -43,6 +43,8 @@ document.addEventListener("visibilitychange", () => {
 });
 addEventListener("keydown", onKey);
 addEventListener("hashchange", logInByLink);
+// An order for one machine must not stay open above the page of another.
+addEventListener("hashchange", closeDialog);
 
 await logInByLink();
 effect(() => (follows.value ? follow() : undefined));

@@ -22,10 +22,14 @@ export interface Order {
   readonly planned?: true;
   /** Which of the guards' objections apply to it. */
   readonly against?: Objection["against"][number];
+  /** What its target is, if that may be something else than a machine. */
+  readonly scope?: Hold["scope"];
   /** The person must type the machine's name. */
   readonly wipes?: true;
   /** @param asOf the time of what the person saw, so that a newer hold or freeze is not lifted */
   request(target: string, values: Values, asOf: string): Call;
+  /** One request for several machines. The server then takes them one at a time, and needs no open page. */
+  together?(machines: readonly string[], values: Values): Call;
 }
 
 const reason: Field = { name: "reason", label: "Reason", hint: "Others will read this" };
@@ -52,22 +56,22 @@ const run = (label: string, explains: string, type: string, against: Order["agai
 
 /** Holds a machine, a pool or a rack. */
 export const hold = (scope: Hold["scope"]): Order =>
-  order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
+({ scope, ...order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
     "POST",
     "v1/holds",
     { scope, name, ...values },
-  ]);
+  ])});
 
 /** Ends a hold that the person has seen. */
 export const release = (scope: Hold["scope"]): Order =>
-  order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
+({ scope, ...order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
     event("hold-released", { scope, name, asOf }),
-  );
+  )});
 
 const trust = (scope: "machine" | "pool"): Order => {
   const level: Field = { name: "trust", label: "Trust", choices: ["observe", "ask", "auto"] };
   const explains = "Whether Lightsout only observes, asks first, or acts by itself.";
-  return order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }]);
+  return { scope, ...order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }])};
 };
 
 const at =
@@ -76,7 +80,10 @@ const at =
 
 /** What can be ordered for a machine. */
 export const orders = {
-  recover: run("Recover", "Fences it and brings it back, also in a storm.", "recovery-requested", undefined, confirm),
+  recover: {
+ ...run("Recover", "Cuts its power, releases its pods and volumes, and starts it, also in a storm.", "recovery-requested", undefined, confirm),
+ together: (machines, values) => event("recoveries-requested", { machines, ...values }),
+},
   cycle: run("Switch off and on", "Ends what runs on it.", "power-cycle", "off", hard, confirm),
   off: run("Switch off", "It stays off until a person switches it on.", "power-off-requested", "off", hard, confirm),
   on: run("Switch on", "Brings it into service.", "power-on-requested", "on", confirm),
@@ -107,6 +114,9 @@ export const orders = {
   ),
   rebuild: { ...run("Rebuild", "Wipes it and installs it as declared.", "rebuild-requested", "off", confirm), wipes: true },
   install: { ...run("Install", "Writes Talos to the disk of a new machine.", "install-requested", "on", confirm), wipes: true },
+  drift: order("Check for drift", "Compares it with what is declared. Repairs what drift.repair allows.", [], (machine) =>
+    event("drift-check-requested", { machine }),
+  ),
   retire: order("Retire", "Lightsout neither switches nor recovers it.", [reason, confirm], (machine, values) =>
     event("node-retired", { machine, ...values, reason: values.reason ? `retired: ${values.reason}` : "retired" }),
   ),
@@ -125,14 +135,15 @@ const least: Field = { name: "to", label: "At least so many machines", type: "nu
 
 /** What can be ordered for a pool. */
 export const poolOrders = {
-  keep: order("Keep awake", "Replaces your earlier request for this pool.", [least, lasts("1h")], (pool, values) =>
+  keep: { scope: "pool", ...order("Keep awake", "Replaces your earlier request for this pool.", [least, lasts("1h")], (pool, values) =>
     event("scale-up-requested", { pool, ...values }),
-  ),
+  )},
   upgrade: {
     ...order("Upgrade", "One machine at a time, canaries first, until one fails.", [reason, version, atOnce], (pool, values) =>
       event("rollout-requested", { pool, ...values }),
     ),
     planned: true,
+    scope: "pool",
   },
   trust: trust("pool"),
 } as const satisfies Record<string, Order>;

@@ -68,11 +68,12 @@ const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
 };
 
 /** What follows the subject of a run in a sentence. A run that was cut short may have acted, so nothing is claimed about it. */
-export function predicate({ function: name, open, status }: RunLine): string {
+export function predicate({ function: name, heldBack, needless, open, status }: RunLine): string {
   const phrase = phrases[name];
   if (status === "asking" || status === "parked") return `waits for a person in ${name}`;
+  if (heldBack || status === "queued") return `waits in ${name}`;
   if (open) return phrase?.[0] ?? `is in ${name}`;
-  if (status === "ok") return phrase?.[1] ?? `finished ${name}`;
+  if (status === "ok") return phrase?.[needless ? 2 : 1] ?? `finished ${name}`;
   return (status === "observed" && phrase?.[2]) || `did not finish ${name}`;
 }
 

@@ -26,9 +26,10 @@ import { pendingWork, shortened, upcoming } from "./outlook.ts";
 import { cardOf } from "./question.ts";
 import { lineOf } from "./run.ts";
 import { tileOf } from "./tiles.ts";
+import { type PlanSources, stepsToCome } from "./to-come.ts";
 
 /** What the screen is read from. */
-export interface ScreenSources extends FleetSources {
+export interface ScreenSources extends FleetSources, PlanSources {
   readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run">;
   readonly clusterHealth: () => Health["cluster"];
   /** When each schedule is next due. */
@@ -125,7 +126,8 @@ function finishedRuns({ runtime: { store } }: ScreenSources): () => Promise<read
   };
 }
 
-function questionCards({ runtime: { picture, site, specs, store } }: ScreenSources) {
+function questionCards(sources: ScreenSources) {
+  const { picture, site, specs, store } = sources.runtime;
   // The picture keeps a summary as the same object until the run changes.
   const journals = new WeakMap<RunSummary, readonly Entry[]>();
   return async (open: readonly RunSummary[], { members }: Fleet): Promise<QuestionCard[]> => {
@@ -134,7 +136,8 @@ function questionCards({ runtime: { picture, site, specs, store } }: ScreenSourc
       const journal = journals.get(summary) ?? (await readJournal(store, summary.subject)).entries;
       journals.set(summary, journal);
       const [member, spec] = [members.get(summary.key), specs.find(({ id }) => id === summary.function)];
-      return cardOf(summary, journal, { site, spec, member, drill: member && settingsOf(member.machine, settings).drill }) ?? [];
+      const card = cardOf(summary, journal, { site, spec, member, drill: member && settingsOf(member.machine, settings).drill });
+      return card ? { ...card, steps: stepsToCome(summary.function, journal, member, sources) } : [];
     };
     return (await Promise.all(open.filter(({ status }) => status === "asking").map(read))).flat();
   };

@@ -1,7 +1,6 @@
 import type { Evidence, QuestionCard } from "#adapters/operator/port.ts";
 import { type Drill, type Entry, type FunctionSpec, isSameJson, type RunSummary, waitsFor } from "#events";
 import type { Member } from "../../scaling/fleet.ts";
-import { stepsToCome } from "./to-come.ts";
 
 /** The fields of a value from a journal; none if it is no object. */
 export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
@@ -15,7 +14,7 @@ export function cardOf(
   { function: name, key, run }: RunSummary,
   journal: readonly Entry[],
   about: { site: string; spec: FunctionSpec | undefined; member: Member | undefined; drill: Drill | undefined },
-): QuestionCard | undefined {
+): Omit<QuestionCard, "steps"> | undefined {
   const asked = waitsFor(journal);
   if (asked?.is !== "asked") return undefined;
   const { drill, member, site, spec } = about;
@@ -29,7 +28,6 @@ export function cardOf(
     machine: member?.name,
     // A question from an older version does not say whether it wipes.
     mustType: wipes === false ? undefined : (member?.name ?? site),
-    steps: stepsToCome(spec, journal, member),
     usualMs: drill && spec?.recovery ? drill.offMs + drill.bootMs : undefined,
     evidence: evidenceOf(journal),
     details: Object.keys(fields).length === 0 ? plan : Object.fromEntries(rest),

@@ -22,7 +22,7 @@ function untilChanged({ clock, picture }: RuntimeContext, read: ScreenApi["board
 /** Creates what the dashboard reads. It does nothing until it is asked. */
 export function createScreen(sources: ScreenSources): ScreenApi {
   const { operator, ports, runs, runtime } = sources;
-  const { clock, site, specs, store } = runtime;
+  const { clock, site, store } = runtime;
   return {
     now: () => Math.round(clock.now()),
     board: untilChanged(runtime, createBoard(sources)),
@@ -39,8 +39,9 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       if (!found) throw new LightsoutError("LO_UNKNOWN_RUN", `No run has the id "${id}"`, { hint: "Old runs are removed from the store" });
       const { journal, summary } = found;
       const story = storyOf(summary, journal, site);
-      const spec = specs.find((one) => one.id === summary.function);
-      return { ...story, toCome: story.open ? stepsToCome(spec, journal, (await ports.capacity.fleet()).members.get(summary.key)) : [] };
+      if (!story.open) return { ...story, toCome: [] };
+      const { members } = await ports.capacity.fleet();
+      return { ...story, toCome: stepsToCome(summary.function, journal, members.get(summary.key), sources) };
     },
     async findRuns(words) {
       const wanted = words.toLowerCase().split(/\s+/);

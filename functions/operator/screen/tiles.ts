@@ -43,7 +43,7 @@ export function tileOf(facts: MachineFacts): Tile {
   };
 }
 
-type State = Pick<Tile, "state" | "says" | "why" | "since">;
+type State = Pick<Tile, "state" | "says" | "why" | "since" | "trouble">;
 
 const doing: Readonly<Record<string, string>> = {
   "node-lost": "Recovering",
@@ -60,15 +60,22 @@ const doing: Readonly<Record<string, string>> = {
 };
 
 /** The state of a machine that a run, a person or an incident has taken. */
-function handled({ hold, incident, member: { entry }, run }: MachineFacts): State | undefined {
-  const { quarantine } = entry;
+function handled(facts: MachineFacts): State | undefined {
+  const { hold, incident, member, run } = facts;
+  const { quarantine } = member.entry;
   if (run && waitsForPerson(run)) return { state: "ask", says: incident ? "Lost, asks you" : "Asks you", why: run.reason };
   if (quarantine) return { state: "fault", says: "Quarantined", why: quarantine.reason, since: timeOf(quarantine.since) };
-  if (hold) return { state: "held", says: `Held by ${hold.by}`, why: hold.reason };
+  if (hold) return { state: "held", says: `Held by ${hold.by}`, why: hold.reason, trouble: troubleOf(facts) };
   const heldBack = run?.guard === undefined ? undefined : run.reason;
   if (incident && (heldBack || !run?.obligations.length))
     return { state: "lost", says: "Lost", why: heldBack ?? incident.reason, since: incident.openedAt };
   return run && { state: "work", says: heldBack ? "Waits" : (doing[run.function] ?? run.function), why: heldBack };
+}
+
+function troubleOf(facts: MachineFacts): string | undefined {
+  if (facts.incident) return "Lost";
+  const { says, state } = condition(facts);
+  return state === "fault" ? says : undefined;
 }
 
 function condition(facts: MachineFacts): State {

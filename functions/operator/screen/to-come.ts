@@ -1,5 +1,7 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
-import { type ActVerb, type Entry, type FunctionSpec, hasActed, tookAway } from "#events";
+import { type ActVerb, type Entry, type FunctionSpec, hasActed, type RuntimeContext, tookAway } from "#events";
+import type { Ports } from "../../define.ts";
+import { isOfWake } from "../../fragments/wake-first.ts";
 import type { Member } from "../../scaling/fleet.ts";
 
 /** What each act does, in the order in which runbooks do them. */
@@ -27,36 +29,85 @@ export const actWords: Readonly<Record<ActVerb, string>> = {
 
 const switchesOff: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off"];
 const optional: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "approve-serving"];
+const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "power-on"];
+/** The functions that wake a sleeper before their own work. */
+const wakeFirst = ["drill", "upgrade", "component-upgrade"];
 
-/** The acts that a run's function declares and that the run can still do, with the checks between them. */
-export function stepsToCome(spec: FunctionSpec | undefined, journal: readonly Entry[], member: Member | undefined): StepToCome[] {
-  const [started] = journal;
-  if (!spec || started?.is !== "started") return [];
-  const hard = (started.event.data as { hard?: boolean }).hard === true;
-  const past = pastActs(spec, journal, member);
-  const verbs = (Object.keys(actWords) as ActVerb[]).filter((verb) => spec.acts.includes(verb) && !past.includes(verb));
-  const steps = verbs.flatMap((verb): StepToCome[] => {
-    if (hard && (verb === "os-shutdown" || verb === "power-off")) return [];
-    const isSure = !optional.includes(verb) || spec.certain.includes(verb) || (hard && verb === "force-off");
-    const act = { is: "act", what: `${actWords[verb]}${isSure ? "" : ", if needed"}` } as const;
-    return verb === "taint-out-of-service" ? [{ is: "look", what: "Read “off” twice" }, act] : [act];
-  });
-  const drains = spec.acts.includes("cordon") && !spec.acts.includes("taint-out-of-service") && !hard && !tookAway(journal);
-  if (drains) steps.splice(verbs.indexOf("cordon") + 1, 0, { is: "act", what: "Evict its pods, if needed" });
-  if (spec.aim !== "on" || !spec.acts.includes("cordon")) return steps;
-  const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
-  return [...steps, { is: "look", what: `See it Ready${gpus}` }, { is: "act", what: "Put it back into scheduling" }];
+/** What is needed to tell what a run will do. */
+export interface PlanSources {
+  readonly runtime: RuntimeContext;
+  readonly ports: Ports;
+  readonly isBuiltin: (spec: FunctionSpec) => boolean;
 }
 
-/** The acts that are done, or that this machine does not need. */
-function pastActs({ acts }: FunctionSpec, journal: readonly Entry[], member: Member | undefined): ActVerb[] {
-  const done = acts.filter((verb) => hasActed(journal, verb));
+interface Run {
+  readonly spec: FunctionSpec;
+  /** Without the steps of a wake that came first. */
+  readonly journal: readonly Entry[];
+  readonly member: Member | undefined;
+  readonly order: { readonly hard?: boolean; readonly drain?: boolean };
+}
+
+const act = (what: string): StepToCome => ({ is: "act", what });
+const look = (what: string): StepToCome => ({ is: "look", what });
+
+/** The acts that a run of this function can still do, with the checks between them. */
+export function stepsToCome(name: string, journal: readonly Entry[], member: Member | undefined, sources: PlanSources): StepToCome[] {
+  const [started] = journal;
+  const spec = sources.runtime.specs.find(({ id }) => id === name);
+  if (!spec || started?.is !== "started") return [];
+  // A site's own function may do each of its acts at any time, and more than once.
+  if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
+  const run = { spec, member, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
+  const wake = member?.entry.asleep && wakeFirst.includes(name) ? [act("Wake it")] : [];
+  if (sources.ports.cluster.absent || !spec.acts.includes("cordon")) return [...wake, ...actsOf(run)];
+  return [...wake, ...outOfService(run), ...actsOf(run), ...lastSteps(run)];
+}
+
+function outOfService({ journal, order, spec }: Run): StepToCome[] {
+  const drains = spec.id === "sleep" ? order.drain : !order.hard && !spec.acts.includes("taint-out-of-service");
+  const hasDrained = tookAway(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
+  return [
+    ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon)]),
+    ...(drains && !hasDrained ? [act("Evict its pods, if needed")] : []),
+  ];
+}
+
+function actsOf(run: Run): StepToCome[] {
+  const { order, spec } = run;
+  const leftOut = ["cordon", ...needlessActs(run), ...pastActs(run)];
+  const verbs = (Object.keys(actWords) as ActVerb[]).filter((verb) => spec.acts.includes(verb) && !leftOut.includes(verb));
+  return verbs.flatMap((verb) => {
+    const isSure = !optional.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
+    const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`);
+    return verb === "taint-out-of-service" ? [look("Read “off” twice"), step] : [step];
+  });
+}
+
+function lastSteps({ member, spec }: Run): StepToCome[] {
+  if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete its Node, until it wakes")];
+  const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
+  return spec.aim === "on" ? [look(`See it Ready${gpus}`), act("Put it back into scheduling")] : [];
+}
+
+/** The acts that this order and this machine rule out. */
+function needlessActs({ member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
+  if (member && !member.machine.bmc) needless.push(...throughBmc);
+  if (order.hard === true) needless.push("os-shutdown", "power-off");
+  if (order.hard === false) needless.push("force-off");
+  const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(spec.id);
+  if (isOnByThen && !spec.acts.some((verb) => switchesOff.includes(verb))) needless.push("power-on");
+  return needless;
+}
+
+/** The acts that the run has done or passed. */
+function pastActs({ journal, spec: { acts } }: Run): ActVerb[] {
+  const past = acts.filter((verb) => hasActed(journal, verb));
   // An installation may start a machine to read its disks, and switch it again later.
-  if (acts.includes("configure") && !done.includes("configure")) return [...needless, ...done.filter((verb) => verb === "cordon")];
-  const wasFoundOff = journal.some((entry) => entry.is === "outcome" && entry.step === "power off" && entry.result === "already");
-  if (wasFoundOff || done.includes("force-off")) needless.push(...switchesOff);
-  if (member?.power?.state === "on" && !acts.some((verb) => switchesOff.includes(verb))) needless.push("power-on");
-  if (done.includes("power-on")) needless.push(...switchesOff, "taint-out-of-service", "boot-once", "os-reset");
-  return [...needless, ...done];
+  if (acts.includes("configure") && !past.includes("configure")) return [];
+  const wentOff = (entry: Entry) => entry.is === "outcome" && entry.step === "power off" && ["already", "done"].includes(entry.result);
+  if (journal.some(wentOff) || past.includes("force-off")) past.push(...switchesOff);
+  if (past.includes("power-on")) past.push(...switchesOff, "taint-out-of-service", "boot-once", "os-reset");
+  return past;
 }

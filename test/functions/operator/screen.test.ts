@@ -1,15 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Series } from "#adapters/operator/port.ts";
 import { keepHistory, withSample } from "#functions/operator/screen/history.ts";
-import { createScreen } from "#functions/operator/screen/screen.ts";
-import { operatorOf } from "../scaling/operator.ts";
+import { screenOf } from "../scaling/operator.ts";
 import { alike, minutes, startSite } from "../scaling/site.ts";
 
 test("the screen announces a sleep, shows it with its undo, and remembers who was awake", async () => {
   const site = await startSite({ machines: alike(2), scale: { min: 1 } });
   const { clock, ports, runtime, worker } = site;
-  const clusterHealth = () => ({ ok: true, detail: "" });
-  const screen = createScreen({ runtime, ports, clusterHealth, runs: worker.runs, operator: operatorOf(site), scheduled: () => [] });
+  const screen = screenOf(site);
   for (const _worker of [1, 2]) onTestFinished(keepHistory(runtime, ports, "UTC"));
   await clock.sleep(5 * minutes);
   expect((await screen.board()).next).toContainEqual(expect.objectContaining({ delay: "keep" }));

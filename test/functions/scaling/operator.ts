@@ -1,10 +1,12 @@
 import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
+import { isBuiltin } from "#config/functions.ts";
+import { createScreen } from "#functions/operator/screen/screen.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
-import { guardsOf } from "../rig.ts";
+import { guardsOf, type Rig } from "../rig.ts";
 import type { Site } from "./site.ts";
 
 /** The operator's API over a site, without the parts that need a configuration. */
-export function operatorOf({ ports, worker }: Site) {
+export function operatorOf({ ports, worker }: Rig) {
   const options: Partial<OperatorOptions> = {
     ...{ worker, ports, ingress: "test", version: "0", drills: false, stopFile: () => undefined, pinOf: async () => undefined },
     clusterHealth: () => ({ ok: true, detail: "" }),
@@ -12,6 +14,13 @@ export function operatorOf({ ports, worker }: Site) {
     guardsOver: (look) => guardsOf(look.runtime, { ports: { ...ports, ...look.ports } }),
   };
   return createOperatorApi(options as OperatorOptions);
+}
+
+/** What the dashboard reads of a site. */
+export function screenOf(rig: Rig) {
+  const { ports, runtime, worker } = rig;
+  const clusterHealth = () => ({ ok: true, detail: "" });
+  return createScreen({ runtime, ports, clusterHealth, isBuiltin, runs: worker.runs, operator: operatorOf(rig), scheduled: () => [] });
 }
 
 /** Keeps the fake time from jumping while `work` waits for real sockets. */

@@ -3,8 +3,11 @@ import { type ComponentChildren, h } from "preact";
 import type { Lamp, Tile } from "../../../operator/port.ts";
 import { capital, joined } from "../words.ts";
 
+/** A text from a device or a person must not reverse the words that follow it, such as a machine's name. */
+const inOrder = (child: View) => (typeof child === "string" ? child.replace(/[\u202a-\u202e\u2066-\u2069]/g, "\ufffd") : child);
+
 /** Markup. Components are created with `h` instead, because only then are their properties checked. */
-export const html = htm.bind(h);
+export const html = htm.bind((tag: string, properties, ...children: View[]) => h(tag, properties, ...children.map(inOrder)));
 export type View = ComponentChildren;
 
 const circle = (radius: number, x = 8, y = 8) => `M${x - radius} ${y}a${radius} ${radius} 0 1 0 0-.01z`;

@@ -1,6 +1,6 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
-import { messageOf } from "../api.ts";
+import { type Call, messageOf } from "../api.ts";
 import { isLive, mayAct, now, tiles } from "../live.ts";
 import { type Field, freeze, type Order, type Values } from "../orders.ts";
 import { toRun } from "../route.ts";
@@ -15,7 +15,8 @@ const nameOf = (targets: readonly string[]) => (targets.length === 1 ? targets[0
 /** Opens the dialog of an order. Its targets are fixed from now on, whatever happens to the list behind it. */
 export function openOrder(order: Order, targets: readonly string[] = [""]): void {
   const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
-  openDialog(joined([order.label, nameOf(targets)], ": "), h(OrderForm, { order, targets, id, asOf: new Date(now.value).toISOString() }));
+  const target = joined([order.scope !== "machine" && order.scope, nameOf(targets)], " ");
+  openDialog(joined([order.label, target], ": "), h(OrderForm, { order, targets, id, asOf: new Date(now.value).toISOString() }));
 }
 
 /** A button that opens an order's dialog; nothing for a viewer. */
@@ -25,7 +26,7 @@ export const orderButton = (order: Order, targets: readonly string[], look = "bt
 function input({ choices, hint, label, name, required, type }: Field, index: number): View {
   if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;
   if (choices)
-    return html`<label>${label}<select name=${name}>${choices.map((choice) => html`<option>${choice}</option>`)}</select></label>`;
+    return html`<label>${label}<select name=${name} required><option />${choices.map((choice) => html`<option>${choice}</option>`)}</select></label>`;
   return html`<label>
     ${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" />
   </label>`;
@@ -44,6 +45,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   const [{ typed, ...values }, setValues] = useState<Values>({});
   const [state, setState] = useState<{ busy?: true; error?: string }>({});
   const many = targets.length > 1;
+  const isSeries = many && !order.together;
   const proof = order.wipes && nameOf(targets);
   const fields = [
     ...(proof ? [{ name: "typed", label: `This wipes disks. Type “${proof}”` }] : []),
@@ -52,7 +54,7 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   const toPlan = order.planned ? targets : [];
   const plans = usePlans(toPlan, (target) => order.request(target, values, asOf), JSON.stringify({ ...values, reason: undefined }));
   const going = targets.filter((target) => !many || plans.get(target)?.is !== "refuse");
-  const blocked = many && series.value ? "This page is still sending another order to several machines." : undefined;
+  const blocked = isSeries && series.value ? "This page is still sending another order to several machines." : undefined;
   const taken = toPlan.filter((target) => tiles.value.get(target)?.run);
   const isComplete = plans.size === toPlan.length && going.length > 0 && typed === proof;
   const isReady = isComplete && !state.busy && !blocked && (isLive.value || order === freeze);
@@ -63,8 +65,9 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
     const requestOf = (target: string) => order.request(target, given, asOf);
     setState({ busy: true });
     try {
-      if (many) void sendToEach(order.label, going, requestOf, id);
-      else await sendOne(order, going[0] ?? "", requestOf, id);
+      const [first = ""] = going;
+      if (isSeries) void sendToEach(order.label, going, requestOf, id);
+      else await sendOne(order, first, (many && order.together?.(going, given)) || requestOf(first), id);
       closeDialog();
     } catch (error) {
       setState({ error: messageOf(error) });
@@ -72,9 +75,9 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   };
   const read = ({ currentTarget }: { currentTarget: HTMLFormElement }) => setValues(valuesOf(currentTarget, fields));
 
-  const how = many && (order.planned ? "One at a time, until one fails. Keep this page open." : some(targets, 12));
+  const how = many && (order.planned ? "One at a time, until one fails." : joined(targets));
   return html`<form onSubmit=${submit} onInput=${read} autocomplete="off">
-    <p class="quiet">${order.explains} ${how}</p>
+    <p class="quiet">${order.explains} ${how} ${isSeries && order.planned && "Keep this page open."}</p>
     ${fields.map(input)}
     ${order.planned && html`<div class="preview" role="status">${preview(targets, plans)}</div>`}
     ${taken.length > 0 && html`<p class="marked">Another run has ${some(taken)}. Your order waits for it, or replaces it.</p>`}
@@ -86,8 +89,8 @@ function OrderForm({ asOf, id, order, targets }: { order: Order; targets: readon
   </form>`;
 }
 
-async function sendOne(order: Order, target: string, requestOf: Parameters<typeof sendToEach>[2], id: string): Promise<void> {
-  const { run, warning } = await send(requestOf(target), id);
+async function sendOne(order: Order, target: string, request: Call, id: string): Promise<void> {
+  const { run, warning } = await send(request, id);
   if (order.planned && run) location.hash = toRun(run);
   else if (warning) notice.value = warning;
   else if (target) noteBriefly(`${order.label}: accepted for ${target}.`);

@@ -2,7 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { Verdict } from "#events";
 import type { PlannedRun } from "../../../operator/port.ts";
 import { type Call, call, messageOf } from "../api.ts";
-import { capital, count, some } from "../words.ts";
+import { capital, count, joined } from "../words.ts";
 import { html, type Mark, mark, type View } from "./marks.ts";
 
 type Judged = { readonly says: string; readonly guard: string; readonly reason: string };
@@ -92,6 +92,6 @@ export function preview(targets: readonly string[], plans: ReadonlyMap<string, O
   );
   return [...groups].map(([text, names]) => {
     const { is = "check", text: own } = plans.get(names[0] ?? "") ?? {};
-    return html`<p class="marked">${mark(is)}<span><b>${some(names, 12)}</b><br />${names.length === 1 ? own : text}</span></p>`;
+    return html`<p class="marked">${mark(is)}<span><b>${joined(names)}</b><br />${names.length === 1 ? own : text}</span></p>`;
   });
 }

@@ -37,10 +37,11 @@ export function useQuestion(questions: readonly QuestionCard[]): Shown | undefin
 }
 
 /** The question as the sentence of a view. What follows its question mark goes below it, unless the box says the same. */
-export function sayQuestion({ card: { ask, because }, isOpen }: Shown, more = "", buttons?: View): View {
+export function sayQuestion({ card: { ask, because }, isOpen, others }: Shown, more = "", buttons?: View): View {
   const end = ask.indexOf("? ") + 1 || ask.length;
+  if (!isOpen) return say(others.length > 0 ? "ask" : "look", `Closed: ${ask.slice(0, end)}`, more, buttons);
   const rest = ask.slice(end).trim();
-  return say(isOpen ? "ask" : "check", ask.slice(0, end), `${rest.toLowerCase() === because?.toLowerCase() ? "" : rest} ${more}`, buttons);
+  return say("ask", ask.slice(0, end), `${rest.toLowerCase() === because?.toLowerCase() ? "" : rest} ${more}`, buttons);
 }
 
 /** What a run has found, each with its age. */
@@ -69,7 +70,7 @@ export function questionBox(shown: Shown): View {
 }
 
 /** A plan can name thousands of machines, so it is drawn once. */
-const Details = ({ details }: { details: unknown }): View => useMemo(() => tree(details), [details]);
+const Details = ({ details }: { details: unknown }): View => useMemo(() => html`<div>${tree(details)}</div>`, [details]);
 
 /** A tap that was meant for what was there before must not answer a question that has just appeared. */
 const armMs = 1000;
@@ -96,9 +97,10 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
       (error) => setState({ error: messageOf(error) }),
     );
   };
+  // On a phone the buttons stay while the page scrolls, so they can stand below a line about another machine.
   const terms = isOwn
     ? "You ordered this, so another person must approve it."
-    : `For this plan only, until ${when(until)}. No answer means no.`;
+    : html`For <b>${machine ?? "the plan above"}</b> only, until ${when(until)}. No answer means no.`;
   const offline = html`Your answer cannot reach it now. On its host: <code>lightsout approve ${run}</code>`;
   return html`<div class="answer">
     ${mustType && textField(`This wipes disks. Type “${mustType}”`, setTyped)}

@@ -17,9 +17,9 @@ const states = Object.keys(stateNames) as Tile["state"][];
 const pageSize = 50;
 
 /** Every word must occur. `pool:gpu` and `rack:a1` must match exactly. */
-function matches({ id, model, pool, rack, says, system, why }: Tile, text: string): boolean {
+function matches({ id, model, pool, rack, says, system, trouble, why }: Tile, text: string): boolean {
   const places = [`pool:${pool}`, `rack:${rack}`];
-  const all = joined([id, pool, rack, says, why, model, system], " ").toLowerCase();
+  const all = joined([id, pool, rack, trouble, says, why, model, system], " ").toLowerCase();
   return places.includes(text) || text.split(/\s+/).every((word) => places.includes(word) || all.includes(word.toLowerCase()));
 }
 
@@ -79,7 +79,10 @@ function Table({ rows, text }: { rows: readonly Tile[]; text: string }): View {
     last.current = name;
   };
   const isAll = names.every((name) => picked.has(name));
-  const selected = [...picked].filter((name) => tiles.value.has(name));
+  // An order must not reach a machine that the filter hides, such as one that is no longer lost.
+  const listed = new Set(names);
+  const selected = [...picked].filter((name) => listed.has(name));
+  const selection = { selected, hidden: picked.size - selected.length, clear: () => setPicked(new Set()) };
   const table = html`<table>
     <thead><tr>
       <td>${checkbox(`Select all ${figure(rows.length)}`, isAll, () => set(names, !isAll))}</td>
@@ -91,7 +94,7 @@ function Table({ rows, text }: { rows: readonly Tile[]; text: string }): View {
     ${rows.length > limit && html`<button onClick=${() => setLimit(limit * 2)}>Show more</button>${limit} of ${figure(rows.length)}`}
     ${lampLegend}
   </p>`;
-  return [rows.length === 0 ? noMatch(text) : table, selected.length > 0 && h(Selection, { selected, clear: () => setPicked(new Set()) })];
+  return [rows.length === 0 ? noMatch(text) : table, selected.length > 0 && h(Selection, selection)];
 }
 
 const checkbox = (label: string, checked: boolean, onClick: (event: MouseEvent) => void) =>
@@ -110,14 +113,15 @@ const row = (tile: Tile, isPicked: boolean, toggle: (event: MouseEvent) => void)
     <td>${tile.system}</td><td>${watts(tile.watts) || "–"}</td>
   </tr>`;
 
-function Selection({ clear, selected }: { selected: readonly string[]; clear: () => void }): View {
+function Selection({ clear, hidden, selected }: { selected: readonly string[]; hidden: number; clear: () => void }): View {
   const [all, setAll] = useState(false);
   // More names do not fit into an address. The dialog asks the guards about every machine.
   const { data } = useRead<MachineList>(selected.length <= 100 ? path`v1/machines?name=${selected.join(",")}` : undefined, `${beat.value}`);
   const free = data?.machines.filter(({ objections }) => !objectionIn(objections.filter(({ against }) => against.includes("off"))));
   const { cycle, drill, identify, install, off, on, rebuild, recover, release, retire, sleep, trust, upgrade, wake } = orders;
+  const areLost = selected.every((name) => tiles.value.get(name)?.lost);
   const rare = [
-    recover,
+    areLost ? cycle : recover,
     on,
     off,
     wake,
@@ -132,7 +136,8 @@ function Selection({ clear, selected }: { selected: readonly string[]; clear: ()
   ];
   return html`<div class="bulk" role="region" aria-label="Selected machines">
     <b>${figure(selected.length)} selected</b>
-    ${[cycle, orders.hold, release, ...(all ? rare : [])].map((order) => orderButton(order, selected, "btn-soft"))}
+    ${hidden > 0 && html`<span class="small quiet">${figure(hidden)} left out by the filter</span>`}
+    ${[areLost ? recover : cycle, orders.hold, release, ...(all ? rare : [])].map((order) => orderButton(order, selected, "btn-soft"))}
     <button class="btn-soft" aria-expanded=${all} onClick=${() => setAll(!all)}>${all ? "Fewer" : "More"}</button>
     <span class="small quiet">${free && `The guards would let ${free.length} of ${selected.length} go off now.`}</span>
     <button class="btn-text" data-clear onClick=${clear}>Clear</button>

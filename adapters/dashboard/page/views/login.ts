@@ -2,7 +2,7 @@ import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { call, findSession, me, messageOf } from "../api.ts";
 import { html, problem, say, type View } from "../parts/marks.ts";
-import { replaceAddress } from "../route.ts";
+import { replaceAddress, route } from "../route.ts";
 import { notice } from "../sending.ts";
 
 const failure = signal<string>();
@@ -46,7 +46,7 @@ export function Login(): View {
     if (location.hash.startsWith("#/")) localStorage.setItem(wantedKey, location.hash);
     addEventListener("focus", findSession);
     return () => removeEventListener("focus", findSession);
-  }, []);
+  }, [route.value]);
   const submit = (event: Event & { currentTarget: HTMLFormElement }) => {
     event.preventDefault();
     const token = String(new FormData(event.currentTarget).get("token")).trim();

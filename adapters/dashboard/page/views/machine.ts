@@ -72,14 +72,16 @@ function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineStor
   return html`<ul class="marks">${tile.lamps.map(one)}</ul>`;
 }
 
-function actions(tile: Tile, { capacity }: Board, row: MachineRow | undefined, why: Why | undefined): View {
+function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undefined, why: Why | undefined): View {
   const { id, lamps, lost, pool, state } = tile;
   const scales = capacity.pools.some(({ name }) => name === pool);
+  // The hold of a pool, a rack or a Node does not end with a release of the machine.
+  const isHeldAlone = holds.some(({ name, scope }) => scope === "machine" && name === id);
   const ofRunning = [orders.cycle, scales ? orders.sleep : orders.off];
   const usual: Order[] = [
     ...(lost && state !== "work" ? [orders.recover] : []),
     ...(state === "asleep" ? [orders.wake] : state === "off" || lamps[1] === "bad" ? [orders.on] : ofRunning),
-    state === "held" || row?.quarantine || why?.incident?.ended ? orders.release : orders.hold,
+    isHeldAlone || row?.quarantine || why?.incident?.ended ? orders.release : orders.hold,
     orders.identify,
     orders.upgrade,
   ];
@@ -141,7 +143,14 @@ function facts({ id, system }: Tile, row: MachineRow, why: Why | undefined): Vie
   const link = (title: string, address: string) =>
     html`<button class="btn-text" onClick=${() => openDialog(`${title}: ${id}`, h(Declared, { address }))}>${title}</button>`;
   const links = [link("Declared configuration", path`v1/machines/${id}/config`), link("Differences", path`v1/machines/${id}/config/diff`)];
-  return section("About it", tree(known), mayAct.value && html`<span class="btns">${links}</span>`);
+  const ask = html`<button class="btn-text" onClick=${() => openDialog(`The BMC of ${id}`, h(Asked, { id }))}>Ask its BMC now</button>`;
+  return section("About it", html`${tree(known)}<p class="bar">${bmc !== "none" && ask}${mayAct.value && links}</p>`);
+}
+
+function Asked({ id }: { id: string }): View {
+  const { data, error } = useRead<MachineList>(path`v1/machines?name=${id}&live=true`);
+  const row = data?.machines[0];
+  return problem(error) ?? (row ? tree({ power: row.power, identity: row.identityDetail, witnesses: row.witnesses }) : "Asking…");
 }
 
 function Declared({ address }: { address: string }): View {

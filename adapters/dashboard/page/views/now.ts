@@ -9,7 +9,7 @@ import { attentionLine, type Line, lines, markOfEntry, runLine } from "../parts/
 import { html, lampLegend, type Mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
-import { FleetMap, mostBlocks, rack } from "../parts/rack.ts";
+import { FleetMap, mostBlocks, rack, stateText } from "../parts/rack.ts";
 import { toMachine, toRun } from "../route.ts";
 import { clock, count, energy, figure, joined, predicate, some, watts, when } from "../words.ts";
 
@@ -19,7 +19,7 @@ export const noMachines = say("look", "No machines yet.", html`Add the first: <c
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
 /** How things stand, in one sentence. It says "All well" only about a fleet that was just seen to be so. */
-export function standing({ attention, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
+export function standing({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
   if (isOld()) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
     const found = machines.filter(test);
@@ -34,6 +34,8 @@ export function standing({ attention, frozen, machines, questions, runs, trouble
     ["fault", troubles.store && "Lightsout cannot act without its store."],
     ["unknown", troubles.cluster && "Lightsout cannot see the cluster."],
     ["fault", are(({ state }) => state === "fault", "has a fault", "have a fault")],
+    ["held", are(({ trouble }) => trouble, "is held, and has a fault", "are held, and have a fault")],
+    ["fault", capacity.halted && "No machine wakes or sleeps."],
     ["freeze", frozen && "Everything is frozen."],
     ["work", run && `${run.key} ${predicate(run)}.`],
     ["unknown", are(({ state }) => state === "unknown", "is not known to serve", "are not known to serve")],
@@ -78,19 +80,18 @@ export function Now({ board }: { board: Board }): View {
   const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
   const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, mostLines);
-  const faulty = machines
-    .filter(({ id, state }) => state === "fault" && !due.some((entry) => entry.machines[0] === id))
-    .slice(0, mostLines);
+  const named = new Set(due.flatMap((entry) => entry.machines));
+  const faulty = machines.filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id));
   return html`${shown ? sayQuestion(shown, more) : say(is, sentence, `${census(board)} ${more}`)}
     <div class="cols">
       <div>
         ${shown && questionBox(shown)}
         ${lines("Needs you", needs)}
-        ${lines("Faults", faulty.map(faultLine))}
-        ${lines("At work", working.slice(0, mostLines).map(runLine), working.length > mostLines && `${working.length} in all`)}
+        ${firstLines("Faults", faulty, faultLine, "#/machines")}
+        ${firstLines("At work", working, runLine, "#/runs")}
         ${lines("What comes next", next.map(nextLine))}
         ${lines("What was done", done.map(runLine), allRuns) || section("What was done", html`<p class="empty">No run has ended yet.</p>`)}
-        ${lines("Held", holds.slice(0, mostLines).map(holdLine), holds.length > mostLines && `${holds.length} in all`)}
+        ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
         ${lines("For a quiet hour", [...news.map(attentionLine), ...(is === "check" ? drillLines(machines) : [])])}
       </div>
       <div>
@@ -100,6 +101,12 @@ export function Now({ board }: { board: Board }): View {
     </div>`;
 }
 
+/** The beginning of a list, with a link to the view that has all of it. */
+function firstLines<Item>(title: string, items: readonly Item[], lineOf: (item: Item) => Line, all: string): View {
+  const link = items.length > mostLines && html`<a class="to" href=${all}>${figure(items.length)} in all</a>`;
+  return lines(title, items.slice(0, mostLines).map(lineOf), link);
+}
+
 function fleet(machines: readonly Tile[]): View {
   const title = count(machines.length, "machine");
   return machines.length > mostBlocks ? section(title, h(FleetMap, { machines })) : section(title, rack(machines), lampLegend);
@@ -107,7 +114,7 @@ function fleet(machines: readonly Tile[]): View {
 
 const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, at, is: "ask", what: ask, to: toRun(run) });
 
-const faultLine = ({ id, says, why }: Tile): Line => ({ key: id, is: "fault", subject: id, what: says, below: why, to: toMachine(id) });
+const faultLine = (tile: Tile): Line => ({ key: tile.id, is: tile.state, subject: tile.id, what: stateText(tile), below: tile.why, to: toMachine(tile.id) });
 
 /** Something that will happen, with the button that puts it off. */
 export const nextLine = ({ at, delay, machine, what }: Upcoming): Line => ({
