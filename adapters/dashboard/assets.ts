@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { readdir, readFile } from "node:fs/promises";
 import { createRequire, stripTypeScriptTypes } from "node:module";
-import { extname, posix } from "node:path";
+import { extname } from "node:path";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import { joinModules } from "./join.ts";
 
 /** A file as it is served. */
 export interface Asset {
@@ -59,34 +60,32 @@ async function readLibraries(): Promise<(readonly [string, Buffer])[]> {
     .resolve("@preact/signals-core")
     .replace(/\.js$/, ".mjs");
   const all = [...places, ["@preact/signals-core", core] as const];
-  return Promise.all(all.map(async ([name, place]) => [`lib/${name}.js`, await readFile(place)] as const));
+  return Promise.all(all.map(async ([name, place]) => [name, await readFile(place)] as const));
 }
 
-/** Turns the imports of a module into addresses. An import map would be an inline script, which the page's policy forbids. */
-const linked = (path: string, source: string): string =>
-  source.replace(/\bfrom ?"([\w@./-]+)"/g, (_, name: string) =>
-    name.startsWith(".") ? `from "${name.replace(/\.ts$/, ".js")}"` : `from "./${posix.relative(posix.dirname(path), `lib/${name}.js`)}"`,
-  );
+/** Compresses a body. */
+export async function assetOf(type: string, body: string | Buffer): Promise<Asset> {
+  const plain = Buffer.from(body);
+  return { type, plain, packed: type.startsWith("font/") ? plain : await promisify(gzip)(plain, { level: 4, chunkSize: 65_536 }) };
+}
 
 /** Reads and compresses all that a browser loads. */
 export async function loadAssets(): Promise<Assets> {
-  const sources = new Map([...(await readPage()), ...(await readLibraries())]);
-  const version = createHash("sha256")
-    .update(Buffer.concat([...sources.values()]))
-    .digest("hex")
-    .slice(0, 12);
-  const text = (path: string) => String(sources.get(path));
-  const modules = [...sources.keys()].filter((path) => path.endsWith(".js"));
-  // Without this list, a browser would need a round trip for each level of imports.
-  const preloads = modules.map((path) => `<link rel="modulepreload" href="assets/${path}">`).join("\n");
+  const [page, libraries] = await Promise.all([readPage(), readLibraries()]);
+  const sources = new Map([...page, ...libraries]);
+  const text = (path: string) => {
+    if (!sources.has(path)) throw new Error(`The dashboard imports ${path}, which is neither in page/ nor one of its libraries`);
+    return String(sources.get(path));
+  };
+  const script = joinModules("main.js", text);
+  const version = createHash("sha256").update(script).update(Buffer.concat([...page.values()])).digest("hex").slice(0, 12);
   const served = new Map<string, string | Buffer>([
-    ...[...sources].filter(([path]) => !path.endsWith(".css")),
-    ...modules.map((path) => [path, linked(path, text(path))] as const),
+    ...[...page].filter(([path]) => !/\.(css|js)$/.test(path)),
+    ["main.js", script],
     ["style.css", text("style.css").replace(/@import "\.\/(.+)";/g, (_, path: string) => text(path))],
-    ["index.html", text("index.html").replace("</head>", `${preloads}</head>`).replaceAll('"assets/', `"assets/${version}/`)],
+    ["index.html", text("index.html").replaceAll('"assets/', `"assets/${version}/`)],
     ["plex.woff2", await readFile(new URL(import.meta.resolve(font)))],
   ]);
-  const pack = async ([path, body]: [string, string | Buffer]) =>
-    [path, { type: types[extname(path)] ?? "", plain: Buffer.from(body), packed: await promisify(gzip)(body) }] as const;
+  const pack = async ([path, body]: [string, string | Buffer]) => [path, await assetOf(types[extname(path)] ?? "", body)] as const;
   return { version, files: new Map(await Promise.all([...served].map(pack))) };
 }

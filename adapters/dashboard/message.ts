@@ -1,4 +1,4 @@
-import type { Board } from "../operator/port.ts";
+import type { Board, Role } from "../operator/port.ts";
 
 /** The lists of the board of which only changed items are sent. */
 export type List = "machines" | "runs" | "questions";
@@ -21,4 +21,11 @@ export interface Message extends Change {
   readonly stale?: string | undefined;
   /** Who has a page open at this worker. */
   readonly people: readonly string[];
+}
+
+/** All that a page needs for its first paint. The browser asks for it while it still loads the script. */
+export interface FirstLook {
+  readonly me: { readonly name: string; readonly role: Role };
+  readonly board: Board;
+  readonly now: number;
 }

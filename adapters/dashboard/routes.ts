@@ -3,8 +3,9 @@ import { systemClock } from "#events";
 import { ProblemError } from "../http/problem.ts";
 import { type Ask, answer, type PageRoute } from "../http/route.ts";
 import type { ScreenApi } from "../operator/port.ts";
-import type { Asset, Assets } from "./assets.ts";
+import { type Asset, type Assets, assetOf, loadAssets } from "./assets.ts";
 import { createFeed } from "./feed.ts";
+import type { FirstLook } from "./message.ts";
 
 const policy = [
   ...["default-src", "base-uri", "form-action", "frame-ancestors"].map((kind) => `${kind} 'none'`),
@@ -16,7 +17,7 @@ let loaded: Promise<Assets> | undefined;
 
 /** Loads the page's files when the first browser asks for them. */
 function assets(): Promise<Assets> {
-  loaded ??= import("./assets.ts").then(({ loadAssets }) => loadAssets());
+  loaded ??= loadAssets();
   loaded.catch(() => {
     loaded = undefined;
   });
@@ -35,11 +36,22 @@ function file(asset: Asset | undefined, { headers }: Ask, cache: string): Respon
   });
 }
 
+/** Returns a function that has the board read while a browser still loads the page. Anybody can cause that, so it happens rarely. */
+function readingAhead(screen: ScreenApi): () => void {
+  let next = 0;
+  return () => {
+    if (systemClock.mono() < next) return;
+    next = systemClock.mono() + 5000;
+    setImmediate(() => screen.board().catch(() => undefined));
+  };
+}
+
 const search = z.strictObject({ q: z.string().max(200).default("") });
 
 /** The page, and what only the page reads. Its files hold nothing about the site, so they need no login. It sends orders to `/v1`. */
 export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
   const feed = createFeed(screen, systemClock);
+  const readAhead = readingAhead(screen);
   const get = (path: string, needs: PageRoute["needs"], handle: PageRoute["handle"]) => ({ method: "GET", path, needs, handle }) as const;
   const follow = async ({ method, streams, who }: Ask) => {
     if (method === "HEAD") return new Response();
@@ -49,10 +61,18 @@ export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
     return stream;
   };
   return [
-    get("/", "nobody", async (ask) => file((await assets()).files.get("index.html"), ask, "no-cache")),
+    get("/", "nobody", async (ask) => {
+      readAhead();
+      return file((await assets()).files.get("index.html"), ask, "no-cache");
+    }),
     get("/assets/:version/:path{.+}", "nobody", async (ask) => {
       const { files, version } = await assets();
       return file(ask.param("version") === version ? files.get(ask.param("path")) : undefined, ask, "max-age=31536000, immutable");
+    }),
+    get("/screen/first", "viewer", async (ask) => {
+      const { name, role } = ask.who;
+      const first: FirstLook = { me: { name, role }, board: await screen.board(), now: screen.now() };
+      return file(await assetOf("application/json", JSON.stringify(first)), ask, "no-store");
     }),
     { ...get("/screen/events", "viewer", follow), stream: true },
     get("/screen/machines/:name", "viewer", async ({ param }) => answer(await screen.machine(param("name")))),

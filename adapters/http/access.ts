@@ -45,6 +45,8 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
   return {
     ...{ sessions, url, isFromHost },
     async admit(request, { needs, path }, { secret }, socket) {
+      // Finding the user of a connection is slow, and the page's next request on it needs the answer.
+      if (path === "/" && tokens.length === 0) void whoIs(null, socket);
       // Public files are the same for everybody, and must not wait for a store that is away.
       if (needs === "nobody" && request.method === "GET" && path !== "/healthz") return nobody;
       const authorization = request.headers.get("authorization");

@@ -123,7 +123,8 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
     observed: settings !== undefined && trust === "observe",
   };
   const mayReturn = (frozen ?? hold ?? battery) === undefined;
-  return { ...facts, state: mayReturn && returnsWithMains(facts, site) ? "returning" : stateOf(facts, sleepsOn, site) };
+  const state: MachineState = mayReturn && returnsWithMains(facts, site) ? "returning" : stateOf(facts, sleepsOn, site);
+  return Object.assign(facts, { state });
 }
 
 type Facts = Omit<Member, "state">;

@@ -8,7 +8,7 @@ import { addressOf, cpuMs, list, millis, serve, startWorld, untilRead, used } fr
 const size = 1000;
 const lost = size / 50;
 const pages = 50;
-/** Long enough for the cluster to notice the loss, and for the recoveries to begin. */
+/** Long enough for the cluster to notice the loss, and for the runs to begin. So many at once are a storm: no run switches a machine. */
 const windowMs = 70_000;
 
 const print = (line: string) => process.stdout.write(`${line}\n`);

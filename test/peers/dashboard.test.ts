@@ -7,7 +7,7 @@ import { createReferee } from "#test/adapters/http/referee.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { scale, startScene } from "#test/e2e/lab.ts";
 import { findChromium, startChromium } from "./chromium.ts";
-import { button, expectUsable, openPage, phone, sees, startLine } from "./dashboard.ts";
+import { button, everyOrder, expectUsable, openPage, phone, sees, startLine } from "./dashboard.ts";
 
 const chromium = findChromium();
 const patiently = { timeout: 100_000, interval: 250 };
@@ -54,7 +54,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
   const questionOf = async (name: string) =>
     (await api<{ questions: Question[] }>("questions")).questions.find(({ machine }) => machine === name);
   async function askToWipe(machine: string): Promise<Question> {
-    await api("events", { type: "rebuild-requested", data: { machine, reason: "<img src=x onerror=alert(1)>" } });
+    await api("events", { type: "rebuild-requested", data: { machine, reason: "<img src=x onerror=alert(1)>\u202e" } });
     await expect.poll(() => questionOf(machine), patiently).toBeDefined();
     return (await questionOf(machine)) as Question;
   }
@@ -104,7 +104,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await page.getByLabel("a token").fill("wrong");
     await button(page, "Log in").click();
     await sees(page, "not one of http.tokens");
-    for (const path of ["events", "runs", `runs/${question.run}`, "machines/a"])
+    for (const path of ["first", "events", "runs", `runs/${question.run}`, "machines/a"])
       expect((await fetch(`${lab.lightsout.url}/screen/${path}`)).status).toBe(401);
     await page.goto(await linkFor("viewer"));
     await sees(page, "You may only look");
@@ -118,6 +118,22 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await sees(page, "Log in to Lightsout");
   });
 
+  test("a link from a chat takes a logged-in phone to its question, whatever was open before", async () => {
+    const question = await askToWipe("a");
+    const wanted = `${lab.lightsout.url}/#/runs/${question.run}`;
+    const page = await open("operator", "machines/b", phone);
+    await button(page, "Ask its BMC now").tap();
+    await sees(page, "Witnesses");
+    await page.goto(wanted);
+    await page.locator("dialog").waitFor({ state: "detached" });
+    // A browser sends no cookie for the page itself when the link is on another site.
+    await page.goto(`data:text/html,${encodeURIComponent(`<a href="${wanted}">Open the plan</a>`)}`);
+    await page.getByText("Open the plan").click();
+    await sees(page, "For a only");
+    await button(page, "Refuse").tap();
+    await expect.poll(() => questionOf("a"), patiently).toBeUndefined();
+  });
+
   test("a wipe shows its whole plan and needs the machine's name, and no other question takes its place", async () => {
     const first = await askToWipe("b");
     const page = await open("operator");
@@ -125,7 +141,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await name.fill("a");
     const shown = await page.getByLabel("The question").innerText();
     for (const text of textsIn(first.plan)) expect(shown).toContain(text);
-    expect(shown).toContain("<img src=x onerror=alert(1)>");
+    expect(shown).toContain("<img src=x onerror=alert(1)>\ufffd");
     await button(page, "Refuse").click({ trial: true });
     expect(await button(page, "Approve").isDisabled()).toBe(true);
     await name.fill("b");
@@ -196,15 +212,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
   });
 
   test("the API takes every order of the page with all its fields", async () => {
-    const page = await openPage(browser, lab.lightsout.url);
-    const requests = await page.evaluate<[method: string, path: string, body: object][]>(`
-      import(document.querySelector("link[href$='/orders.js']").href).then((all) => {
-        const valueOf = ({ choices, name, type }) => type === "checkbox" || (choices?.[0] ?? { for: "2m", version: "v1.2.3", to: 2 }[name] ?? "x");
-        const ofRuns = [all.stop({ id: "x" }), ...all.resumptions("x", "x")];
-        return [...Object.values(all.orders), ...Object.values(all.poolOrders), ...ofRuns, all.retry, all.freeze, all.unfreeze].map(
-          ({ fields, request }) => request("x", Object.fromEntries(fields.map((one) => [one.name, valueOf(one)])), new Date().toISOString()),
-        );
-      })`);
+    const requests = await everyOrder();
     const { fits, routes } = createReferee(await api("../openapi.json"));
     const refused = requests.filter(([method, path, body]) => {
       const route = routes.find((one) => one.method === method && one.path.replace(/{\w+}/, "x") === `/${path}`);
@@ -212,6 +220,29 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
       return !schema || !fits(schema, body);
     });
     expect([requests.length > 20, refused]).toEqual([true, []]);
+  });
+
+  test("a hold on a pool hides no loss, and lost machines are recovered without the page and without hidden ones", async (context) => {
+    const machines = ["a", "b", "c"].map((name) => ({ name, bmc: "ipmi", model: "Box", bootMs: 15_000, gpus: 1 }) as const);
+    const scene = await startScene(context, { machines, change: (config) => Object.assign(config, { patience: "1h" }) });
+    const page = await openPage(browser, `${scene.lightsout.url}/#/machines?q=pool:gpu`);
+    await button(page, "Hold").click();
+    await sees(page, "Hold: pool gpu");
+    await page.getByLabel("Reason").fill("firmware");
+    await page.keyboard.press("Enter");
+    await button(page, "Held 3").waitFor();
+    for (const name of ["a", "b"]) scene.host(name).faults.hang = true;
+    await sees(page, "Lost, Held by local");
+    await scene.call("POST", "/v1/events", { type: "hold-released", data: { scope: "pool", name: "gpu" } });
+
+    await button(page, "Ready 1").waitFor();
+    await page.getByLabel("Select all 3").check();
+    await button(page, "Lost 2").click();
+    await sees(page, "1 left out by the filter");
+    await button(page, "Recover").click();
+    await button(page, "Recover: 2 of 2").click();
+    const { journal } = await scene.until("one run has them all", () => scene.run("fleet", "recover-each"));
+    expect(journal[0]).toMatchObject({ event: { data: { machines: ["a", "b"] } } });
   });
 
   test("a page follows a new configuration and a silent cluster, and weighs less than 150 kB with 1,000 machines", async (context) => {

@@ -56,3 +56,18 @@ export async function startLine(url: string) {
   const bytes = () => [...sockets].reduce((sum, socket) => sum + socket.bytesWritten, 0);
   return { cut, bytes, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
+
+type Call = [method: string, path: string, body: object];
+type Field = { name: string; type?: string; choices?: string[] };
+type Order = { fields: Field[]; request(target: string, values: object, asOf: string): Call };
+
+/** The request of each order of the page, with all its fields filled in. */
+export async function everyOrder(): Promise<Call[]> {
+  // The page is checked with a browser's types, so the compiler must not follow this import.
+  const all = await import(`${import.meta.dirname}/../../adapters/dashboard/page/orders.ts`);
+  const samples: Record<string, unknown> = { for: "2m", version: "v1.2.3", to: 2 };
+  const filled = ({ choices, name, type }: Field) => [name, type === "checkbox" || (choices?.[0] ?? samples[name] ?? "x")];
+  const others = [all.stop({ id: "x" }), ...all.resumptions("x", "x"), all.retry, all.freeze, all.unfreeze];
+  const orders: Order[] = [...Object.values(all.orders), ...Object.values(all.poolOrders), ...others];
+  return orders.map(({ fields, request }) => request("x", Object.fromEntries(fields.map(filled)), new Date().toISOString()));
+}

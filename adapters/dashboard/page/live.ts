@@ -1,7 +1,7 @@
 import { batch, computed, signal } from "@preact/signals";
 import type { Board } from "../../operator/port.ts";
-import type { ListChange, Message } from "../message.ts";
-import { findSession, me, problemIn } from "./api.ts";
+import type { FirstLook, ListChange, Message } from "../message.ts";
+import { call, findSession, me, problemIn } from "./api.ts";
 
 /** What the server last said; `undefined` before its first event. */
 export const board = signal<Board>();
@@ -20,7 +20,7 @@ export const refusal = signal<string>();
 const connected = signal(false);
 
 /** Whether the board is current. Answers and orders are off while it is not. */
-export const isLive = computed(() => connected.value && stale.value === undefined);
+export const isLive = computed(() => connected.value && (stale.value ?? silentMs.value) === undefined);
 /** Whether the person's role allows answers and orders. */
 export const mayAct = computed(() => me.value?.role === "operator" || me.value?.role === "admin");
 /** The machines by name. */
@@ -29,6 +29,14 @@ export const tiles = computed(() => new Map(board.value?.machines.map((tile) => 
 /** The server sends an event at least every ten seconds. */
 const patienceMs = 15_000;
 let heardAt = Date.now();
+
+/** Shows the board that `index.html` has asked for, unless the stream was faster. If this fails, the stream says why. */
+export async function takeFirstLook(): Promise<void> {
+  const first = await call<FirstLook>(["GET", "screen/first"]).catch(() => undefined);
+  if (!first || board.value) return;
+  me.value = first.me;
+  apply({ ...first, people: [] }, false);
+}
 
 /** Follows the server's stream, and connects again whenever it ends. Returns a function that stops this. */
 export function follow(): () => void {

@@ -4,7 +4,7 @@ import { useErrorBoundary } from "preact/hooks";
 import type { Board } from "../../operator/port.ts";
 import { me, messageOf } from "./api.ts";
 import { onKey } from "./keys.ts";
-import { board, follow } from "./live.ts";
+import { board, follow, takeFirstLook } from "./live.ts";
 import { closeDialog, dialog } from "./parts/dialog.ts";
 import { html, say, type View } from "./parts/marks.ts";
 import { shell } from "./parts/shell.ts";
@@ -46,8 +46,9 @@ addEventListener("hashchange", logInByLink);
 // An order for one machine must not stay open above the page of another.
 addEventListener("hashchange", closeDialog);
 
-await logInByLink();
-effect(() => (follows.value ? follow() : undefined));
+// The first look was asked for before a login by link, so it is not that person's. A slow one must not leave the page empty.
+if (location.hash.startsWith("#login=")) await logInByLink();
+else await Promise.race([takeFirstLook(), new Promise((resolve) => setTimeout(resolve, 500))]);
 effect(() => {
   if (me.value === null) [board.value, dialog.value] = [undefined, undefined];
 });
@@ -56,3 +57,5 @@ effect(() => {
   document.title = `${questions.length > 0 ? `(${questions.length}) ` : ""}Lightsout ${site ?? ""}`;
 });
 render(h(App, {}), document.body);
+// The stream begins with the whole board again, which must not delay the first paint.
+setTimeout(() => effect(() => (follows.value ? follow() : undefined)), board.value ? 200 : 0);

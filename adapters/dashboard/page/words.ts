@@ -51,6 +51,7 @@ const passive = (done: string) => [`is being ${done}`, `was ${done}`, `was not $
 const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
   "node-lost": recovery,
   recover: recovery,
+  "recover-each": passive("recovered, one machine at a time"),
   "power-cycle": passive("switched off and on"),
   "power-on": passive("switched on"),
   "power-off": passive("switched off"),

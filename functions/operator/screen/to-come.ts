@@ -1,5 +1,5 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
-import { type ActVerb, type Entry, type FunctionSpec, hasActed, type RuntimeContext, tookAway } from "#events";
+import { type ActVerb, type Entry, type FunctionSpec, hasActed, isAsleep, type RuntimeContext, tookAway } from "#events";
 import type { Ports } from "../../define.ts";
 import { isOfWake } from "../../fragments/wake-first.ts";
 import type { Member } from "../../scaling/fleet.ts";
@@ -59,7 +59,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   // A site's own function may do each of its acts at any time, and more than once.
   if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
   const run = { spec, member, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
-  const wake = member?.entry.asleep && wakeFirst.includes(name) ? [act("Wake it")] : [];
+  const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (sources.ports.cluster.absent || !spec.acts.includes("cordon")) return [...wake, ...actsOf(run)];
   return [...wake, ...outOfService(run), ...actsOf(run), ...lastSteps(run)];
 }

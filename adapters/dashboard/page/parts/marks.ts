@@ -1,7 +1,7 @@
 import htm from "htm";
 import { type ComponentChildren, h } from "preact";
 import type { Lamp, Tile } from "../../../operator/port.ts";
-import { capital, joined } from "../words.ts";
+import { capital, count, joined } from "../words.ts";
 
 /** A text from a device or a person must not reverse the words that follow it, such as a machine's name. */
 const inOrder = (child: View) => (typeof child === "string" ? child.replace(/[\u202a-\u202e\u2066-\u2069]/g, "\ufffd") : child);
@@ -65,7 +65,7 @@ export const lampLegend = html`<span class="row legend">${lamps(["on", "on", "on
 
 /** Such as `1 of 2 GPUs in use`. */
 export const gpuText = ({ missing, of, used }: NonNullable<Tile["gpus"]>): string =>
-  joined([used === undefined ? `${of} GPUs` : `${used} of ${of} GPUs in use`, missing && `${missing} missing`]);
+  joined([used === undefined ? count(of, "GPU") : `${used} of ${count(of, "GPU")} in use`, missing && `${missing} missing`]);
 
 /** A box for each GPU of a machine. */
 export function gpus({ gpus: found, lamps: [, powered] }: Tile): View {

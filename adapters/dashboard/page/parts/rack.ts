@@ -36,7 +36,7 @@ export const rack = (machines: readonly Tile[]): View =>
   [...Map.groupBy(machines, placeOf).values()].map((tiles) => html`<div class="shelf">${tiles.map(block)}</div>`);
 
 const pitch = 12;
-const mostInBlock = 100;
+const mostInBlock = 60;
 /** These states are drawn as one path for many machines. The others get a mark each. */
 const plain: Readonly<Record<string, string>> = {
   ready: "h10v10h-10z",

@@ -67,7 +67,7 @@ function sentence({ capacity: { halted, machines, pools, ups }, pending }: Board
 function pendingLine({ needs, pods, workload }: PendingWork, causes: readonly CauseRow[]): Line {
   const cause = causes.find((one) => one.cause === workload);
   const amounts = Object.entries(needs).map(
-    ([name, many]) => name !== "pods" && `${many > 2 ** 20 ? `${figure(many / 2 ** 30, 1)} GiB` : many} ${name}`,
+    ([name, many]) => name !== "pods" && `${many > 2 ** 20 ? `${figure(many / 2 ** 30, 1)} GiB` : Number(many.toFixed(3))} ${name}`,
   );
   const gets = cause?.state === "waking" ? `gets ${cause.detail}` : undefined;
   const below = joined([count(pods, "pod"), joined(amounts)], " with ");
@@ -75,7 +75,7 @@ function pendingLine({ needs, pods, workload }: PendingWork, causes: readonly Ca
     key: workload,
     is: gets ? "work" : "wait",
     subject: workload,
-    what: gets ?? "waits",
+    what: gets ?? (cause ? "waits, and no machine is waking for it" : "waits"),
     below,
     more: cause && age(Date.parse(cause.since)),
   };

@@ -119,9 +119,9 @@ function Selection({ clear, hidden, selected }: { selected: readonly string[]; h
   const { data } = useRead<MachineList>(selected.length <= 100 ? path`v1/machines?name=${selected.join(",")}` : undefined, `${beat.value}`);
   const free = data?.machines.filter(({ objections }) => !objectionIn(objections.filter(({ against }) => against.includes("off"))));
   const { cycle, drill, identify, install, off, on, rebuild, recover, release, retire, sleep, trust, upgrade, wake } = orders;
-  const areLost = selected.every((name) => tiles.value.get(name)?.lost);
+  const areDown = selected.every((name) => tiles.value.get(name)?.lamps[2] === "bad");
   const rare = [
-    areLost ? cycle : recover,
+    areDown ? cycle : recover,
     on,
     off,
     wake,
@@ -137,7 +137,7 @@ function Selection({ clear, hidden, selected }: { selected: readonly string[]; h
   return html`<div class="bulk" role="region" aria-label="Selected machines">
     <b>${figure(selected.length)} selected</b>
     ${hidden > 0 && html`<span class="small quiet">${figure(hidden)} left out by the filter</span>`}
-    ${[areLost ? recover : cycle, orders.hold, release, ...(all ? rare : [])].map((order) => orderButton(order, selected, "btn-soft"))}
+    ${[areDown ? recover : cycle, orders.hold, release, ...(all ? rare : [])].map((order) => orderButton(order, selected, "btn-soft"))}
     <button class="btn-soft" aria-expanded=${all} onClick=${() => setAll(!all)}>${all ? "Fewer" : "More"}</button>
     <span class="small quiet">${free && `The guards would let ${free.length} of ${selected.length} go off now.`}</span>
     <button class="btn-text" data-clear onClick=${clear}>Clear</button>
