@@ -78,7 +78,11 @@ export async function loadAssets(): Promise<Assets> {
     return String(sources.get(path));
   };
   const script = joinModules("main.js", text);
-  const version = createHash("sha256").update(script).update(Buffer.concat([...page.values()])).digest("hex").slice(0, 12);
+  const version = createHash("sha256")
+    .update(script)
+    .update(Buffer.concat([...page.values()]))
+    .digest("hex")
+    .slice(0, 12);
   const served = new Map<string, string | Buffer>([
     ...[...page].filter(([path]) => !/\.(css|js)$/.test(path)),
     ["main.js", script],

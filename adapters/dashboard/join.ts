@@ -19,7 +19,10 @@ export function joinModules(main: string, read: (name: string) => string): strin
       .replace(/\/\/# sourceMappingURL=.*/, "")
       .replace(/\bimport (\w+) from/g, "import { default as $1 } from")
       .replace(/\bimport ?({[^}]*}) ?from ?"(.+?)"/g, (_, names, from) => `const ${names.replaceAll(" as ", ": ")} = ${add(name, from)}`)
-      .replace(/\bexport ?{([^}]*)} ?from ?"(.+?)"/g, (_, names, from) => `export {${names.replace(/\w+/g, `${add(name, from)}.$& as $&`)}}`);
+      .replace(
+        /\bexport ?{([^}]*)} ?from ?"(.+?)"/g,
+        (_, names, from) => `export {${names.replace(/\w+/g, `${add(name, from)}.$& as $&`)}}`,
+      );
   const last = withImports(main);
   return ["const $modules = {};", ...parts.values(), `{\n${last}}`].join("\n");
 }

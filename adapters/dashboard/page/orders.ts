@@ -55,23 +55,27 @@ const run = (label: string, explains: string, type: string, against: Order["agai
 });
 
 /** Holds a machine, a pool or a rack. */
-export const hold = (scope: Hold["scope"]): Order =>
-({ scope, ...order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
+export const hold = (scope: Hold["scope"]): Order => ({
+  scope,
+  ...order("Hold", "Lightsout leaves it alone until you release it.", [mustSayWhy, lasts("until it is released")], (name, values) => [
     "POST",
     "v1/holds",
     { scope, name, ...values },
-  ])});
+  ]),
+});
 
 /** Ends a hold that the person has seen. */
-export const release = (scope: Hold["scope"]): Order =>
-({ scope, ...order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
+export const release = (scope: Hold["scope"]): Order => ({
+  scope,
+  ...order("Release", "Ends its own hold or quarantine. Runs that wait go on.", [], (name, _, asOf) =>
     event("hold-released", { scope, name, asOf }),
-  )});
+  ),
+});
 
 const trust = (scope: "machine" | "pool"): Order => {
   const level: Field = { name: "trust", label: "Trust", choices: ["observe", "ask", "auto"] };
   const explains = "Whether Lightsout only observes, asks first, or acts by itself.";
-  return { scope, ...order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }])};
+  return { scope, ...order("Set trust", explains, [level], (name, values) => ["POST", "v1/trust", { scope, name, ...values }]) };
 };
 
 const at =
@@ -81,9 +85,15 @@ const at =
 /** What can be ordered for a machine. */
 export const orders = {
   recover: {
- ...run("Recover", "Cuts its power, releases its pods and volumes, and starts it, also in a storm.", "recovery-requested", undefined, confirm),
- together: (machines, values) => event("recoveries-requested", { machines, ...values }),
-},
+    ...run(
+      "Recover",
+      "Cuts its power, releases its pods and volumes, and starts it, also in a storm.",
+      "recovery-requested",
+      undefined,
+      confirm,
+    ),
+    together: (machines, values) => event("recoveries-requested", { machines, ...values }),
+  },
   cycle: run("Switch off and on", "Ends what runs on it.", "power-cycle", "off", hard, confirm),
   off: run("Switch off", "It stays off until a person switches it on.", "power-off-requested", "off", hard, confirm),
   on: run("Switch on", "Brings it into service.", "power-on-requested", "on", confirm),
@@ -135,9 +145,12 @@ const least: Field = { name: "to", label: "At least so many machines", type: "nu
 
 /** What can be ordered for a pool. */
 export const poolOrders = {
-  keep: { scope: "pool", ...order("Keep awake", "Replaces your earlier request for this pool.", [least, lasts("1h")], (pool, values) =>
-    event("scale-up-requested", { pool, ...values }),
-  )},
+  keep: {
+    scope: "pool",
+    ...order("Keep awake", "Replaces your earlier request for this pool.", [least, lasts("1h")], (pool, values) =>
+      event("scale-up-requested", { pool, ...values }),
+    ),
+  },
   upgrade: {
     ...order("Upgrade", "One machine at a time, canaries first, until one fails.", [reason, version, atOnce], (pool, values) =>
       event("rollout-requested", { pool, ...values }),

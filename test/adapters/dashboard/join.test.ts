@@ -4,7 +4,8 @@ import { joinModules } from "#adapters/dashboard/join.ts";
 
 test("joined modules run once each, in the order of their imports, and keep their own names", () => {
   const files: Record<string, string> = {
-    "main.js": 'import twice from "twice";\nimport { one as $ } from "outer";\nimport { two } from "./in/two.ts";\nseen.push(twice($ + two()));',
+    "main.js":
+      'import twice from "twice";\nimport { one as $ } from "outer";\nimport { two } from "./in/two.ts";\nseen.push(twice($ + two()));',
     "in/two.js": 'import { one } from "inner";\nconst n = one + 1;\nexport function two() { return n; }',
     inner: 'var $=1,n="inner";seen.push(n);export{$ as one};//# sourceMappingURL=inner.map',
     outer: 'export{one}from"inner";seen.push("outer");',

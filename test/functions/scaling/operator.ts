@@ -1,5 +1,5 @@
-import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
 import { isBuiltin } from "#config/functions.ts";
+import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { guardsOf, type Rig } from "../rig.ts";

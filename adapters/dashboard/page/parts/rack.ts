@@ -21,7 +21,8 @@ export const stateNames: Readonly<Record<Tile["state"], string>> = {
 };
 
 /** A machine's state, with the age of a loss. */
-export const stateText = ({ says, since, state, trouble }: Tile): string => joined([trouble, says, state === "lost" && since && age(since)]);
+export const stateText = ({ says, since, state, trouble }: Tile): string =>
+  joined([trouble, says, state === "lost" && since && age(since)]);
 
 const placeOf = ({ pool, rack }: Tile) => (rack === undefined ? `pool:${pool}` : `rack:${rack}`);
 

@@ -114,7 +114,14 @@ function fleet(machines: readonly Tile[]): View {
 
 const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, at, is: "ask", what: ask, to: toRun(run) });
 
-const faultLine = (tile: Tile): Line => ({ key: tile.id, is: tile.state, subject: tile.id, what: stateText(tile), below: tile.why, to: toMachine(tile.id) });
+const faultLine = (tile: Tile): Line => ({
+  key: tile.id,
+  is: tile.state,
+  subject: tile.id,
+  what: stateText(tile),
+  below: tile.why,
+  to: toMachine(tile.id),
+});
 
 /** Something that will happen, with the button that puts it off. */
 export const nextLine = ({ at, delay, machine, what }: Upcoming): Line => ({
