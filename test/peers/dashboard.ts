@@ -64,7 +64,7 @@ type Order = { fields: Field[]; request(target: string, values: object, asOf: st
 /** The request of each order of the page, with all its fields filled in. */
 export async function everyOrder(): Promise<Call[]> {
   // The page is checked with a browser's types, so the compiler must not follow this import.
-  const all = await import(`${import.meta.dirname}/../../adapters/dashboard/page/orders.ts`);
+  const all = await import(new URL("../../adapters/dashboard/page/orders.ts", import.meta.url).pathname);
   const samples: Record<string, unknown> = { for: "2m", version: "v1.2.3", to: 2 };
   const filled = ({ choices, name, type }: Field) => [name, type === "checkbox" || (choices?.[0] ?? samples[name] ?? "x")];
   const others = [all.stop({ id: "x" }), ...all.resumptions("x", "x"), all.retry, all.freeze, all.unfreeze];

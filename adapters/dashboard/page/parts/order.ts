@@ -25,8 +25,8 @@ export const orderButton = (order: Order, targets: readonly string[], look = "bt
 
 function input({ choices, hint, label, name, required, type }: Field, index: number): View {
   if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;
-  if (choices)
-    return html`<label>${label}<select name=${name} required><option />${choices.map((choice) => html`<option>${choice}</option>`)}</select></label>`;
+  const options = choices?.map((choice) => html`<option>${choice}</option>`);
+  if (options) return html`<label>${label}<select name=${name} required><option />${options}</select></label>`;
   return html`<label>
     ${label}<input ...${{ name, required, type }} placeholder=${hint} autofocus=${index === 0} autocapitalize="none" />
   </label>`;

@@ -35,7 +35,7 @@ export function standing({ attention, capacity, frozen, machines, questions, run
     ["unknown", troubles.cluster && "Lightsout cannot see the cluster."],
     ["fault", are(({ state }) => state === "fault", "has a fault", "have a fault")],
     ["held", are(({ trouble }) => trouble, "is held, and has a fault", "are held, and have a fault")],
-    ["fault", capacity.halted && "No machine wakes or sleeps."],
+    ["fault", capacity.pools.length > 0 && capacity.halted && "No machine wakes or sleeps."],
     ["freeze", frozen && "Everything is frozen."],
     ["work", run && `${run.key} ${predicate(run)}.`],
     ["unknown", are(({ state }) => state === "unknown", "is not known to serve", "are not known to serve")],
