@@ -51,6 +51,7 @@ const passive = (done: string) => [`is being ${done}`, `was ${done}`, `was not $
 const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
   "node-lost": recovery,
   recover: recovery,
+  "recover-each": passive("recovered, one machine at a time"),
   "power-cycle": passive("switched off and on"),
   "power-on": passive("switched on"),
   "power-off": passive("switched off"),
@@ -68,11 +69,12 @@ const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
 };
 
 /** What follows the subject of a run in a sentence. A run that was cut short may have acted, so nothing is claimed about it. */
-export function predicate({ function: name, open, status }: RunLine): string {
+export function predicate({ function: name, heldBack, needless, open, status }: RunLine): string {
   const phrase = phrases[name];
   if (status === "asking" || status === "parked") return `waits for a person in ${name}`;
+  if (heldBack || status === "queued") return `waits in ${name}`;
   if (open) return phrase?.[0] ?? `is in ${name}`;
-  if (status === "ok") return phrase?.[1] ?? `finished ${name}`;
+  if (status === "ok") return phrase?.[needless ? 2 : 1] ?? `finished ${name}`;
   return (status === "observed" && phrase?.[2]) || `did not finish ${name}`;
 }
 

@@ -21,7 +21,8 @@ export const stateNames: Readonly<Record<Tile["state"], string>> = {
 };
 
 /** A machine's state, with the age of a loss. */
-export const stateText = ({ says, since, state }: Tile): string => joined([says, state === "lost" && since && age(since)]);
+export const stateText = ({ says, since, state, trouble }: Tile): string =>
+  joined([trouble, says, state === "lost" && since && age(since)]);
 
 const placeOf = ({ pool, rack }: Tile) => (rack === undefined ? `pool:${pool}` : `rack:${rack}`);
 
@@ -36,7 +37,7 @@ export const rack = (machines: readonly Tile[]): View =>
   [...Map.groupBy(machines, placeOf).values()].map((tiles) => html`<div class="shelf">${tiles.map(block)}</div>`);
 
 const pitch = 12;
-const mostInBlock = 100;
+const mostInBlock = 60;
 /** These states are drawn as one path for many machines. The others get a mark each. */
 const plain: Readonly<Record<string, string>> = {
   ready: "h10v10h-10z",
