@@ -20,10 +20,10 @@ const begun = "recoveries";
 const beforeMs = 3_600_000;
 
 /** How the recovery of another machine of the same burst went. */
-type RecoveryOutcome =
+type RecoveryOutcome = { readonly lostTogether: boolean } & (
   | { readonly is: "proven" }
   | { readonly is: "under-way" | "failed"; readonly why: string; readonly behind?: string }
-  | undefined;
+);
 
 /**
  * When several machines are lost within minutes, one is recovered first. The others wait until it is back, because the same cause may keep
@@ -43,19 +43,26 @@ export function burstGuard(options: {
 
   const isNear = (one: number, other: number) => Math.abs(one - other) <= windowMs;
 
-  const became = async ({ machine: key, run }: Use, machine: string, lostAt: number, startedAt: number): Promise<RecoveryOutcome> => {
+  const became = async (
+    { machine: key, run }: Use,
+    machine: string,
+    lostAt: number,
+    startedAt: number,
+  ): Promise<RecoveryOutcome | undefined> => {
     // Earlier versions did not store the machine.
     const name = key ?? (await runs.get(run))?.key;
     const other = name === undefined || name === machine ? undefined : await incident(name);
     if (!other) return undefined;
     const summary = await runs.get(run, name);
+    const lostTogether = isNear(other.openedAt, lostAt);
     // A machine may have been lost long ago, have come back without its Node, and have been lost again with the others. Its incident is
     // the old one, but its recovery starts when theirs do.
-    if (!summary || !(isNear(other.openedAt, lostAt) || isNear(Date.parse(summary.startedAt), startedAt))) return undefined;
+    if (!summary || !(lostTogether || isNear(Date.parse(summary.startedAt), startedAt))) return undefined;
     const about = `${summary.key}, lost at the same time,`;
     // While a person works on that machine, it does not show whether the others can come back.
     if (summary.status !== "finished" && summary.guard === "hold") return undefined;
-    if (summary.status !== "finished") return { is: "under-way", why: `${about} is recovered first (run ${run})`, behind: run };
+    if (summary.status !== "finished")
+      return { lostTogether, is: "under-way", why: `${about} is recovered first (run ${run})`, behind: run };
     const { entries } = await readJournal(store, summary.subject);
     const [start, end] = [entries[0], entries.at(-1)];
     // That run belongs to an earlier loss of the machine.
@@ -64,9 +71,10 @@ export function burstGuard(options: {
     if (end?.is !== "finished") return undefined;
     // A machine that came back by itself does not show whether a power cycle helps the others. Nor does one that came back long before.
     const isRecent = end.at > startedAt - windowMs;
-    if (end.status === "ok" && isRecent && (hasActed(entries, "force-off") || hasActed(entries, "power-on"))) return { is: "proven" };
+    if (end.status === "ok" && isRecent && (hasActed(entries, "force-off") || hasActed(entries, "power-on")))
+      return { lostTogether, is: "proven" };
     if (end.status !== "failed" || other.state !== "open") return undefined;
-    return { is: "failed", why: `${about} did not come back (run ${run})` };
+    return { lostTogether, is: "failed", why: `${about} did not come back (run ${run})` };
   };
 
   /** Answers `wait` until the first machine of the burst is back. `known` are the runs that this answer is based on. */
@@ -79,7 +87,10 @@ export function burstGuard(options: {
     const recent = uses.filter(({ at }) => at > lostAt - windowMs - beforeMs);
     if (recent.length === 0) return { answer: allow("no other machine is being recovered"), known };
     const startedAt = Date.parse((await runs.get(run, machine))?.startedAt ?? new Date(clock.now()).toISOString());
-    const others = (await Promise.all(recent.map((use) => became(use, machine, lostAt, startedAt)))).filter((one) => one !== undefined);
+    const all = (await Promise.all(recent.map((use) => became(use, machine, lostAt, startedAt)))).filter((one) => one !== undefined);
+    // After a freeze, unrelated recoveries start together. Their success says nothing about the machines that were lost with this one.
+    const together = all.filter(({ lostTogether }) => lostTogether);
+    const others = together.length > 0 ? together : all;
     const first = others.find(({ is }) => is === "under-way") ?? others[0];
     if (first === undefined || first.is === "proven" || others.some(({ is }) => is === "proven"))
       return { answer: allow("no other machine has to come back first"), known };
