@@ -13,7 +13,7 @@ const minutes = 60;
 const hours = 60 * minutes;
 
 export const happening = (at: number, what: What, machine: string, lasts = 20, nth = 0): Happening => ({ at, what, machine, lasts, nth });
-const kept = (defect: string, invariant: string, happenings: readonly Happening[], processes = 1): Kept => ({
+export const kept = (defect: string, invariant: string, happenings: readonly Happening[], processes = 1): Kept => ({
   ...{ defect, invariant, happenings, processes },
   ...{ seed: 1, days: 0.2, machines: 10, pace: "close" as const },
 });

@@ -102,10 +102,10 @@ export const byPeople = {
     weight: 1,
     happen(scene, { machine, nth }) {
       for (let more = 0; more <= nth % 4; more += 1) {
-        scene.later(more * 7, () => scene.send(powerCycle.type, { machine }, { external: true }));
+        scene.later(more * 7, () => scene.send(powerCycle.type, { machine }));
       }
     },
-    tell: ({ machine, nth }) => `another program asks ${1 + (nth % 4)} times to power-cycle ${machine}`,
+    tell: ({ machine, nth }) => `a program with a token asks ${1 + (nth % 4)} times to power-cycle ${machine}`,
   },
   hold: {
     weight: 4,

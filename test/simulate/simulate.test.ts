@@ -3,7 +3,8 @@ import { withAlerts } from "./alerts.ts";
 import { mendedInPool, withPool } from "./capacity-kept.ts";
 import { capacitySabotages } from "./capacity-sabotage.ts";
 import { historyOf } from "./happenings.ts";
-import { known, mended } from "./kept.ts";
+import { happening, known, mended } from "./kept.ts";
+import { mendedInQueues } from "./queued-kept.ts";
 import { maintenanceSabotages, sabotages } from "./sabotage.ts";
 import { simulate } from "./simulation.ts";
 
@@ -31,7 +32,12 @@ test("nothing is wrong on a quiet day", { timeout }, async () => {
   expect({ acts, violations }).toEqual({ acts: 0, violations: [] });
 });
 
-test.each([...mended, ...mendedInPool])("mended: $defect", { timeout }, async (kept) => {
+test("four requests of another program to cycle a machine cycle it once", { timeout }, async () => {
+  const { story } = await simulate({ ...historyOf(1, 0.02), happenings: [happening(600, "cycles from outside", "worker-4", 20, 3)] });
+  expect(story.filter((line) => line.includes('intent "power on"'))).toHaveLength(1);
+});
+
+test.each([...mended, ...mendedInPool, ...mendedInQueues])("mended: $defect", { timeout }, async (kept) => {
   const { story, violations } = await simulate(kept);
   const broken = violations.filter(({ invariant }) => invariant === kept.invariant || !brokenToday.has(invariant));
   expect(broken, story.join("\n")).toEqual([]);

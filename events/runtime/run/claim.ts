@@ -32,15 +32,8 @@ export async function claimMachine(context: RunContext): Promise<void> {
       await retryStore(context, () => runtime.claims.pass(machine, holder.run, claim));
       continue;
     }
-    if (givesWay(runtime, { function: spec.id, event: context.event, entries: journal.entries }, holder, entries)) {
-      await retryStore(context, () =>
-        runtime.bus.publish(
-          runSuperseded,
-          { run: holder.run, by: name.run, function: spec.id },
-          { id: stableId("supersede", holder.run, name.run), source: sourceOfRun(runtime.site, name.run) },
-        ),
-      );
-    }
+    if (givesWay(runtime, contenderOf(context), holder, entries)) await supersede(context, holder, claim);
+    else if (isOverruled(context, holder, entries)) await supersede(context, claim, holder);
     const reason = `${machine} is held by ${holder.function} (run ${holder.run})`;
     if (!noted) {
       await noteMoment(context, machine);
@@ -54,6 +47,28 @@ export async function claimMachine(context: RunContext): Promise<void> {
   }
   if (noted) await mustBeOurs(context, machine);
   await takeOverWhatIsLeft(context, machine);
+}
+
+const contenderOf = ({ event, journal, spec }: RunContext): Contender => ({ function: spec.id, event, entries: journal.entries });
+
+/** Asks a run to end, because the machine goes to `by`. */
+async function supersede(context: RunContext, { run }: Claim, by: Claim): Promise<void> {
+  const { bus, site } = context.runtime;
+  const from = { id: stableId("supersede", run, by.run), source: sourceOfRun(site, by.run) };
+  await retryStore(context, () => bus.publish(runSuperseded, { run, by: by.run, function: by.function }, from));
+}
+
+/**
+ * Whether the holder is a later, opposite order that would have taken the machine from this run. If this run waited on, it could be
+ * carried out hours later, when somebody cancels that order.
+ */
+function isOverruled(context: RunContext, holder: Claim, entries: readonly Entry[]): boolean {
+  const { position, runtime, spec } = context;
+  const [started] = entries;
+  if (started?.is !== "started" || started.position < position) return false;
+  const wanted = [spec.on.intends, runtime.bus.known.get(started.event.type)?.intends];
+  const later = { function: holder.function, event: started.event, entries };
+  return wanted.includes("on") && wanted.includes("off") && runtime.precedence(later, contenderOf(context));
 }
 
 /**
