@@ -200,7 +200,7 @@ async function isHeldBack(runtime: RuntimeContext, { machine }: Incident): Promi
       ...{ specversion: "1.0", id: "next", source: sourceOf(runtime), type: nodeLost.type, subject: machine },
       ...{ datacontenttype: "application/json", lsversion: nodeLost.version, data: { machine } },
     },
-    approved: new Set(),
+    approved: new Map(),
     observed: { is: "not-done", seen: "not looked at" },
   };
   const never = await laterRefusals(runtime.guards, intent);

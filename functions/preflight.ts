@@ -78,7 +78,7 @@ export function createPreflight(
   };
 }
 
-const nothing: ReadonlySet<string> = new Set();
+const nothing: ReadonlyMap<string, number> = new Map();
 
 const intentOf = (machine: string, { on, person, verb }: Case, spec: FunctionSpec): ActIntent => ({
   run: "preflight",

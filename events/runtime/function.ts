@@ -221,8 +221,8 @@ export interface ActIntent {
   readonly verb: ActVerb;
   /** The run has performed no act and set no mark yet, so it can still end without having changed anything. */
   readonly first: boolean;
-  /** What people have approved in this run, in the format of `agreedTo`. Guards need not read it: the runtime skips approved questions. */
-  readonly approved: ReadonlySet<string>;
+  /** What people have approved in this run, in the format of `agreedTo`, and when. The runtime skips approved questions by itself. */
+  readonly approved: ReadonlyMap<string, number>;
   /** The latest result of the act's observation. */
   readonly observed: Observation;
   /** The act is only planned: what its event orders is not in the ledger yet. */

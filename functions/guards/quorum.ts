@@ -46,6 +46,9 @@ export function judgeQuorum({ members, alarms, statuses }: EtcdPicture, self: st
   }
   if (leaders.size > 1) return no("etcd members see different leaders");
 
+  const unlisted = statuses.find(({ member }) => !members.some(({ id }) => id === member));
+  if (unlisted) return no(`the control planes disagree about the members of etcd: ${unlisted.member} answers, but is not listed`);
+
   const [me] = mine;
   if (others.length === 0) {
     if (!me || me.learner) return no("etcd has no voters");
@@ -67,7 +70,6 @@ const askMs = 5000;
 interface QuorumOptions extends ControlPlaneSources, Pick<Ports, "talos" | "etcd"> {
   readonly reservations: Reservations;
   readonly runs: Runs;
-  readonly now: () => number;
 }
 
 /**

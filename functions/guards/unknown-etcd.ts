@@ -6,16 +6,21 @@ import { isNamedAgain } from "../rules/acts.ts";
 import { type Answer, allow, ask, wait } from "./verdict.ts";
 
 /** What tells about the control planes if etcd cannot be asked. */
-export interface ControlPlaneSources extends Pick<Ports, "inventory" | "history"> {
+export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> {
   readonly node: (machine: string) => Promise<NodeView | undefined>;
   readonly ledger: { of(machine: string): Promise<LedgerEntry> };
+  readonly now: () => number;
 }
+
+/** A member can fail while its Node stays Ready, so a yes expires. This is long enough for a drain. */
+const yesCountsMs = 30 * 60_000;
 
 const missing = "Lightsout cannot ask etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
 
 /**
  * Asks a person whether etcd can do without a control plane, because a Ready Node does not prove that its member is healthy. Nobody is asked
- * if too many of the others are known to be down. A yes counts until another control plane goes, returns or restarts.
+ * if too many of the others are known to be down. A yes counts for half an hour, or until another control plane goes, returns or
+ * restarts.
  */
 export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<Answer> {
   const { machine } = intent;
@@ -25,19 +30,36 @@ export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneS
   const left = others.filter(({ down }) => !down).length;
   const states = listed(others.map(({ says }) => says)) || "there is no other";
   if (left * 2 <= all.length) return wait(`without ${machine}, ${left} of ${all.length} control planes are left (${states}). ${missing}`);
-  const facts = others.map(({ boot, says }) => `${says} ${boot}`.trim()).join(", ");
+  const facts = renewed(others.map(({ changes, says }) => `${says} ${changes}`.trim()).join(", "), intent, sources.now());
   // The runtime would allow an approved question too, but by then the guard has given its slot back.
-  if (intent.approved.has(`quorum: ${facts}`)) return allow(`a person says that etcd keeps its majority without ${machine}`);
+  if (agreedAt(facts, intent) !== undefined) return allow(`a person says that etcd keeps its majority without ${machine}`);
   const check = `Agree only if etcd keeps a healthy majority without ${machine} (etcdctl endpoint health --cluster)`;
   return { ...ask(`${missing}. ${states}. ${check}`), about: [facts] };
 }
 
-async function stateOf(name: string, { history, ledger, node }: ControlPlaneSources) {
-  const [found, { want }, started] = await Promise.all([node(name).catch(() => undefined), ledger.of(name), history.started(name)]);
-  const boot = [found?.bootID, started?.run].filter(Boolean).join(" ");
+const agreedAt = (facts: string, { approved }: ActIntent) => approved.get(`quorum: ${facts}`);
+
+/** Numbers the facts anew for each yes that has expired, because the runtime never asks the same question twice. */
+function renewed(facts: string, intent: ActIntent, now: number): string {
+  for (let count = 1; ; count += 1) {
+    const numbered = `${facts} (question ${count})`;
+    if (now - (agreedAt(numbered, intent) ?? now) < yesCountsMs) return numbered;
+  }
+}
+
+/** What is known of a control plane. `changes` differs after it was away, was restarted, or an order on it was not finished. */
+async function stateOf(name: string, { ledger, node, power }: ControlPlaneSources) {
+  const readPower = async () => (await power.of(name).state(AbortSignal.timeout(5000))).state;
+  const [found, state, { anew, cut, event, partly, want }] = await Promise.all([
+    node(name).catch(() => undefined),
+    readPower().catch(() => "unknown"),
+    ledger.of(name),
+  ]);
+  const changes = [found?.bootID, found?.readySince, anew?.run, cut?.run, partly && event].filter(Boolean).join(" ");
   // The Node of a machine that was just switched off stays Ready for most of a minute.
-  if (want === "off") return { boot, down: true, says: `${name} is meant to be off` };
-  if (!found) return { boot, down: false, says: `${name} is in an unknown state` };
+  if (want === "off") return { changes, down: true, says: `${name} is meant to be off` };
+  if (state === "off") return { changes, down: true, says: `${name} is off` };
+  if (!found) return { changes, down: false, says: `${name} is in an unknown state` };
   const down = found.ready !== "true";
-  return { boot, down, says: `${name} is ${down ? "not " : ""}Ready` };
+  return { changes, down, says: `${name} is ${down ? "not " : ""}Ready` };
 }

@@ -1,17 +1,20 @@
 import { expect, test } from "vitest";
+import { clusterless } from "#config/clusterless.ts";
 import { parseConfig } from "#config/load.ts";
 import { openTalos } from "#config/os.ts";
 import coldStart from "#functions/cold-start.ts";
+import { etcdOf, pictureOf } from "#functions/etcd-picture.ts";
+import { judgeQuorum } from "#functions/guards/quorum.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { lastOf, lost, rack, shows, startRig } from "./rig.ts";
+import { lastOf, lost, type Rig, rack, shows, startRig } from "./rig.ts";
 
 const config = parseConfig("site: test", { file: "lightsout.yaml", folder: "/", env: {} });
 
 async function start(names = ["cp-1", "cp-2", "cp-3"]) {
-  const machines = [...names.map((name) => ({ name, role: "control-plane" as const })), ...rack.slice(0, 3)];
+  const machines = [...names.map((name) => ({ name, role: "control-plane" as const, alive: `ping://${name}` })), ...rack.slice(0, 3)];
   const rig = await startRig({ machines, etcd: true, functions: [nodeLost, powerCycle, powerOff, powerOn, coldStart] });
   Object.assign(rig.ports.talos, openTalos(config, { inventory: rig.ports.inventory, addressOf: () => undefined }));
   return { rig, sent: (name: string) => rig.world.machine(name).writes.map(({ verb }) => verb) };
@@ -71,4 +74,68 @@ test("a cold start brings the workers back when the API answers", async () => {
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(rig.world.machine("gpu-01").up()).toBe(true);
+});
+
+test.each([
+  ["an hour", (rig: Rig) => rig.clock.sleep(3_600_000)],
+  [
+    "another control plane was away without a restart",
+    ({ clock, ports: { cluster } }: Rig) => {
+      const [{ node }, readySince] = [cluster, new Date(clock.now()).toISOString()];
+      cluster.node = (name) => node(name).then((found) => (found && name === "cp-2" ? { ...found, readySince } : found));
+    },
+  ],
+])("a yes does not count after %s, but the next one does", async (_, meanwhile) => {
+  const { rig, sent } = await start();
+  const run = await rig.say("power-cycle", { machine: "cp-1" });
+  await shows(rig, run, "Agree only if");
+  await rig.say("freeze-requested", { reason: "wait" });
+  await rig.answer(run, true);
+  await meanwhile(rig);
+  await rig.say("freeze-released", {});
+  await rig.clock.sleep(300_000);
+  expect(sent("cp-1")).toEqual([]);
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+});
+
+/** Agrees to the cycles of cp-1 and cp-2, and waits until cp-1 is off. */
+async function cycleBoth(rig: Rig) {
+  const order = (machine: string) => rig.say("power-cycle", { machine, hard: true });
+  const [first, second] = [await order("cp-1"), await order("cp-2")];
+  await shows(rig, second, "Agree only if");
+  await rig.answer(first, true);
+  await rig.until("cp-1 is off", () => rig.world.machine("cp-1").power() === "off");
+  await rig.answer(second, true);
+  return { first, second };
+}
+
+test("a yes does not count after a cancelled cycle has left another control plane off", async () => {
+  const { rig, sent } = await start();
+  const { first, second } = await cycleBoth(rig);
+  await rig.say("run-cancel-requested", { run: first });
+  await rig.clock.sleep(300_000);
+  expect(sent("cp-2")).toEqual([]);
+  expect(await lastOf(rig, second)).toMatch(/refused.*cp-1 is off/);
+});
+
+test("without a cluster, a yes does not count after another control plane has failed to boot", async () => {
+  const { rig, sent } = await start();
+  Object.assign(rig.ports.cluster, clusterless);
+  rig.world.machine("cp-1").host.neverBoots = true;
+  const { first, second } = await cycleBoth(rig);
+  expect(await rig.ended(first)).toBe("failed");
+  await rig.clock.sleep(300_000);
+  expect([sent("cp-2"), (await rig.summary(second))?.status]).toEqual([[], "asking"]);
+});
+
+test("a control plane that runs an etcd of its own does not vouch for the cluster", async () => {
+  const { ports } = await startRig({ machines: ["cp-1", "cp-2", "cp-3"].map((name) => ({ name, role: "control-plane" })), etcd: true });
+  const { alarms, members = [], statuses } = await pictureOf(["cp-2", "cp-3"], etcdOf(ports));
+  const alone = members.filter(({ name }) => name === "cp-2");
+  expect(judgeQuorum({ alarms, members, statuses }, "cp-1").safe).toBe(true);
+  expect(judgeQuorum({ alarms, members: alone, statuses }, "cp-1")).toMatchObject({
+    safe: false,
+    why: expect.stringContaining("disagree"),
+  });
 });

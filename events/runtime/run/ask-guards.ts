@@ -172,7 +172,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     machine: act.machine,
     verb: act.verb,
     first: !entries.some((entry) => entry.is === "intent" || entry.is === "obliged"),
-    approved: new Set(approvedIn(entries)),
+    approved: new Map(approvedIn(entries)),
     observed,
   };
 }
@@ -185,15 +185,16 @@ interface AskedPlan {
   readonly settles?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** What people have approved in this run, in the format of `agreedTo`. */
-function approvedIn(entries: readonly Entry[]): string[] {
+/** What people have approved in this run, in the format of `agreedTo`, and when. */
+function approvedIn(entries: readonly Entry[]): (readonly [string, number])[] {
   const decided = entries.filter((entry) => entry.is === "decided" && entry.approved);
   return entries.flatMap((entry) => {
     if (entry.is !== "asked") return [];
-    if (!decided.some((one) => one.is === "decided" && one.step === entry.step && one.digest === entry.digest)) return [];
+    const yes = decided.find((one) => one.is === "decided" && one.step === entry.step && one.digest === entry.digest);
+    if (!yes) return [];
     const { about, because = "", settles = {} } = (entry.plan ?? {}) as AskedPlan;
     const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: about ?? [because] } : settles;
-    return Object.entries(answered).flatMap(([guard, things]) => things.map((thing) => agreedTo(guard, thing)));
+    return Object.entries(answered).flatMap(([guard, things]) => things.map((thing) => [agreedTo(guard, thing), yes.at] as const));
   });
 }
 

@@ -58,7 +58,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       machine: act.machine,
       verb: act.verb,
       first: !acted,
-      approved: new Set<string>(),
+      approved: new Map<string, number>(),
       observed,
       planned: true,
     };
