@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { field, items, textAt } from "#adapters/cluster/kubernetes/json.ts";
+import { workloadOf } from "#adapters/cluster/workloads.ts";
 import { type Lab, startLab } from "#config/lab.ts";
 import { type RuntimeLog, readJournal } from "#events";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
@@ -104,7 +105,13 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
       fact: ({ key }, fact) => void told.push(`${key} ${JSON.stringify(fact).slice(0, 300)}`),
       note: (_, text) => void told.push(text),
     };
-    lab = await startLab({ log, machines, cluster, scale: 5, more: { patience: "5s", grace: "15s", storage: "auto" } });
+    lab = await startLab({
+      log,
+      machines,
+      cluster,
+      scale: 5,
+      more: { patience: "5s", grace: "15s", storage: "auto" },
+    });
   }, 400_000);
   beforeEach(({ onTestFailed }) => {
     told.length = 0;
@@ -178,6 +185,11 @@ describe.skipIf(!hasKubernetes || !kubectl)("Lightsout on a real control plane, 
     const metadata = { name: "second", namespace: "default", labels: { name: "web" } };
     await kube.apply({ apiVersion: "v1", kind: "Pod", metadata, spec }, budget(1));
     await soon(budgets).toMatchObject([{ status: { currentHealthy: 2 } }]);
+    const web = (await lab.lightsout.ports.cluster.pods("cp")).filter(({ name }) => name.startsWith("web")).map(workloadOf);
+    const cover = async (readyWithout: string) => [
+      ...(await lab.lightsout.ports.cluster.replicas(web, undefined, { readyWithout })).values(),
+    ];
+    expect([await cover("w3"), await cover("cp")]).toEqual([[1], [0]]);
     const { uid } = (await node("w3")).metadata;
     const host = lab.rack.host("w3");
     // The recovery waits for the update, so the Node is gone before anything is done.

@@ -134,7 +134,8 @@ function whyIrreplaceable(
   if (owner === undefined) return "unmanaged";
   if (annotations[safeToEvict] === "true") return undefined;
   const namespace = text(field(pod, "metadata", "namespace")) ?? "";
-  // An emptyDir does not count: it ends with its pod, also in every rollout.
+  // An emptyDir ends with its pod in every rollout, so it counts only if its owner says so.
+  if (annotations[safeToEvict] === "false" && hasDataIn("emptyDir", pod)) return "local-volume";
   return hasDataIn("hostPath", pod) || claims(pod).some((claim) => local.has(`${namespace}/${claim}`)) ? "local-volume" : undefined;
 }
 

@@ -81,6 +81,18 @@ test("lists the pods that remain at the deadline with their budget, webhook or g
   ]);
 });
 
+test("keeps the emptyDir of a pod that is marked as not safe to evict", async () => {
+  const { cluster, api } = await createRack();
+  await cluster.cordon("m1", owner("r1"));
+  const annotations = { "cluster-autoscaler.kubernetes.io/safe-to-evict": "false" };
+  api.addPod({ name: "training", node: "w1", annotations, volumes: [{ name: "checkpoints", emptyDir: {} }] });
+  api.addPod({ name: "web", node: "w1", annotations });
+  expect(await cluster.drain("m1", { deadlineMs: enough })).toMatchObject({
+    evicted: ["default/web"],
+    irreplaceable: ["default/training"],
+  });
+});
+
 test("tells which budget blocks it while it still tries", async () => {
   const { cluster, api } = await createRack();
   await cluster.cordon("m1", owner("r1"));

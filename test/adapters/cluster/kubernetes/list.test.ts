@@ -44,6 +44,21 @@ test("counts the pods of a workload on all nodes, except those that are terminat
   );
 });
 
+test("counts only the Ready pods on other machines as cover for a machine", async () => {
+  const { api, cluster } = await createRack();
+  const ownerReferences = [{ kind: "ReplicaSet", name: "web", controller: true }];
+  for (const nodeName of ["w1", "elsewhere"]) {
+    for (const status of ["True", "False"]) {
+      const metadata = { name: `${nodeName}-${status}`, namespace: "default", ownerReferences };
+      api.put("pods", { metadata, spec: { nodeName }, status: { phase: "Running", conditions: [{ type: "Ready", status }] } } as never);
+    }
+  }
+  const without = async (readyWithout: string) => [
+    ...(await cluster.replicas(["default/ReplicaSet/web"], undefined, { readyWithout })).values(),
+  ];
+  expect([await without("m1"), await without("m2")]).toEqual([[1], [2]]);
+});
+
 test.each<[string, object, string | undefined]>([
   ["works on GPUs", { containers: [{ resources: { limits: { "nvidia.com/gpu": "1" } } }] }, "gpu"],
   ["claims a device", { resourceClaims: [{ name: "gpu" }] }, "gpu"],
