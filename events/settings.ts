@@ -51,6 +51,8 @@ export interface Drill {
   readonly offMs: number;
   readonly bootMs: number;
   readonly gpus: number;
+  /** Set if only a sign of life proved the return. Such a drill does not count once there is a cluster. */
+  readonly withoutCluster?: true;
   /** The drill counts only while these stay the same: the machine's identity, and its BMC's firmware and address. */
   readonly hardware: Readonly<Record<string, string>>;
 }

@@ -1,6 +1,6 @@
 import { batteryBackRequested, nodeReady, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { lookWhileOff, proveAlive } from "./fragments/alive.ts";
+import { bootsUnseen, lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { powerOn, stayOffSince, switchOn } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
@@ -29,9 +29,12 @@ export default defineFunction(
         isStarted = (await step.act("power on", { ...powerOn(machine, ports), patient: true })).result === "done";
       else await switchOn(machine, step, ports);
     }
+    // The next machines start when this run ends, and they may need this one.
+    if (bootsUnseen(machine, ports)) await step.sleep("give it time to boot", ports.inventory.machine(machine).bootTime);
+    let proof: string | undefined;
     try {
       await untilTheClusterAnswers(step, ports);
-      if (ports.cluster.absent) await proveAlive(machine, isStarted ? whileOff : null, step, ports);
+      if (ports.cluster.absent) proof = await proveAlive(machine, isStarted ? whileOff : null, step, ports);
       else await proveReturned(machine, step, ports, null);
     } catch (error) {
       // The battery no longer explains why the machine is away, so it is reported like any other.
@@ -40,5 +43,6 @@ export default defineFunction(
     }
     await uncordon(machine, step, ports);
     await end();
+    return proof;
   },
 );

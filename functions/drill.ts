@@ -67,7 +67,8 @@ export default defineFunction(
 
     const { gpus } = ports.inventory.machine(machine);
     const measured = { offMs: off - asked, bootMs: back - off, gpus };
-    await step.run("keep what was measured", () => ports.drills.pass(machine, { run: step.self.run, hardware, ...measured }));
+    const passed = { run: step.self.run, hardware, ...measured, ...(ports.cluster.absent && { withoutCluster: true as const }) };
+    await step.run("keep what was measured", () => ports.drills.pass(machine, passed));
     await step.emit("tell that it passed", drillPassed, { machine, ...measured });
   },
 );

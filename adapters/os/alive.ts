@@ -26,7 +26,7 @@ export const probeAlive: Os["probe"] = async (sign, signal) => {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (silences.includes(code)) return { answered: false, seen: code };
     throw new LightsoutError("LO_ALIVE", `${sign} cannot be tried: ${explain(error)}`, {
-      hint: `${probe === ping ? "Check that this user can run ping" : "Check the host name and the certificate"}, or name another sign in alive`,
+      hint: `${probe === ping ? "Check that this user can run ping" : "Check the host name and the certificate"}, or name another sign, such as alive: tcp:22`,
     });
   }
 };
@@ -40,6 +40,7 @@ async function ping(url: URL, signal: AbortSignal): Promise<Probed> {
     return { answered: true, seen: "a reply" };
   } catch (error) {
     const { code, stderr } = error as { code?: unknown; stderr?: string };
+    if (code === "ENOENT") throw new Error("the program ping is not installed");
     if (stderr) throw new Error(stderr.trim().replaceAll("\n", "; "));
     if (code === 1) return { answered: false, seen: "no reply" };
     throw error;

@@ -19,7 +19,8 @@ interface Mark {
 
 /**
  * Finds values that several machines share although only one can have them: a name, uuid (in any byte order), serial, MAC, Node, address,
- * BMC or disk. Works on the text as written, so that it finds them in a file with other problems too. Stops after about a hundred.
+ * sign of life, BMC or disk. Works on the text as written, so that it finds them in a file with other problems too. Stops after about a
+ * hundred.
  *
  * @param merged the machines with everything that they inherit, as far as they could be read: a BMC's address may stand in `defaults`
  * @param lineOf returns the line of a path, to name the first occurrence
@@ -70,7 +71,9 @@ function* marks(machine: { [key: string]: Raw }, merged: MachineConfig | undefin
   }
   const host = typeof address === "string" ? normaliseHost(address.trim()) : undefined;
   if (host) yield { key: `address ${host}`, value: host, what: "address", path: [...path, "address"] };
-  const { bmc } = merged ?? {};
+  const { alive, bmc } = merged ?? {};
+  // The other signs are made from the address.
+  if (alive?.startsWith("http")) yield { key: `alive ${alive}`, value: alive, what: "sign of life", path: [...path, "alive"] };
   if (bmc) yield { key: `bmc ${bmc.address} ${portOf(bmc)}`, value: bmc.address, what: "BMC address", path: [...path, "bmc", "address"] };
   const disk = isRawMap(talos) && isRawMap(talos.disk) ? talos.disk : {};
   for (const [key, id] of Object.entries(disk)) {

@@ -17,6 +17,16 @@ const nameAnother = "Check that its BMC and its address belong to the same machi
 
 const signOf = (machine: string, { cluster, inventory }: Probing) => (cluster.absent ? inventory.machine(machine).alive : undefined);
 
+/** Whether nothing can show that the machine has booted: it has neither a Node nor a sign. */
+export const bootsUnseen = (machine: string, ports: Probing): boolean =>
+  ports.cluster.absent === true && signOf(machine, ports) === undefined;
+
+/** Whether the machine has a sign that answers now. A sign that cannot be tried does not. */
+export async function givesSign(machine: string, ports: Probing, signal: AbortSignal): Promise<boolean> {
+  const sign = signOf(machine, ports);
+  return sign !== undefined && (await look(sign, ports, signal).catch(() => signal.throwIfAborted()))?.gone === false;
+}
+
 /** Refuses a machine whose return nothing could prove. */
 export async function demandSign(machine: string, step: Step, ports: Probing): Promise<void> {
   if (!ports.cluster.absent) return;

@@ -16,6 +16,7 @@ import { canAskEtcd } from "../etcd-picture.ts";
 import { bootPatience } from "../lost.ts";
 import type { EtcdHealth } from "../rules/etcd.ts";
 import { type Stage, stagesOf } from "../rules/stages.ts";
+import { bootsUnseen } from "./alive.ts";
 import { endsOf } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 import { sleepNow } from "./sleeper.ts";
@@ -132,7 +133,7 @@ type Progress = { readonly settled: boolean; readonly seen: string };
 async function progressOf(machine: string, step: Step, ports: ColdStartPorts, signal: AbortSignal): Promise<Progress> {
   const ended = await ports.childRuns.ended(step.self.run, childOf(machine), powerOnRequested);
   if (ended && ended.status !== "ok") return { settled: true, seen: `${ended.status}: ${ended.reason}` };
-  if (ended && ports.cluster.absent) return { settled: true, seen: `${ended.reason}` };
+  if (ended && ports.cluster.absent && !bootsUnseen(machine, ports)) return { settled: true, seen: `${ended.reason}` };
   const answering = (await ports.os.signsOfLife(machine, signal)).find(({ answered }) => answered);
   if (answering) return { settled: true, seen: `${answering.service} answers` };
   const power = ports.power.of(machine).state(signal);

@@ -1,7 +1,8 @@
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
+import { givesSign } from "./alive.ts";
 
-type RestartPorts = Pick<Ports, "cluster" | "history">;
+type RestartPorts = Pick<Ports, "cluster" | "history" | "inventory" | "os">;
 
 const byItself = "by itself or by somebody at the machine";
 
@@ -24,13 +25,12 @@ export function startedSince(machine: string, order: { position: number; bootId:
   return async (signal) => {
     const last = await ports.history.started(machine);
     if (last && last.position >= order.position) return `${since} by ${last.function} (run ${last.run})`;
-    if (order.bootId === null) return undefined;
+    // When the order was given, this run had already switched the machine on and was waiting for its return.
+    const byRun = last?.ended !== undefined && last.ended >= order.position ? `${since} by ${last.function} (run ${last.run})` : undefined;
+    if (order.bootId === null) return byRun && (await givesSign(machine, ports, signal)) ? byRun : undefined;
     const now = await bootIdNow(machine, ports, signal);
     if (now === null || now === order.bootId) return undefined;
-    // When the order was given, this run had already switched the machine on and was waiting for its return.
-    return last?.ended !== undefined && last.ended >= order.position
-      ? `${since} by ${last.function} (run ${last.run})`
-      : `${since}, ${byItself}`;
+    return byRun ?? `${since}, ${byItself}`;
   };
 }
 

@@ -1,16 +1,17 @@
-import type { Inventory, Machine } from "#adapters/inventory/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
+import type { Ports } from "../define.ts";
 import { describeHardware } from "../drills.ts";
 
 /** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
 export async function drillLapsed(
   machine: string,
   settings: Settings,
-  ports: { readonly inventory: Inventory; readonly power: Powers },
+  ports: Pick<Ports, "inventory" | "power" | "cluster">,
 ): Promise<string | undefined> {
   const drill = await settings.drill(machine);
-  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)));
+  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)), !ports.cluster.absent);
 }
 
 /**
@@ -18,8 +19,15 @@ export async function drillLapsed(
  *
  * @param identity `undefined` if the BMC does not answer. That proves no change: other guards decide what may be done without a BMC
  */
-export function whyLapsed({ bmc, gpus, name }: Machine, drill: Drill | undefined, identity: BmcIdentity | undefined): string | undefined {
+export function whyLapsed(
+  { bmc, gpus, name }: Machine,
+  drill: Drill | undefined,
+  identity: BmcIdentity | undefined,
+  hasCluster = true,
+): string | undefined {
   if (!drill) return bmc ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
+  if (drill.withoutCluster && hasCluster)
+    return `it passed its drill without a cluster, so no Node was seen to return: lightsout drill ${name}`;
   if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;
   if (!identity) return undefined;
   const now = describeHardware(identity, bmc);

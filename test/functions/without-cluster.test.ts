@@ -1,12 +1,15 @@
 import { expect, test } from "vitest";
 import { clusterless } from "#config/clusterless.ts";
+import coldStart from "#functions/cold-start.ts";
 import drill from "#functions/drill.ts";
+import { drillLapsed } from "#functions/guards/mod.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
 import { crashEverywhere, createFakeWorld, type FakeMachineOptions, type FakeWorld } from "#functions/testing/mod.ts";
 import { notTheSameLookAgain } from "./everywhere.ts";
 import { lastOf, startRig } from "./rig.ts";
+import { startCloset } from "./ups/closet.ts";
 
 const machine = "nas";
 const alive = "tcp://10.0.0.5:22";
@@ -39,10 +42,12 @@ test("with no sign, power on does not wait for the boot and says what is missing
   expect(box.writes).toHaveLength(1);
 });
 
-test("a drill is passed with a sign", async () => {
+test("a drill is passed with a sign, and counts until a cluster is added", async () => {
   const { order, rig } = await start({ alive });
   await order("drill-requested", { agree: true });
-  expect(await rig.runtime.settings.drill(machine)).toBeDefined();
+  expect(await drillLapsed(machine, rig.runtime.settings, rig.ports)).toBeUndefined();
+  const { cluster } = createFakeWorld(rig.clock, { machines: [machine] }).ports;
+  expect(await drillLapsed(machine, rig.runtime.settings, { ...rig.ports, cluster })).toMatch(/without a cluster.*lightsout drill nas/);
 });
 
 test.each([
@@ -83,4 +88,45 @@ test("a cycle is done once and proven, wherever its worker is killed", async () 
     expect(reason).toContain("was silent while nas was off");
     expect(world.machine(machine).writes.map(({ verb }) => verb)).toEqual(["force-off", "power-on"]);
   }
+});
+
+test.each([
+  ["is fulfilled by that boot", false, 1],
+  ["with --hard cuts a boot that hangs", true, 2],
+])("a second cycle that is ordered during the boot %s", async (_, hangs, offs) => {
+  const { box, rig } = await start({ alive });
+  box.host.neverBoots = hangs;
+  await rig.say("power-cycle", { machine });
+  await rig.until("it is switched on", () => box.writes.some(({ verb }) => verb === "power-on"));
+  await rig.clock.sleep(15_000);
+  await rig.ended(await rig.say("power-cycle", { machine, hard: hangs }));
+  expect(box.did.off).toBe(offs);
+});
+
+test.each([{ alive }, {}])("a cold start lets the first pool boot before it starts the next: %o", async (sign) => {
+  const rig = await startRig({
+    machines: [
+      { name: machine, pool: "storage", off: true, ...sign },
+      { name: "web", off: true },
+    ],
+    functions: [coldStart, powerOn],
+    policy: { coldStart: { pools: ["storage", "workers"], stagger: "1s" } },
+  });
+  Object.assign(rig.ports.cluster, clusterless);
+  rig.ports.os.signsOfLife = async () => [];
+  const run = await rig.say("cold-start-requested", {});
+  await rig.answer(run, true);
+  await rig.until("web is on", () => rig.world.machine("web").power() === "on");
+  expect([rig.world.machine(machine).up(), await rig.ended(run)]).toEqual([true, "ok"]);
+});
+
+test("after a power failure storage boots first, and all machines return, with a sign or without", async () => {
+  const { on, pass, report, runtime, urgent, world } = await startCloset({ alive }, clusterless);
+  await report("OB LB", 3);
+  expect(on()).toBe("");
+  await report("OL", 2);
+  for (let looks = 0; looks < 200 && !on().includes("cp"); looks += 1) await pass(0.1);
+  expect(world.machine("osd").up()).toBe(true);
+  await pass(20);
+  expect([on(), await urgent(), (await runtime.ledger.all()).filter(({ want }) => want)]).toEqual(["cp gpu web osd", "", []]);
 });

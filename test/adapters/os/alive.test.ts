@@ -37,7 +37,10 @@ test("an unknown certificate and a missing ping are errors, not silence", async 
   await expect(probeAlive(`https://${await listening(createTlsServer(createLabCertificate("nas")))}/`)).rejects.toThrow("certificate");
   vi.stubEnv("PATH", "/nowhere");
   onTestFinished(() => void vi.unstubAllEnvs());
-  await expect(probeAlive("ping://127.0.0.1")).rejects.toMatchObject({ code: "LO_ALIVE", hint: expect.stringContaining("run ping") });
+  await expect(probeAlive("ping://127.0.0.1")).rejects.toMatchObject({
+    code: "LO_ALIVE",
+    message: expect.stringContaining("ping is not installed"),
+  });
 });
 
 test.skipIf(!peer("ping", "iputils-ping"))("the doctor pings a machine, and says when the sign is not used", async () => {
@@ -51,4 +54,9 @@ test("a sign needs an address, a valid port and no secret", () => {
   expect(() => machineOf("alive: ping")).toThrow("needs the machine's address");
   for (const sign of ["tcp:0", "tcp:65536", "ssh", "http://me:secret@nas/", "http://nas/?token=1"])
     expect(() => machineOf(`address: nas, alive: "${sign}"`)).toThrow("is not a sign of life");
+});
+
+test("two machines cannot share a URL, because the start of one would prove both", () => {
+  const text = 'defaults: { alive: "http://nas/health" }\nmachines: { nas: {}, web: {} }';
+  expect(() => parseConfig(text, { file: "lightsout.yaml", folder: "/", env: {} })).toThrow("The same sign of life is given for nas");
 });

@@ -25,7 +25,7 @@ export const policy: UpsPolicy = {
 };
 
 /** A control plane, a storage node and two workers at trust `ask`, on one UPS. With `domains`, the worker `gpu` also has a second one. */
-export async function startCloset(gpu: Partial<FakeMachineOptions> = {}) {
+export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster?: Ports["cluster"]) {
   const time = createFakeTime();
   const clock = time.clock();
   const store = createMemoryStore({ clock });
@@ -41,6 +41,7 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}) {
     etcd: true,
     onReached: ({ machine, verb }) => void sent.push({ what: `${verb} ${machine}`, at: clock.mono() }),
   });
+  Object.assign(world.ports.cluster, cluster);
   world.storage.holders.set("osd", "it runs Ceph OSD 0");
   world.api.watchMs = 5000;
   const [ups, second] = [createFakeUps(), createFakeUps()];
