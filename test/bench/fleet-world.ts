@@ -25,7 +25,7 @@ for (const [index, host] of hosts.entries()) {
     ...{ runs: true, node: host.name, controlPlane: false, labels: {}, taints: [], gpus: 0, asks: false, certified: () => undefined },
     ...{ osImage: "Talos (v1.13.9)", version: "v1.36.3" },
   };
-  const address = `10.${index >> 16}.${(index >> 8) & 255}.${index & 255}`;
+  const address = `127.${1 + (index >> 16)}.${(index >> 8) & 255}.${index & 255}`;
   cluster.put("nodes", reported(newNode(kubelet), { host, kubelet, address, gpus: 0, networked: true, clock }));
   cluster.put("leases", lease(host.name, clock));
 }

@@ -1,15 +1,15 @@
 import { h } from "preact";
-import { me } from "../api.ts";
-import { openFind, openKeys } from "../keys.ts";
-import { board, mayAct, now, refusal, silentMs, stale } from "../live.ts";
-import { freeze, unfreeze } from "../orders.ts";
-import { route, toRun, views } from "../route.ts";
-import { notice, series } from "../sending.ts";
-import { logOut } from "../views/login.ts";
-import { clock, span, when } from "../words.ts";
-import { dialog } from "./dialog.ts";
-import { html, lamps, type Mark, mark, type View } from "./marks.ts";
-import { openOrder, orderButton } from "./order.ts";
+import { me } from "./api.ts";
+import { openFind, openKeys } from "./keys.ts";
+import { board, mayAct, now, refusal, silentMs, stale } from "./live.ts";
+import { freeze, unfreeze } from "./orders.ts";
+import { dialog } from "./parts/dialog.ts";
+import { html, lamps, type Mark, mark, type View } from "./parts/marks.ts";
+import { openOrder, orderButton } from "./parts/order.ts";
+import { route, toRun, views } from "./route.ts";
+import { notice, series } from "./sending.ts";
+import { logOut } from "./views/login.ts";
+import { clock, span, when } from "./words.ts";
 
 /** What surrounds every view. On a phone, the navigation and Freeze are at the bottom. */
 export function shell(content: View): View {
