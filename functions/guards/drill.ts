@@ -1,14 +1,14 @@
-import type { Machine } from "#adapters/inventory/port.ts";
+import type { Cluster } from "#adapters/cluster/port.ts";
+import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
 import { describeHardware } from "../drills.ts";
 
 /** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
 export async function drillLapsed(
   machine: string,
   settings: Settings,
-  ports: Pick<Ports, "inventory" | "power" | "cluster">,
+  ports: { readonly inventory: Inventory; readonly power: Powers; readonly cluster: Cluster },
 ): Promise<string | undefined> {
   const drill = await settings.drill(machine);
   return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)), !ports.cluster.absent);
