@@ -38,9 +38,9 @@ async function ping(url: URL, signal: AbortSignal): Promise<Probed> {
     await promisify(execFile)("ping", ["-n", "-c", "1", "--", hostOf(url)], { signal, env: { PATH: process.env.PATH } });
     return { answered: true, seen: "a reply" };
   } catch (error) {
-    const { code, stderr } = error as { code?: unknown; stderr?: string };
+    const { code, complaint } = error as { code?: unknown; complaint?: string };
     if (code === "ENOENT") throw new Error("the program ping is not installed");
-    if (stderr) throw new Error(stderr.trim().replaceAll("\n", "; "));
+    if (complaint) throw new Error(complaint.trim().replaceAll("\n", "; "));
     if (code === 1) return { answered: false, seen: "no reply" };
     throw error;
   }
