@@ -1,4 +1,4 @@
-import { execFile } from "node:child_process";
+import { type ExecFileException, execFile } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { promisify } from "node:util";
@@ -38,10 +38,10 @@ async function ping(url: URL, signal: AbortSignal): Promise<Probed> {
     await promisify(execFile)("ping", ["-n", "-c", "1", "--", hostOf(url)], { signal, env: { PATH: process.env.PATH } });
     return { answered: true, seen: "a reply" };
   } catch (error) {
-    const { code, complaint } = error as { code?: unknown; complaint?: string };
-    if (code === "ENOENT") throw new Error("the program ping is not installed");
-    if (complaint) throw new Error(complaint.trim().replaceAll("\n", "; "));
-    if (code === 1) return { answered: false, seen: "no reply" };
+    const child = error as ExecFileException;
+    if (child.code === "ENOENT") throw new Error("the program ping is not installed");
+    if (child.stderr) throw new Error(child.stderr.trim().replaceAll("\n", "; "));
+    if (child.code === 1) return { answered: false, seen: "no reply" };
     throw error;
   }
 }
