@@ -38,7 +38,9 @@ export async function dashboard(): Promise<Record<string, number>> {
     print(`${pages} pages for ${windowMs / 1000} s while ${lost} of ${size} machines are lost: ${Math.round(bytes / 1000)} kB to each`);
     print(`  processor time: ${millis(all.ms)} with pages, ${millis(none.ms)} without, ${millis(writes.ms)} for the raw writes`);
     print(`  longest stall: ${millis(all.stallMs)} with pages, ${millis(none.stallMs)} without`);
+    // The first fleet is no longer measured, and would take processor time from the browser.
     watched.kill("SIGKILL");
+    await worlds[0].close();
     await measurePaints(aloneUrl);
     const ratio = (one: number, other: number) => Math.round((one / other) * 100) / 100;
     return { "pages/raw": ratio(all.ms - none.ms, writes.ms), "with/(without+raw)": ratio(all.ms, none.ms + writes.ms) };

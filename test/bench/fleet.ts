@@ -146,7 +146,7 @@ export async function startWorld(size: number): Promise<World> {
     async close() {
       world.stdin.end();
       if (world.exitCode === null) await once(world, "exit");
-      rmSync(folder, { recursive: true });
+      rmSync(folder, { recursive: true, force: true });
     },
   };
 }

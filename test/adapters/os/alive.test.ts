@@ -60,3 +60,7 @@ test("two machines cannot share a URL, because the start of one would prove both
   const text = 'defaults: { alive: "http://nas/health" }\nmachines: { nas: {}, web: {} }';
   expect(() => parseConfig(text, { file: "lightsout.yaml", folder: "/", env: {} })).toThrow("The same sign of life is given for nas");
 });
+
+test.skipIf(!peer("ping", "iputils-ping"))("what ping complains of is the error", async () => {
+  await expect(probeAlive("ping://127.255.255.255")).rejects.toThrow(/^(?!.*Command failed).*broadcast/s);
+});
