@@ -19,9 +19,9 @@ export function whileLeading(
 ): Stop {
   let stop: Stop | undefined;
   const follow = async () => {
-    const workers = await workersOf(store).catch(() => undefined);
-    if (!workers) return;
-    if (leaderOf(workers) === worker()) stop ??= await start();
+    const leads = await isLeader({ store, worker }).catch(() => undefined);
+    if (leads === undefined) return;
+    if (leads) stop ??= await start();
     else await end();
   };
   const end = async () => {

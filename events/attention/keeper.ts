@@ -29,7 +29,7 @@ const causes: readonly Bucket[] = ["runs", "ledger", "incidents", "seen", "setti
 const gatherMs = 3000;
 /** An entry about more machines than this stays urgent, even if others do their work. */
 const mostCovered = 3;
-/** About so many machines at most is the cluster asked in one update. */
+/** One update asks the cluster about at most this many machines. */
 const mostAsked = 30;
 
 /**
