@@ -29,6 +29,8 @@ export interface Machine {
   readonly rack?: string;
   /** Absent for a machine without out-of-band control. Lightsout then says what it cannot prove, and does not guess. */
   readonly bmc?: { readonly kind: string; readonly address: string; readonly port?: number };
+  /** The outlets that feed it, each with its `Outlet.name`. Absent if none is configured. */
+  readonly mains?: readonly { readonly kind: string; readonly name: string }[];
   /** Kubernetes Node name. */
   readonly node: string;
   /** Address of the Talos API and the kubelet, if given. */

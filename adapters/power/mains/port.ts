@@ -1,0 +1,25 @@
+import type { Permit } from "#events";
+import type { PowerStatus, Receipt } from "../port.ts";
+
+/**
+ * One switched outlet that feeds a machine: a smart plug, or a socket of a PDU. An outlet does not know which machine it feeds.
+ *
+ * Calls fail as those of `Power` do. `on` and `off` read the state first, and send at most one request.
+ */
+export interface Outlet {
+  /** Identifies it in messages and step names, such as `apc 10.0.30.2 outlet 5`. */
+  readonly name: string;
+  state(signal?: AbortSignal): Promise<PowerStatus>;
+  on(permit: Permit): Promise<Receipt>;
+  off(permit: Permit): Promise<Receipt>;
+  /** What it delivers now, or `undefined` if it has no meter. */
+  watts(signal?: AbortSignal): Promise<number | undefined>;
+  /** The MAC address or serial number of the plug or PDU, if it reports one. It changes when another device gets the address. */
+  deviceId(signal?: AbortSignal): Promise<string | undefined>;
+}
+
+/** The outlets of all machines. */
+export interface Mains {
+  /** Empty for a machine without `mains:`. A machine has no mains only while all of them are off. */
+  outlets(machine: string): readonly Outlet[];
+}
