@@ -132,6 +132,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     world: {
       configs,
       power: powers,
+      mains: { outlets: () => [] },
       supplies: await openSupplies(config),
       cluster: cluster.cluster,
       scheduling: cluster.scheduling,

@@ -5,6 +5,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
 import type { Netboot } from "#adapters/netboot/port.ts";
 import type { Os, TalosMachines } from "#adapters/os/port.ts";
+import type { Mains } from "#adapters/power/mains/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
@@ -23,6 +24,7 @@ import type { Supply } from "./ups/supplies.ts";
 export interface Ports {
   readonly inventory: Inventory;
   readonly power: Powers;
+  readonly mains: Mains;
   readonly cluster: Cluster;
   readonly scheduling: Scheduling;
   readonly os: Os;

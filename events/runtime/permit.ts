@@ -1,14 +1,16 @@
 import { GateClosedError, LightsoutError } from "../errors.ts";
 
 /**
- * What can be done to a machine. `power-off` is the graceful request, `force-off` cuts the power. The `os-…` verbs are requests to the
- * operating system; `os-reset` wipes the machine. `configure` gives a machine in maintenance mode its first configuration.
- * `approve-serving` and `settle-node` only change the machine's objects in the cluster.
+ * What can be done to a machine. `power-off` is the graceful request, `force-off` cuts the power. `mains-off` and `mains-on` switch one of
+ * the outlets that feed it. The `os-…` verbs are requests to the operating system; `os-reset` wipes the machine. `configure` gives a
+ * machine in maintenance mode its first configuration. `approve-serving` and `settle-node` only change its objects in the cluster.
  */
 export type ActVerb =
   | "power-on"
   | "power-off"
   | "force-off"
+  | "mains-off"
+  | "mains-on"
   | "reset"
   | "boot-once"
   | "reset-controller"

@@ -27,6 +27,9 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const system = createFakeSystem(name, how === "blank" ? undefined : { slot: { version, schematic }, configuration: configs.text(name) });
   let asks: { readonly to: "on" | "off" }[] = [];
   let power: "on" | "off" = how === "on" ? "on" : "off";
+  /** Set while it has no mains: its power when they went. */
+  let beforeCut: "on" | "off" | undefined;
+  let bmcFrom = Number.NEGATIVE_INFINITY;
   let hung = false;
   let isolated = false;
   let mode: "running" | "maintenance" = "running";
@@ -85,7 +88,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     start(machine, by, around, starting);
   };
   const turn = (to: "on" | "off") => {
-    if (to === power) return;
+    if (to === power || (to === "on" && beforeCut)) return;
     did[to] += 1;
     change(() => {
       etcd.went(name);
@@ -117,6 +120,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     facts,
     bmc,
     host,
+    outlets: [],
     node,
     system,
     override: { target: "none", once: false },
@@ -179,6 +183,17 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
         turn(to);
       });
     },
+    feed(hasMains, ours = false) {
+      const now = advance();
+      if (hasMains === (beforeCut === undefined)) return;
+      if (ours && power === "on") etcd.asked(name, `${name} lost its mains`);
+      const starts = hasMains && (host.whenMainsReturn === "last" ? beforeCut : host.whenMainsReturn) === "on";
+      beforeCut = hasMains ? undefined : power;
+      bmcFrom = hasMains ? now + bmc.startMs : Number.POSITIVE_INFINITY;
+      if (hasMains && !bmc.broken) bmc.silent = false;
+      turn(starts ? "on" : "off");
+    },
+    bmcRuns: () => timeline.now() >= bmcFrom,
     take(verb, run) {
       const now = advance();
       writes.push({ verb, at: now, run });

@@ -28,6 +28,7 @@ import {
   noChildRuns,
 } from "./keeping.ts";
 import type { FakeMachine } from "./machine.ts";
+import { createFakeMains } from "./mains.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
 import { createFakePower } from "./power.ts";
@@ -73,6 +74,8 @@ export type FakeMachineOptions = Partial<Machine> & {
   readonly talos?: string;
   /** The machine has no BMC, so only a person can switch its power. */
   readonly withoutBmc?: boolean;
+  /** How many outlets feed it. Default 0. */
+  readonly outlets?: number;
 };
 
 export interface FakeWorldOptions {
@@ -99,8 +102,9 @@ export interface FakeWorldOptions {
 export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWorld {
   const { site = "test", patience = "30s" } = options;
   const given = options.machines.map((one) => (typeof one === "string" ? { name: one } : one) as FakeMachineOptions);
-  const all = given.map(({ off: _off, blank: _blank, talos: _talos, withoutBmc, ...machine }, index) => {
-    const { bmc, ...facts } = factsOf(machine, index + 1);
+  const all = given.map(({ off: _off, blank: _blank, talos: _talos, withoutBmc, outlets, ...machine }, index) => {
+    const mains = Array.from({ length: outlets ?? 0 }, (_, pdu) => ({ kind: "apc", name: `apc 10.0.3.${pdu + 1} outlet ${index + 1}` }));
+    const { bmc, ...facts } = factsOf({ ...(mains.length > 0 && { mains }), ...machine }, index + 1);
     return withoutBmc || !bmc ? facts : { ...facts, bmc };
   });
   const timeline = createTimeline(clock);
@@ -196,6 +200,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
           return powerOf(name);
         },
       },
+      mains: createFakeMains(machines, reached),
       cluster: createFakeCluster({ clock, site, machines, api }),
       scheduling,
       os,

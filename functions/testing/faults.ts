@@ -33,6 +33,10 @@ export interface BmcFaults {
   answerMs: number;
   /** Answers neither reads nor writes; nothing reaches it. */
   silent: boolean;
+  /** It stays `silent` when its mains are cut and return. Default false: that revives it. */
+  broken: boolean;
+  /** From the return of mains until it answers. Default 60 s. */
+  startMs: number;
   /** Does not answer for this many milliseconds after each accepted request. Default 0. */
   silentAfterMs: number;
   /** Requests are carried out, but their responses are lost. */
@@ -67,6 +71,10 @@ export interface HostFaults {
   shutdownMs: number;
   /** The machine never comes up after it is powered on. */
   neverBoots: boolean;
+  /** What its firmware does when mains return: start, stay off, or return to the state from before. Default `on`. */
+  whenMainsReturn: "on" | "off" | "last";
+  /** It has a power supply that none of the outlets feeds. */
+  hasOtherSupply: boolean;
   /** How many GPUs are missing. Default 0. */
   gpusMissing: number;
   /** The Node reports that it is not ready, for this reason. */
@@ -79,6 +87,27 @@ export interface HostFaults {
   volumesStuck: boolean;
   /** What it draws while it is off, on without pods, and on with pods. Default 6, 180 and 420 W. */
   watts: { standby: number; idle: number; busy: number };
+}
+
+/** One simulated outlet. Everything may be changed at any time. */
+export interface FakeOutlet {
+  readonly name: string;
+  /** The machine whose cord is in it. Default: the machine for which it is configured. */
+  feeds: string | undefined;
+  deviceId: string | undefined;
+  hasMeter: boolean;
+  /** Answers neither reads nor writes; nothing reaches it. */
+  silent: boolean;
+  /** Requests are carried out, but their responses are lost. */
+  losesAnswers: boolean;
+  /** This many requests are accepted but have no effect. */
+  ignores: number;
+  /** Its relay is welded: it reports what it was told, and delivers power all the same. */
+  welded: boolean;
+  /** The state that it reports. */
+  isOn(): boolean;
+  /** Switches it, as its button does. `ours` means that Lightsout did it. */
+  press(to: "on" | "off", ours?: boolean): void;
 }
 
 /** One pod on a fake machine. */
@@ -99,6 +128,8 @@ export const honestBmc = (): BmcFaults => ({
   latencyMs: 2000,
   answerMs: 0,
   silent: false,
+  broken: false,
+  startMs: 60_000,
   silentAfterMs: 0,
   losesAnswers: false,
   ignores: 0,
@@ -118,6 +149,8 @@ export const honestHost = (): HostFaults => ({
   readyMs: 5000,
   shutdownMs: 10_000,
   neverBoots: false,
+  whenMainsReturn: "on",
+  hasOtherSupply: false,
   gpusMissing: 0,
   sick: undefined,
   leaseStuck: false,

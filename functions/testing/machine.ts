@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { BootTarget } from "#adapters/power/port.ts";
 import type { ActVerb } from "#events";
-import type { BmcFaults, FakePod, HostFaults } from "./faults.ts";
+import type { BmcFaults, FakeOutlet, FakePod, HostFaults } from "./faults.ts";
 import type { FakeSystem } from "./system.ts";
 
 /** One simulated machine: its power, its operating system, its Node and its BMC. Its state changes by itself as time passes. */
@@ -11,6 +11,8 @@ export interface FakeMachine {
   readonly facts: Machine;
   readonly bmc: BmcFaults;
   readonly host: HostFaults;
+  /** The outlets that are configured for it. */
+  readonly outlets: FakeOutlet[];
   readonly node: NodeMarks;
   /** What is on its disks, and what runs. */
   readonly system: FakeSystem;
@@ -19,7 +21,7 @@ export interface FakeMachine {
   /** Pods and volumes on it now. */
   pods: FakePod[];
   volumes: string[];
-  /** Requests that reached the BMC, in order. */
+  /** Requests that reached the BMC or an outlet, in order. */
   readonly writes: readonly { readonly verb: ActVerb; readonly at: number; readonly run: string }[];
   /** How often each act was really carried out. */
   readonly did: Did;
@@ -49,6 +51,10 @@ export interface FakeMachine {
   isolate(cut?: boolean): void;
   /** Switches the power in `inMs` milliseconds. `ours` means that Lightsout did it, and not somebody or something else. */
   press(to: "on" | "off", inMs?: number, ours?: boolean): void;
+  /** Takes its mains away, or gives them back. Its outlets call this. */
+  feed(hasMains: boolean, ours?: boolean): void;
+  /** Whether its BMC has mains, and has started since they returned. */
+  bmcRuns(): boolean;
   /** Records a request that has reached the BMC. */
   take(verb: ActVerb, run: string): void;
   /** Asks the operating system to shut down. */

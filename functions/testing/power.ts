@@ -33,8 +33,9 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     effect: "none" | "unknown",
     why: string,
   ) => new DeviceError(code, { target: name, operation, effect }, why);
+  const isSilent = () => bmc.silent || clock.mono() < silentUntil || !machine.bmcRuns();
   const answered = (operation: string) => {
-    if (bmc.silent || clock.mono() < silentUntil) throw fail(operation, "LO_BMC_TIMEOUT", "none", "no answer in 3 s");
+    if (isSilent()) throw fail(operation, "LO_BMC_TIMEOUT", "none", "no answer in 3 s");
   };
   const who = () => ({
     uuids: facts.uuid === undefined ? [] : [facts.uuid],
@@ -54,7 +55,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
   };
 
   const write = async (permit: Permit, verb: ActVerb, effect: () => void): Promise<Receipt> => {
-    if (bmc.silent || clock.mono() < silentUntil || bmc.unreachable-- > 0) {
+    if (isSilent() || bmc.unreachable-- > 0) {
       throw fail(verb, "LO_BMC_UNREACHABLE", "none", "connection refused");
     }
     const { uuids, serial } = who();

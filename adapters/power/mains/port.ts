@@ -10,7 +10,9 @@ export interface Outlet {
   /** Identifies it in messages and step names, such as `apc 10.0.30.2 outlet 5`. */
   readonly name: string;
   state(signal?: AbortSignal): Promise<PowerStatus>;
+  /** Admits the verb `mains-on`. */
   on(permit: Permit): Promise<Receipt>;
+  /** Admits the verb `mains-off`. */
   off(permit: Permit): Promise<Receipt>;
   /** What it delivers now, or `undefined` if it has no meter. */
   watts(signal?: AbortSignal): Promise<number | undefined>;

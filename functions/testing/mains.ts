@@ -1,0 +1,79 @@
+import type { Outlet } from "#adapters/power/mains/port.ts";
+import type { Receipt } from "#adapters/power/port.ts";
+import { admit, DeviceError, type Permit } from "#events";
+import type { Surroundings } from "./boot.ts";
+import type { FakeOutlet } from "./faults.ts";
+import type { FakeMachine } from "./machine.ts";
+
+/** Creates the outlets of all machines. A machine has mains while one of its cords is live, or if it has no cord in any of them. */
+export function createFakeMains(machines: readonly FakeMachine[], reached: Surroundings["reached"]) {
+  const all: FakeOutlet[] = [];
+  const isLive = (outlet: FakeOutlet) => outlet.isOn() || outlet.welded;
+  const fedBy = ({ feeds }: FakeOutlet) => machines.find(({ name }) => name === feeds);
+
+  const create = (name: string, machine: string): FakeOutlet => {
+    let isOn = true;
+    const outlet: FakeOutlet = {
+      ...{ name, feeds: machine, deviceId: `id of ${name}`, hasMeter: true, silent: false, losesAnswers: false, ignores: 0, welded: false },
+      isOn: () => isOn,
+      press(to, ours = false) {
+        isOn = to === "on";
+        const fed = fedBy(outlet);
+        fed?.feed(fed.host.hasOtherSupply || all.some((one) => one.feeds === fed.name && isLive(one)), ours);
+      },
+    };
+    all.push(outlet);
+    return outlet;
+  };
+
+  const portOf = (outlet: FakeOutlet, machine: FakeMachine): Outlet => {
+    const fail = (operation: string, effect: "none" | "unknown", why: string) =>
+      new DeviceError("LO_BMC_TIMEOUT", { target: outlet.name, operation, effect }, why);
+    const answered = (operation: string) => {
+      if (outlet.silent) throw fail(operation, "none", "no answer in 3 s");
+    };
+    const write = async (permit: Permit, to: "on" | "off"): Promise<Receipt> => {
+      const verb = `mains-${to}` as const;
+      admit(permit, machine.name, verb);
+      answered(verb);
+      if (outlet.isOn() === (to === "on")) return { did: "already", answer: to };
+      await permit.gate();
+      reached({ machine: machine.name, verb, run: permit.run });
+      machine.take(verb, permit.run);
+      if (outlet.ignores-- <= 0) outlet.press(to, true);
+      if (outlet.losesAnswers) throw fail(verb, "unknown", "no answer after the request was sent");
+      return { did: "sent", answer: "200" };
+    };
+    return {
+      name: outlet.name,
+      async state() {
+        answered("state");
+        const state = outlet.isOn() ? "on" : "off";
+        return { state, raw: state };
+      },
+      on: (permit) => write(permit, "on"),
+      off: (permit) => write(permit, "off"),
+      async watts() {
+        answered("watts");
+        if (!outlet.hasMeter) return undefined;
+        const fed = fedBy(outlet);
+        if (!fed || !isLive(outlet)) return 0;
+        return fed.power() === "on" ? fed.host.watts.idle : fed.host.watts.standby;
+      },
+      async deviceId() {
+        answered("device id");
+        return outlet.deviceId;
+      },
+    };
+  };
+
+  const ports = new Map<string, Outlet[]>();
+  for (const machine of machines) {
+    machine.outlets.push(...(machine.facts.mains ?? []).map(({ name }) => create(name, machine.name)));
+    ports.set(
+      machine.name,
+      machine.outlets.map((outlet) => portOf(outlet, machine)),
+    );
+  }
+  return { outlets: (machine: string): readonly Outlet[] => ports.get(machine) ?? [] };
+}
