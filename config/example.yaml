@@ -155,6 +155,7 @@ machines:                        # or, for many, a CSV file with these keys as c
     node: talos-r740-01          # the Kubernetes Node, if it has another name
     address: 10.0.20.31
     gpus: 2
+    gpuFaults: cold-cycle        # how far a repair may go: report, reboot, cold-cycle, mains; or { upTo, wait, soak, lemon }
     rack: a
     domains: [switch:tor-1, pdu:a, pdu:b]
     talos:

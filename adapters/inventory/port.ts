@@ -1,4 +1,4 @@
-import type { Duration } from "#events";
+import type { Duration, Rate } from "#events";
 
 /** The machines in `lightsout.yaml`. Read-only: a reload replaces the whole inventory. */
 export interface Inventory {
@@ -38,6 +38,8 @@ export interface Machine {
   /** What proves its return if no cluster is configured: `ping://host`, `tcp://host:port`, or an HTTP URL. */
   readonly alive?: string;
   readonly gpus: number;
+  /** Absent if faults of its GPUs are only reported. */
+  readonly gpuFaults?: GpuFaults;
   /** Expected time from power on to Ready. */
   readonly bootTime: Duration;
   /** How long a power cycle keeps the machine off, at least: GPUs and power supplies hold their charge for seconds. */
@@ -53,4 +55,12 @@ export interface Machine {
   readonly carriesLightsout: boolean;
   /** What to do when the machine is off and Lightsout did not switch it off: `ask` (default), or `power-on` after a proven power loss. */
   readonly foundOff: "ask" | "power-on";
+}
+
+/** How a machine with a faulty GPU is repaired. The keys are those of `gpuFaults:` in `lightsout.yaml`. */
+export interface GpuFaults {
+  readonly upTo: "reboot" | "cold-cycle" | "mains";
+  readonly wait: Duration;
+  readonly soak: Duration;
+  readonly lemon: Rate;
 }

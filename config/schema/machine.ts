@@ -4,6 +4,7 @@ import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid } from "#events";
 import { mac } from "./address.ts";
 import { alive } from "./alive.ts";
 import { writtenBmc } from "./bmc.ts";
+import { gpuFaults } from "./gpu-faults.ts";
 import { scale } from "./scale.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
 
@@ -46,6 +47,7 @@ export const trust = choice(["observe", "ask", "auto"]);
 const kindOfMachine = {
   role: role.optional().describe("Its role in the cluster; default worker."),
   gpus: whole(0, 64).optional().describe("How many GPUs must be allocatable before it is back in service; default 0."),
+  gpuFaults: gpuFaults.optional().describe("What is done about a faulty GPU. One word stands for `upTo`."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
   alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),

@@ -1,8 +1,10 @@
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
+import type { GpuFaults } from "#adapters/inventory/port.ts";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { Duration } from "#events";
 import { signAt } from "./alive.ts";
 import { completeBmc } from "./bmc.ts";
+import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import type { Finding } from "./problem.ts";
 import { present } from "./store.ts";
@@ -26,6 +28,7 @@ export interface MachineConfig {
   /** Its sign of life, as a URL. */
   readonly alive?: string;
   readonly gpus: number;
+  readonly gpuFaults?: GpuFaults;
   readonly bootTime: Duration;
   readonly offFor: Duration;
   readonly patience: Duration;
@@ -86,6 +89,7 @@ export function mergeMachine(
     domains: written.domains ?? shared?.domains ?? defaults.domains ?? [],
     node: written.node ?? written.name,
     gpus,
+    ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
     bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? "10s",
     patience: written.patience ?? shared?.patience ?? above.patience,

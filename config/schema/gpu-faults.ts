@@ -1,0 +1,28 @@
+import { z } from "zod";
+import type { GpuFaults } from "#adapters/inventory/port.ts";
+import { choice, duration, limit, section } from "#adapters/values.ts";
+import { present } from "./store.ts";
+
+const levels = ["report", "reboot", "cold-cycle", "mains"] as const;
+
+/** `gpuFaults` of `defaults`, a pool or a machine. One word stands for `upTo`. */
+export const gpuFaults = z
+  .preprocess(
+    (input) => (typeof input === "string" ? { upTo: input } : input),
+    section({
+      upTo: choice(levels, { "power-cycle": "Write cold-cycle", off: "Write report", none: "Write report" })
+        .optional()
+        .describe("How far a repair may go; default report, which changes nothing."),
+      wait: duration("7d").optional().describe("How long jobs on healthy GPUs get to reach a checkpoint; default 30m."),
+      soak: duration("2h").optional().describe("How long the GPUs must stay without a fault after a repair; default 10m."),
+      lemon: limit.optional().describe("A GPU with so many faults is set aside instead of being repaired; default 3/30d."),
+    }),
+  )
+  .meta({ inOneWord: { enum: levels } });
+
+/** Merges the levels key by key, the most specific last. `undefined` for a machine whose faults are only reported. */
+export function mergeGpuFaults(...written: readonly (z.output<typeof gpuFaults> | undefined)[]): GpuFaults | undefined {
+  const merged: z.output<typeof gpuFaults> = Object.assign({}, ...written.map((level) => present(level ?? {})));
+  const { upTo = "report", wait = "30m", soak = "10m", lemon = "3/30d" } = merged;
+  return upTo === "report" ? undefined : { upTo, wait, soak, lemon };
+}
