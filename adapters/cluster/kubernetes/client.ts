@@ -48,7 +48,7 @@ export interface KubeClient {
 }
 
 /**
- * Authenticates as the kubeconfig says (client certificates, tokens, exec, OIDC) through `@kubernetes/client-node`.
+ * Authenticates as the kubeconfig says (client certificates, tokens, exec plugins).
  *
  * @param timeoutMs for one request with its response; default 10 s. A list with all its pages may take six times as long
  */
@@ -98,7 +98,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
     try {
       return await withTimeout(call.signal, async (signal) => {
         const { server, credentials } = logins.now();
-        const { headers, through } = await raceAbort(credentials.forUrl(server + call.path), signal);
+        const { headers, dispatcher } = await raceAbort(credentials.now(), signal);
         // JSON is valid YAML, and not every version of Kubernetes accepts another media type for server-side apply.
         const patch = call.patch === "apply" ? "application/apply-patch+yaml" : "application/merge-patch+json";
         const type = call.method === "PATCH" ? patch : "application/json";
@@ -111,8 +111,9 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
           },
           ...(write ? { body: Readable.from(gated(), { objectMode: false }) } : {}),
           signal,
-          ...through,
+          dispatcher,
         });
+        if (answer.statusCode === 401) credentials.refused();
         const text = (await readAll(mostBytes, answer.body)).toString("utf8");
         const body = jsonOf(text);
         if (answer.statusCode >= 400) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers));
@@ -176,14 +177,16 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       try {
         const { body, statusCode } = await withTimeout(AbortSignal.any([signal, opened.signal]), async (opening) => {
           const { server, credentials } = logins.now();
-          const { headers, through } = await raceAbort(credentials.forUrl(server + path), opening);
+          const { headers, dispatcher } = await raceAbort(credentials.now(), opening);
           const accepted = send(server + path, {
             headers: { ...headers, accept: "application/json" },
             signal: AbortSignal.any([signal, opened.signal]),
             bodyTimeout: 0,
-            ...through,
+            dispatcher,
           });
-          return await raceAbort(accepted, opening);
+          const answer = await raceAbort(accepted, opening);
+          if (answer.statusCode === 401) credentials.refused();
+          return answer;
         });
         if (statusCode !== 200) {
           const text = await withTimeout(signal, (reading) => raceAbort(readAll(mostBytes, body), reading)).then(String);

@@ -1,6 +1,7 @@
 import { statSync } from "node:fs";
 import { LightsoutError } from "#events";
-import { type Credentials, createCredentials, type KubeconfigSource, loadKubeconfig } from "./kubeconfig.ts";
+import { type Credentials, createCredentials } from "./credentials.ts";
+import { type KubeconfigSource, loadKubeconfig } from "./kubeconfig.ts";
 
 /** The address of the API, and the credentials for it. */
 export interface Login {
@@ -18,9 +19,9 @@ export function createLogins(source: KubeconfigSource): { now(): Login; close():
   let read: string | undefined;
   let login: Login | undefined;
   const load = () => {
-    const config = loadKubeconfig(source);
+    const context = loadKubeconfig(source);
     void login?.credentials.close();
-    login = { server: config.getCurrentCluster()?.server.replace(/\/+$/, "") ?? "", credentials: createCredentials(config) };
+    login = { server: context.cluster.server.replace(/\/+$/, ""), credentials: createCredentials(context) };
   };
   const refresh = () => {
     const version = source.file === undefined ? "text" : versionOf(source.file);

@@ -1,0 +1,117 @@
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { promisify } from "node:util";
+import { Agent, type Dispatcher, ProxyAgent } from "undici";
+import { z } from "zod";
+import { LightsoutError } from "#events";
+import { jsonOf } from "../../json-of.ts";
+import { type KubeContext, readPems } from "./kubeconfig.ts";
+
+/** What a request needs to be authenticated. */
+interface Authenticated {
+  readonly headers: Readonly<Record<string, string | string[]>>;
+  readonly dispatcher: Dispatcher;
+}
+
+export interface Credentials {
+  /** Reads the files that the kubeconfig names again, and runs its exec plugin if the last answer has expired. */
+  now(): Promise<Authenticated>;
+  /** The API has refused the credentials, so the exec plugin is run again for the next request. */
+  refused(): void;
+  close(): Promise<void>;
+}
+
+/** Authenticates as one context of a kubeconfig says. Requests share their connections for as long as the certificates stay the same. */
+export function createCredentials(context: KubeContext): Credentials {
+  const plugin = createPlugin(context);
+  let pool: { readonly pems: string; readonly dispatcher: Dispatcher } | undefined;
+  return {
+    async now() {
+      const issued = await plugin.answer();
+      const pems = {
+        ...readPems(context),
+        ...(issued?.clientCertificateData && { cert: issued.clientCertificateData, key: issued.clientKeyData }),
+      };
+      const joined = Object.values(pems).join();
+      // Running requests keep the old pool. Its sockets close when idle.
+      if (pool?.pems !== joined) pool = { pems: joined, dispatcher: connect(context, pems) };
+      return { headers: headersOf(context, issued?.token), dispatcher: pool.dispatcher };
+    },
+    refused: plugin.forget,
+    close: async () => pool?.dispatcher.destroy(),
+  };
+}
+
+function connect({ cluster }: KubeContext, pems: ReturnType<typeof readPems>): Dispatcher {
+  const { "tls-server-name": servername, "proxy-url": proxy } = cluster;
+  // No HTTP/2: a stuck watch and a write would share one connection.
+  const tls = { ...pems, ...(servername && { servername }), rejectUnauthorized: !cluster["insecure-skip-tls-verify"], allowH2: false };
+  // Load balancers drop a connection that has been silent for a minute.
+  const socket = { keepAlive: true, keepAliveInitialDelay: 30_000 };
+  return proxy ? new ProxyAgent({ uri: proxy, requestTls: tls, proxyTls: socket }) : new Agent({ connect: { ...tls, ...socket } });
+}
+
+function headersOf({ user, folder }: KubeContext, issued: string | undefined): Authenticated["headers"] {
+  const token = (user.tokenFile ? readFileSync(resolve(folder, user.tokenFile), "utf8").trim() : user.token) || issued;
+  return {
+    ...(user.username && { authorization: `Basic ${Buffer.from(`${user.username}:${user.password ?? ""}`).toString("base64")}` }),
+    ...(token && { authorization: `Bearer ${token}` }),
+    ...(user.as && { "impersonate-user": user.as, "impersonate-group": user["as-groups"] ?? [] }),
+  };
+}
+
+// https://kubernetes.io/docs/reference/config-api/client-authentication.v1/
+const execCredential = z.object({
+  status: z
+    .object({ token: z.string(), clientCertificateData: z.string(), clientKeyData: z.string(), expirationTimestamp: z.string().nullable() })
+    .partial()
+    .refine((status) => status.token || (status.clientCertificateData && status.clientKeyData)),
+});
+type Issued = z.output<typeof execCredential>["status"];
+type Exec = NonNullable<KubeContext["user"]["exec"]>;
+
+/** A plugin that waits for a person would never end. */
+const pluginMs = 60_000;
+
+/** Runs the exec plugin of a context once for all requests that wait, and keeps its answer until it expires. */
+function createPlugin(context: KubeContext): { answer(): Promise<Issued | undefined>; forget(): void } {
+  const { exec } = context.user;
+  let kept: Issued | undefined;
+  let running: Promise<Issued> | undefined;
+  return {
+    async answer() {
+      const expired = Date.parse(kept?.expirationTimestamp ?? "") <= Date.now();
+      if (!exec || (kept && !expired)) return kept;
+      running ??= runPlugin(exec, context).finally(() => {
+        running = undefined;
+      });
+      kept = await running;
+      return kept;
+    },
+    forget() {
+      kept = undefined;
+    },
+  };
+}
+
+async function runPlugin({ apiVersion, command, args, env, provideClusterInfo }: Exec, context: KubeContext): Promise<Issued> {
+  const failed = (why: string) =>
+    new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} ${why}`, {
+      hint: "Try the kubeconfig as the user that runs Lightsout: kubectl get nodes",
+    });
+  const cluster = { ...context.cluster, "certificate-authority-data": Buffer.from(readPems(context).ca ?? "").toString("base64") };
+  const request = { apiVersion, kind: "ExecCredential", spec: { interactive: false, ...(provideClusterInfo && { cluster }) } };
+  const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
+  const { stdout } = await promisify(execFile)(command.includes("/") ? resolve(context.folder, command) : command, args ?? [], {
+    env: { ...process.env, ...variables, KUBERNETES_EXEC_INFO: JSON.stringify(request) },
+    timeout: pluginMs,
+    killSignal: "SIGKILL",
+  }).catch(({ code, signal }) => {
+    // The error's message has the arguments and the output, and both may hold secrets.
+    throw failed(`has failed (${code ?? signal})`);
+  });
+  const issued = execCredential.safeParse(jsonOf(stdout)).data?.status;
+  if (!issued) throw failed("has printed no token and no certificate");
+  return issued;
+}
