@@ -80,6 +80,7 @@ describe("a good configuration", () => {
       node: "talos-r740-01",
       address: "10.0.20.31",
       gpus: 2,
+      gpuFaults: { upTo: "cold-cycle", wait: "30m", soak: "10m", lemon: "3/30d" },
       bootTime: "12m",
       offFor: "10s",
       trust: "observe",
