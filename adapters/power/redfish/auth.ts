@@ -1,7 +1,8 @@
 import { DeviceError } from "#events";
 import type { Governor } from "../governor.ts";
+import { brokeOff } from "../http.ts";
 import { link, pathOf, pathWithin } from "./fields.ts";
-import { brokeOff, type Exchange, type Http } from "./http.ts";
+import type { Http, JsonExchange } from "./http.ts";
 import { accepted, notesOf, type Reply } from "./reply.ts";
 
 /** `auto` logs in with a session, and falls back to Basic if the BMC has no sessions or no free one. */
@@ -32,7 +33,7 @@ export function createAuth(options: { machine: string; user: string; password: s
   let pending: Promise<void> | undefined;
 
   // A login changes nothing on the machine, so it is retried after a broken connection, like a read.
-  const send = async (http: Http, request: Exchange): Promise<Reply> => {
+  const send = async (http: Http, request: JsonExchange): Promise<Reply> => {
     const once = () => governor.turn("login", () => http.exchange(request));
     return once().catch((error: unknown) => {
       if (brokeOff(error)) return once();

@@ -1,8 +1,9 @@
 import { type Clock, DeviceError } from "#events";
 import type { Governor } from "../governor.ts";
+import { brokeOff } from "../http.ts";
 import type { Auth } from "./auth.ts";
 import { type Fields, pathWithin } from "./fields.ts";
-import { brokeOff, type Http } from "./http.ts";
+import type { Http } from "./http.ts";
 import { accepted, objectOf, type Reply } from "./reply.ts";
 
 /** A request that changes something. `gate` is the permit's gate, awaited immediately before the request is sent. */

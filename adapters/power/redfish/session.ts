@@ -1,11 +1,12 @@
 import { type Clock, DeviceError } from "#events";
 import { createGovernor } from "../governor.ts";
+import type { Timeouts } from "../http.ts";
 import type { TlsCheck } from "../tls.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
 import { discover, type Service } from "./discovery.ts";
 import type { Fields } from "./fields.ts";
-import { createHttp, type Timeouts } from "./http.ts";
+import { createHttp } from "./http.ts";
 import type { Expected } from "./identity.ts";
 import type { Reply } from "./reply.ts";
 

@@ -1,0 +1,174 @@
+import { Readable } from "node:stream";
+import { Client } from "undici";
+import { DeviceError, type DeviceErrorCode, readAll, TooLongError } from "#events";
+import { createConnector, type TlsCheck } from "./tls.ts";
+
+/**
+ * One HTTP request. `changes` marks a request that can change the machine: the effect of its failure depends on whether it can have been
+ * sent.
+ */
+export interface Exchange {
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: string | undefined;
+  readonly changes?: boolean;
+  /** Awaited once the connection is open, immediately before a change is sent. A request with a gate needs a body. */
+  readonly gate?: (() => Promise<void>) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** One response, whatever its status. */
+export interface HttpAnswer {
+  readonly status: number;
+  /** The value of a header by its lower-case name. */
+  readonly header: (name: string) => string | undefined;
+  /** Empty if the response to a change broke off after its status. */
+  readonly text: string;
+}
+
+/** One connection to one BMC. Never retries and never follows redirects. */
+export interface Connection {
+  /** Scheme, host and port. Requests go nowhere else. */
+  readonly origin: string;
+  /** Resolves for any status. Rejects with a `DeviceError` if there is no response. */
+  exchange(request: Exchange): Promise<HttpAnswer>;
+  close(): Promise<void>;
+}
+
+/** Network timeouts, in real milliseconds. */
+export interface Timeouts {
+  /** TCP and TLS. Default 10 000 (libredfish). */
+  readonly connectMs?: number;
+  /** From the request to the end of the response. Default 60 000 (ironic). */
+  readonly requestMs?: number;
+}
+
+/**
+ * The largest response to read, in bytes: a log page with some thousand entries fits. Parsing JSON blocks the process, for up to a tenth of
+ * a second per megabyte.
+ */
+const sizeLimit = 2 * 1024 * 1024;
+
+/** @param address host and port, as in a URL */
+export function createConnection(options: { machine: string; address: string; tls: TlsCheck; timeouts?: Timeouts }): Connection {
+  const { machine, address, tls } = options;
+  const { connectMs = 10_000, requestMs = 60_000 } = options.timeouts ?? {};
+  const connect = createConnector({ machine, tls, connectMs });
+  let answered = 0;
+  let breaksReused = false;
+  let current: { reached: boolean } | undefined;
+
+  const { origin } = new URL(`${"plain" in tls ? "http" : "https"}://${address}`);
+  const client = new Client(origin, {
+    pipelining: 1,
+    connect: (target, done) => {
+      // Only one request runs at a time. While its connection is being opened, the request cannot have been sent.
+      if (current) current.reached = false;
+      connect(target, (error, socket) => {
+        if (error || !socket) return done(error ?? new Error("no socket"), null);
+        answered = 0;
+        if (current) current.reached = true;
+        done(null, socket);
+      });
+    },
+  });
+
+  return {
+    origin,
+    async exchange({ method, path, headers, body, changes = false, gate, signal }) {
+      const operation = `${method} ${path}`;
+      const about = (reached: boolean) => ({ target: machine, operation, effect: reached && changes ? "unknown" : "none" }) as const;
+      // Sockets run in real time, so this timeout does not use the Clock.
+      const bound = signal ? AbortSignal.any([signal, AbortSignal.timeout(requestMs)]) : AbortSignal.timeout(requestMs);
+      if (bound.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about(false), "the time ran out before the request was sent");
+      const mine = { reached: true };
+      current = mine;
+      let closed: { readonly error: unknown } | undefined;
+      let sent = false;
+      const payload = body === undefined ? undefined : Buffer.from(body);
+      // This body is read once the connection is open, and is sent together with the request's headers. So nothing is sent before the gate
+      // allows it.
+      async function* gated() {
+        try {
+          await gate?.();
+        } catch (error) {
+          closed = { error };
+          throw error;
+        }
+        sent = true;
+        yield payload;
+      }
+      try {
+        const response = await client.request({
+          method,
+          path,
+          headers: { ...(payload && { "content-length": String(payload.length) }), ...headers },
+          body: payload && gate ? Readable.from(gated(), { objectMode: false }) : (payload ?? null),
+          signal: bound,
+          reset: breaksReused,
+        });
+        answered += 1;
+        const text = await read(response.body, changes);
+        return { status: response.statusCode, header: (name) => [response.headers[name]].flat()[0], text };
+      } catch (error) {
+        if (closed) throw closed.error;
+        if (error instanceof DeviceError) throw error;
+        if (gate && !sent) mine.reached = false;
+        // HPE resets connections that are used again (libredfish network.rs): from then on each request gets one of its own.
+        if (answered > 0 && broken.has(codeOf(error))) breaksReused = true;
+        const { code, message, hint } = judge(error, mine.reached);
+        throw new DeviceError(code, about(mine.reached), message, { cause: error, ...(hint ? { hint } : {}) });
+      } finally {
+        current = undefined;
+      }
+    },
+    async close() {
+      await client.destroy();
+    },
+  };
+}
+
+async function read(body: AsyncIterable<Uint8Array>, changes: boolean): Promise<string> {
+  try {
+    return (await readAll(sizeLimit, body)).toString("utf8");
+  } catch (error) {
+    // The status alone answers a change. If the body breaks off, the request was still accepted.
+    if (changes) return "";
+    throw error;
+  }
+}
+
+/** Whether the connection broke without a response: the only failure after which a read is retried. */
+export function brokeOff(error: unknown): boolean {
+  return error instanceof DeviceError && error.code === "LO_BMC_UNREACHABLE" && broken.has(codeOf(error.cause));
+}
+
+const broken = new Set(["ECONNRESET", "EPIPE", "UND_ERR_SOCKET"]);
+
+function codeOf(error: unknown): string {
+  return typeof error === "object" && error !== null && "code" in error ? String(error.code) : "";
+}
+
+function judge(error: unknown, reached: boolean): { code: DeviceErrorCode; message: string; hint?: string } {
+  const code = codeOf(error);
+  const detail = error instanceof Error ? error.message : String(error);
+  const name = error instanceof Error ? error.name : "";
+  if (code.startsWith("ERR_SSL_")) {
+    return { code: "LO_BMC_UNREACHABLE", message: `TLS failed: ${detail}`, hint: "An old BMC may need tls.legacy for this machine" };
+  }
+  if (/CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|ERR_TLS/.test(code)) {
+    return { code: "LO_BMC_CERTIFICATE", message: detail, hint: "Set tls.ca to the CA that signed it, or tls.pin to its fingerprint" };
+  }
+  if (/Timeout|Abort/.test(name) || code.endsWith("_TIMEOUT")) {
+    return reached
+      ? { code: "LO_BMC_TIMEOUT", message: "no answer in time" }
+      : { code: "LO_BMC_UNREACHABLE", message: "no connection in time", hint: "Check the BMC's address, power and network" };
+  }
+  if (error instanceof TooLongError)
+    return { code: "LO_BMC_PROTOCOL", message: detail, hint: "Clear the BMC's log, or update its firmware" };
+  if (code.startsWith("HPE_") || code.startsWith("UND_ERR_HEADERS")) {
+    return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${detail}` };
+  }
+  return { code: "LO_BMC_UNREACHABLE", message: detail || code || "no answer", hint: "Check the BMC's address, power and network" };
+}
