@@ -18,6 +18,7 @@ import {
 import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDrills } from "#functions/drills.ts";
+import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import { precedence } from "#functions/precedence.ts";
@@ -31,7 +32,7 @@ import type { Config } from "./schema.ts";
 import { stopFile } from "./stop-file.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
-type WorldPorts = Omit<Ports, "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "capacity" | "policy">;
+type WorldPorts = Omit<Ports, "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "gpus" | "capacity" | "policy">;
 
 export interface SiteWorker {
   readonly worker: Worker;
@@ -71,6 +72,7 @@ export function createSiteWorker(
     drills: createDrills(settings, clock),
     restrictions: createRestrictions({ store, inventory, now: () => clock.now() }),
     history: createHistory(store, () => clock.now()),
+    gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: () => worker.runtime.picture.read() }),
     capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: stopped }), { store, clock, needsDrills: drills }),
     policy: policyOf(config),
   };

@@ -13,6 +13,7 @@ import type { Storage } from "#adapters/storage/port.ts";
 import type { ActVerb, Duration, EventDefinition, FunctionSpec, Intent, Json, Obligation, Rate, Step, StoredEventOf } from "#events";
 import type { ChildRuns } from "./child-runs.ts";
 import type { Drills } from "./drills.ts";
+import type { Gpus } from "./gpus/port.ts";
 import type { History } from "./history.ts";
 import type { Policy } from "./policy.ts";
 import type { MachineRestrictions } from "./restrictions.ts";
@@ -43,6 +44,7 @@ export interface Ports {
   readonly drills: Drills;
   readonly restrictions: MachineRestrictions;
   readonly history: History;
+  readonly gpus: Gpus;
   readonly capacity: Capacity;
   readonly policy: Policy;
 }

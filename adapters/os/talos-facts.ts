@@ -85,6 +85,14 @@ export interface PciDevice {
   readonly driver?: string;
 }
 
+/** The NVIDIA GPUs that the kernel found when it started. */
+export interface TalosGpus {
+  /** The uuid is known only while the driver runs the GPU, and only to os:admin. */
+  readonly gpus: readonly { readonly address: string; readonly uuid?: string; readonly model?: string }[];
+  /** The version of the system extension that holds the driver, such as `580.95.05`. */
+  readonly driver?: string;
+}
+
 export interface TalosNode {
   /** Name of the machine's Kubernetes Node. */
   readonly name: string;

@@ -7,6 +7,7 @@ import type {
   SystemInformation,
   TalosDisk,
   TalosEvent,
+  TalosGpus,
   TalosMember,
   TalosNode,
   TalosPresence,
@@ -66,6 +67,7 @@ export interface Talos {
   pciDevices(signal?: AbortSignal): Promise<readonly PciDevice[]>;
   /** Number of NVIDIA display controllers on the PCI bus, with or without a driver. */
   nvidiaGpus(signal?: AbortSignal): Promise<number>;
+  gpus(signal?: AbortSignal): Promise<TalosGpus>;
   /** The name and addresses with which Talos starts the kubelet; `undefined` until Talos has determined them. */
   node(signal?: AbortSignal): Promise<TalosNode | undefined>;
   /** The machines of the cluster that this machine has discovered. A machine that has just died may still be listed. */

@@ -9,6 +9,7 @@ export {
   etcdSnapshotRequested,
   etcdSnapshotTaken,
 } from "./cluster.ts";
+export { gpuFault } from "./gpu.ts";
 export {
   bootRefused,
   driftCheckRequested,

@@ -2,6 +2,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActVerb } from "#events";
 import { install, type Starting, type Surroundings, start } from "./boot.ts";
 import { honestBmc, honestHost } from "./faults.ts";
+import { createFakeGpus } from "./gpus.ts";
 import { type FakeMachine, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
 import { createFakeSystem } from "./system.ts";
 
@@ -25,6 +26,9 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const violations: string[] = [];
   const { version, schematic } = configs.declared(name);
   const system = createFakeSystem(name, how === "blank" ? undefined : { slot: { version, schematic }, configuration: configs.text(name) });
+  const gpus = createFakeGpus(name, facts.gpus, (message) => {
+    system.dmesg.push(`kern: warning: [${new Date(timeline.now()).toISOString()}]: ${message}`);
+  });
   let asks: { readonly to: "on" | "off" }[] = [];
   let power: "on" | "off" = how === "on" ? "on" : "off";
   /** Set while it has no mains: its power when they went. */
@@ -85,6 +89,8 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     upAt = Number.POSITIVE_INFINITY;
     system.stage = "booting";
     system.etcdFailure = undefined;
+    system.dmesg = system.dmesg.filter((line) => !line.includes("]: NVRM: "));
+    gpus.started(by === "kexec" ? by : "reboot");
     start(machine, by, around, starting);
   };
   const turn = (to: "on" | "off") => {
@@ -98,6 +104,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       upAt = Number.POSITIVE_INFINITY;
     });
     if (to === "on") launch("firmware");
+    else gpus.lost("cold-cycle");
   };
   const advance = (): number => {
     const now = timeline.catchUp();
@@ -122,6 +129,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     host,
     outlets: [],
     node,
+    gpus,
     system,
     override: { target: "none", once: false },
     pods: [],
@@ -188,6 +196,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       if (hasMains === (beforeCut === undefined)) return;
       if (ours && power === "on") etcd.asked(name, `${name} lost its mains`);
       const starts = hasMains && (host.whenMainsReturn === "last" ? beforeCut : host.whenMainsReturn) === "on";
+      if (!hasMains) gpus.lost("mains");
       beforeCut = hasMains ? undefined : power;
       bmcFrom = hasMains ? now + bmc.startMs : Number.POSITIVE_INFINITY;
       if (hasMains && !bmc.broken) bmc.silent = false;

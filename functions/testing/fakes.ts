@@ -4,6 +4,7 @@ import type { Os } from "#adapters/os/port.ts";
 import { type Clock, createMemoryStore, type Duration, LightsoutError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { isDisk } from "../fragments/disks.ts";
+import { createGpus } from "../gpus/gpus.ts";
 import { createShed } from "../ups/shed.ts";
 import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
@@ -191,6 +192,12 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const restrictions = createFakeRestrictions();
   const history = createFakeHistory(clock);
   const { scheduling, workloads } = createFakeScheduling({ clock, machines, api });
+  const cluster = createFakeCluster({ clock, site, machines, api });
+  const talos: Ports["talos"] = {
+    of: (name, at) => (at === undefined ? talosOf(name) : talosAt(find(name), at)),
+    credential: () => ({ expiresAt: clock.now() + 365 * 86_400_000, roles: ["os:admin"] }),
+    close: async () => undefined,
+  };
   return {
     ports: {
       inventory,
@@ -201,14 +208,11 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
         },
       },
       mains: createFakeMains(machines, reached),
-      cluster: createFakeCluster({ clock, site, machines, api }),
+      cluster,
       scheduling,
       os,
-      talos: {
-        of: (name, at) => (at === undefined ? talosOf(name) : talosAt(find(name), at)),
-        credential: () => ({ expiresAt: clock.now() + 365 * 86_400_000, roles: ["os:admin"] }),
-        close: async () => undefined,
-      },
+      talos,
+      gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster } }),
       configs,
       netboot,
       snapshots,

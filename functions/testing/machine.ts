@@ -3,6 +3,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import type { BootTarget } from "#adapters/power/port.ts";
 import type { ActVerb } from "#events";
 import type { BmcFaults, FakeOutlet, FakePod, HostFaults } from "./faults.ts";
+import type { FakeGpus } from "./gpus.ts";
 import type { FakeSystem } from "./system.ts";
 
 /** One simulated machine: its power, its operating system, its Node and its BMC. Its state changes by itself as time passes. */
@@ -14,6 +15,7 @@ export interface FakeMachine {
   /** The outlets that are configured for it. */
   readonly outlets: FakeOutlet[];
   readonly node: NodeMarks;
+  readonly gpus: FakeGpus;
   /** What is on its disks, and what runs. */
   readonly system: FakeSystem;
   /** The boot override for the next start, as the BMC keeps it. */

@@ -5,6 +5,7 @@ export type { FakeConfigs } from "./configs.ts";
 export type { FakeEtcd, FakeMember } from "./etcd.ts";
 export { createFakeWorld, type FakeMachineOptions, type FakeWorld, type FakeWorldOptions } from "./fakes.ts";
 export type { BmcFaults, FakeApi, FakeOutlet, FakePod, HostFaults } from "./faults.ts";
+export type { FakeGpu, FakeGpus, GpuFailure } from "./gpus.ts";
 export type { FakeDrills, FakePolicy, FakeSnapshots, FakeStorage } from "./keeping.ts";
 export { type Did, type FakeMachine, type NodeMarks, nothingDone } from "./machine.ts";
 export type { FakeNetboot } from "./netboot.ts";

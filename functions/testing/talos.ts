@@ -22,10 +22,15 @@ export function createFakeTalos(scene: TalosScene): Talos {
     const ready = system.stage !== "running" || machine.isReady();
     return { stage: system.stage, ready, unmet: ready ? [] : [{ name: "nodeReady", reason: host.sick ?? "Node is not Ready yet" }] };
   };
-  const gpus = () => Math.max(0, facts.gpus - host.gpusMissing);
+  const gpus = () => Math.max(0, machine.gpus.onBus().length - host.gpusMissing);
   const pciDevices = () =>
     Array.from({ length: gpus() }, (_, index) => ({
-      ...{ address: `0000:${(16 + index).toString(16)}:00.0`, vendorId: "0x10de", classId: "0x03", vendor: "NVIDIA Corporation" },
+      ...{
+        address: machine.gpus.onBus()[index]?.address ?? `0000:${(16 + index).toString(16)}:00.0`,
+        vendorId: "0x10de",
+        classId: "0x03",
+        vendor: "NVIDIA Corporation",
+      },
     }));
   const judge = (config: string) =>
     faults.refusesConfig ?? (config.includes("machine:") ? lineOf(config, "mistake") : "the v1alpha1 document is missing");
@@ -63,6 +68,14 @@ export function createFakeTalos(scene: TalosScene): Talos {
     disks: () => read("disks", () => system.disks.map(shown)),
     pciDevices: () => read("PCI devices", pciDevices),
     nvidiaGpus: () => read("PCI devices", gpus),
+    gpus: () =>
+      read("PCI devices", () => ({
+        gpus: machine.gpus
+          .onBus()
+          .slice(0, gpus())
+          .map(({ serial: _, ...gpu }) => gpu),
+        driver: machine.gpus.driver,
+      })),
     node: () => read("node", () => nodeOf(machine)),
     members: () =>
       read("members", () =>

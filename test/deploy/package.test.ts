@@ -71,7 +71,7 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 });
 
 test("the function and the tests on the page about functions compile with the types of the package", { timeout: 300_000 }, async () => {
-  expect(files.map(({ name }) => name)).toEqual(["own/gpu-fault.ts", "own/gpu-fault.test.ts"]);
+  expect(files.map(({ name }) => name)).toEqual(["own/link-down.ts", "own/link-down.test.ts"]);
   const options = {
     extends: join(root, "tsconfig.json"),
     compilerOptions: { typeRoots: [join(root, "node_modules/@types")] },
@@ -82,13 +82,13 @@ test("the function and the tests on the page about functions compile with the ty
 });
 
 test("the tests of that function pass", { timeout: 300_000 }, async () => {
-  expect((await run(node, ["--test", "own/gpu-fault.test.ts"])).stdout).toMatch(/pass 3\b[\s\S]*fail 0\b/);
+  expect((await run(node, ["--test", "own/link-down.test.ts"])).stdout).toMatch(/pass 3\b[\s\S]*fail 0\b/);
 });
 
 test("an installed Lightsout loads it next to the built-in functions", { timeout: 300_000 }, async () => {
   const code = `const { loadFunctions } = await import("./node_modules/lightsout/dist/config/functions.js");
     for (const { id, on } of await loadFunctions("${home}/own")) console.log(id, on.type);`;
   const { stdout } = await run(node, ["--input-type=module", "-e", code]);
-  expect(stdout).toContain("gpu-fault gpu-fault\n");
+  expect(stdout).toContain("link-down link-down\n");
   expect(stdout).toContain("node-lost node-lost\n");
 });

@@ -23,6 +23,7 @@ import { createSettings } from "#events/settings.ts";
 import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDrills } from "#functions/drills.ts";
+import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import nodeLost from "#functions/node-lost.ts";
@@ -123,6 +124,7 @@ export async function startRig(
     supplies: options.supplies ?? [],
     shed: createShed(store, () => clock.now()),
     history: createHistory(store, () => clock.now()),
+    gpus: createGpus({ store, clock, ports: world.ports }),
     capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: () => rig.stopFile }), {
       store,
       clock,

@@ -11,20 +11,24 @@ const runtime = (type: string, id: string): Required<Kind> => ({ namespace: "run
 
 const bootIdPath = "/proc/sys/kernel/random/boot_id";
 
+/** Reads a small file of the machine, or the start of a large one. Needs os:admin. */
+export const readFileStart = (ask: Ask, path: string, call: { operation: string; signal: AbortSignal | undefined }): Promise<string> =>
+  ask(MachineService, call, async (calls, options) => {
+    let read = "";
+    for await (const chunk of calls.read({ path }, options)) {
+      read += Buffer.from(whole(chunk).bytes).toString("latin1");
+      if (read.length > 4096) break;
+    }
+    return read;
+  });
+
 /** The kernel's boot id. From 1.14 on it is a resource that every role may read. Before that it is a file that only an admin may read. */
 export async function readBootId(ask: Ask, machine: string, signal: AbortSignal | undefined): Promise<string> {
   const call = { operation: "boot id", signal };
   const { tag } = await readVersion(ask, machine, signal);
   const found = since(tag, 14)
     ? text((await getResource(ask, runtime("BootIDs", "boot-id"), call))?.bootID)
-    : await ask(MachineService, call, async (calls, options) => {
-        let read = "";
-        for await (const chunk of calls.read({ path: bootIdPath }, options)) {
-          read += Buffer.from(whole(chunk).bytes).toString("latin1");
-          if (read.length > 100) break;
-        }
-        return text(read);
-      });
+    : text(await readFileStart(ask, bootIdPath, call));
   if (found && /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(found)) return found.toLowerCase();
   const seen = found === undefined ? "nothing" : `"${found.slice(0, 50)}"`;
   throw talosError(

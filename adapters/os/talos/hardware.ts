@@ -1,5 +1,6 @@
-import type { DiskSignature, PciDevice, TalosDisk } from "../port.ts";
+import type { DiskSignature, PciDevice, TalosDisk, TalosGpus } from "../port.ts";
 import type { Ask } from "./client.ts";
+import { readExtensions, readFileStart } from "./facts.ts";
 import { getResource, listResources } from "./resources.ts";
 import { amount, flag, present, type Spec, text } from "./spec.ts";
 
@@ -53,3 +54,23 @@ export async function readPciDevices(ask: Ask, signal: AbortSignal | undefined):
 
 /** Checks NVIDIA's vendor id and the class of display controllers. The audio, USB and bridge functions of the same cards do not match. */
 export const isNvidiaGpu = (device: PciDevice): boolean => device.vendorId === "0x10de" && device.classId === "0x03";
+
+/** The extensions that hold NVIDIA's kernel modules. Their versions look like `580.95.05-v1.13.9`. */
+const driverExtension = /^(nvidia-open-gpu-kernel-modules|nonfree-kmod-nvidia)/;
+
+/** Reads the GPUs on the bus, and asks the driver who each one is. */
+export async function readGpus(ask: Ask, signal: AbortSignal | undefined): Promise<TalosGpus> {
+  const [devices, extensions] = await Promise.all([readPciDevices(ask, signal), readExtensions(ask, signal)]);
+  const identify = async ({ address, product }: PciDevice) => {
+    // The file is missing without a driver, forbidden to lesser roles, and may hang when the GPU has failed.
+    const path = `/proc/driver/nvidia/gpus/${address}/information`;
+    const file = await readFileStart(ask, path, { operation: "GPU information", signal }).catch(() => "");
+    const [uuid, model] = [/^GPU UUID:\s{1,20}(GPU-[0-9a-f-]{36})$/m, /^Model:\s{1,20}(?!Unknown)(\w[ -~]{0,60})$/m].map(
+      (field) => field.exec(file)?.[1],
+    );
+    return { address, ...present({ uuid, model: model ?? product }) };
+  };
+  const gpus = await Promise.all(devices.filter(isNvidiaGpu).slice(0, 64).map(identify));
+  const version = extensions.find(({ name }) => driverExtension.test(name))?.version;
+  return { gpus, ...present({ driver: /^\d[\d.]{2,20}/.exec(version ?? "")?.[0] }) };
+}

@@ -10,7 +10,7 @@ import { readEvents } from "./events.ts";
 import { readBootId, readExtensions, readMembers, readNode, readSchematic, readStatus, readSystem, readUpgradePending } from "./facts.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import type { TalosAddress } from "./handshake.ts";
-import { isNvidiaGpu, readDisks, readPciDevices } from "./hardware.ts";
+import { isNvidiaGpu, readDisks, readGpus, readPciDevices } from "./hardware.ts";
 import { unpackKubeconfig } from "./kubeconfig.ts";
 import { createMaintenance } from "./maintenance.ts";
 import { askPresence, verifyMaintenance, verifyOurs } from "./presence.ts";
@@ -86,6 +86,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     disks: (signal) => readDisks(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),
     nvidiaGpus: async (signal) => (await readPciDevices(ask, signal)).filter(isNvidiaGpu).length,
+    gpus: (signal) => readGpus(ask, signal),
     node: (signal) => readNode(ask, signal),
     members: (signal) => readMembers(ask, signal),
     events: (which = {}, signal) => readEvents(client, which, signal),

@@ -1,0 +1,127 @@
+import { isSameJson } from "./json.ts";
+import { createRecords } from "./records.ts";
+import { type EventStore, encodeToken } from "./store.ts";
+
+/** One GPU. What is known of it is remembered, because a GPU that has failed no longer says who it is. */
+export interface Gpu {
+  /** Its PCI address, such as `0000:3b:00.0`. */
+  readonly address: string;
+  readonly uuid?: string;
+  readonly serial?: string;
+  readonly model?: string;
+  /** Set if it was not on the PCI bus when the machine last started. */
+  readonly missing?: true;
+  /** Set while it is set aside because it fails too often. Another card at this address does not inherit it. */
+  readonly lemon?: { readonly at: number; readonly why: string };
+}
+
+/** One thing that was seen of a fault, and how often. */
+export interface GpuSign {
+  /** `hint`: an alert, an event of another program, or a line that a program wrote into the kernel's log. It proves nothing. */
+  readonly source: "kernel" | "nvsentinel" | "dra" | "bmc" | "count" | "hint";
+  /** `unhealthy`: the source gives no code. `missing`: there are fewer GPUs than there should be. */
+  readonly kind: "xid" | "sxid" | "fallen-off" | "unhealthy" | "missing";
+  readonly code?: number;
+  /** What the source itself asks for: the driver with Xid 154, an NVSwitch with a fatal SXid, or NVSentinel. */
+  readonly asks?: "nothing" | "drain" | "reset" | "reboot" | "service";
+  /** The source's words when it was first seen, shortened and safe to print. */
+  readonly text: string;
+  /** The name of the process that used the GPU. Any workload can choose it. */
+  readonly process?: string;
+  /** The time in the kernel's first line, by the machine's clock. It is only shown. */
+  readonly logged?: string;
+  /** The boot in which it was last seen. */
+  readonly bootId: string;
+  readonly firstAt: number;
+  readonly lastAt: number;
+  readonly count: number;
+}
+
+/** One attempt to repair a fault. */
+export interface GpuRepair {
+  readonly how: "reboot" | "cold-cycle" | "mains";
+  readonly run: string;
+  /** The boot that the repair ends. */
+  readonly bootId: string;
+  readonly at: number;
+}
+
+/** The incident of one GPU and one cause, from its first sign until it ends. All times are by Lightsout's clock. */
+export interface GpuFault {
+  readonly id: string;
+  /** The PCI address of the GPU or NVSwitch. Absent while no sign has named one. */
+  readonly gpu?: string;
+  readonly uuid?: string;
+  readonly serial?: string;
+  /** The driver's version when the fault began. */
+  readonly driver?: string;
+  /** What used the machine's GPUs when the fault began, as `namespace/Kind/name`. */
+  readonly workloads?: readonly string[];
+  readonly openedAt: number;
+  /** The boot of its newest sign. If the machine is in another boot now, the fault has not shown again. */
+  readonly bootId: string;
+  readonly signs: readonly GpuSign[];
+  readonly repairs: readonly GpuRepair[];
+  /** `gone`: its signs ended without a repair by Lightsout. `given-up`: no repair helped, or none is tried any more. */
+  readonly ended?: { readonly at: number; readonly how: "repaired" | "gone" | "given-up" | "dismissed"; readonly why: string };
+}
+
+/** The last lines about GPUs that were counted in the kernel's log of one boot: the hash of each, and its time in microseconds. */
+export type KernelMarks = readonly (readonly [hash: string, micros: number])[];
+
+/** What the store keeps about the GPUs of one machine. */
+export interface MachineGpus {
+  readonly machine: string;
+  readonly gpus: readonly Gpu[];
+  readonly driver?: string;
+  /** Open and ended faults, the oldest first. */
+  readonly faults: readonly GpuFault[];
+  /** The boot whose kernel log was read last, when Lightsout first saw it, and how far the log was read. */
+  readonly boot?: { readonly id: string; readonly at: number; readonly marks: KernelMarks };
+  /** The keys of signs that last, such as a condition of the Node. Each counts once, also if it outlasts a repair. */
+  readonly standing?: readonly string[];
+  /** Set while the kernel's log cannot be read although the machine answers. */
+  readonly unread?: { readonly since: number; readonly why: string };
+}
+
+/** How long an ended fault is kept. */
+const gpuHistoryMs = 90 * 86_400_000;
+/** The most faults that are kept of one machine. */
+export const mostGpuFaults = 48;
+
+/** The key of a machine's record in the bucket `seen`. */
+export const gpusKey = (machine: string): string => `gpus.${encodeToken(machine)}`;
+
+/** The faults that have not ended. */
+export const openFaults = (record: Pick<MachineGpus, "faults"> | undefined): GpuFault[] =>
+  record?.faults.filter((fault) => !fault.ended) ?? [];
+
+/** The faults of this card, open and ended, without those of an earlier card at its address. */
+export const faultsOfGpu = ({ faults }: Pick<MachineGpus, "faults">, { address, uuid }: Gpu): GpuFault[] =>
+  faults.filter((fault) => (fault.uuid && uuid ? fault.uuid === uuid : fault.gpu === address));
+
+/** Drops ended faults that are too old, and the oldest of them if there are too many. Faults that were repaired go last. */
+function trimFaults(record: MachineGpus, now: number): MachineGpus {
+  const recent = record.faults.filter(({ ended }) => !ended || now - ended.at < gpuHistoryMs);
+  const ended = recent.filter((fault) => fault.ended).sort((a, b) => Math.sign(a.repairs.length) - Math.sign(b.repairs.length));
+  const dropped = new Set(ended.slice(0, Math.max(0, recent.length - mostGpuFaults)));
+  return { ...record, faults: recent.filter((fault) => !dropped.has(fault)) };
+}
+
+/** The records of all machines with GPUs. A machine without one has an empty record. */
+export function createGpuRecords({ kv }: Pick<EventStore, "kv">) {
+  const records = createRecords<MachineGpus>(kv, "seen");
+  const empty = (machine: string): MachineGpus => ({ machine, gpus: [], faults: [] });
+  return {
+    of: async (machine: string): Promise<MachineGpus> => (await records.get(gpusKey(machine)))?.value ?? empty(machine),
+    /** Changes a record by compare-and-set, and returns what is stored afterwards. An equal result writes nothing. */
+    async change(machine: string, now: number, change: (before: MachineGpus) => MachineGpus): Promise<MachineGpus> {
+      const after = await records.change(gpusKey(machine), (before = empty(machine)) => {
+        const next = trimFaults(change(before), now);
+        return isSameJson(next, before) ? undefined : next;
+      });
+      return after ?? empty(machine);
+    },
+    forget: async (machine: string) => void (await records.change(gpusKey(machine), () => null)),
+  };
+}

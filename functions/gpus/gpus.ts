@@ -1,0 +1,49 @@
+import { type Clock, createGpuRecords, type EventStore, gpusKey, type MachineGpus } from "#events";
+import type { Ports } from "../define.ts";
+import { changeFaults } from "./faults.ts";
+import { createLook, type LookPorts } from "./look.ts";
+import type { Gpus } from "./port.ts";
+
+/** @param options.picture the store as the fleet picture has it. Default: the store itself. */
+export function createGpus(options: {
+  readonly store: EventStore;
+  readonly clock: Clock;
+  readonly ports: LookPorts & Pick<Ports, "inventory">;
+  readonly picture?: () => Promise<EventStore>;
+}): Gpus {
+  const { clock, ports, store, picture = async () => store } = options;
+  const records = createGpuRecords(store);
+  const change = async (machine: string, how: (record: MachineGpus) => MachineGpus) =>
+    void (await records.change(machine, clock.now(), how));
+  const look = createLook({ store, clock, ports });
+  return {
+    look: (machine, signal, hint) => look(machine, { signal, hint }),
+    of: records.of,
+    async all() {
+      const { kv } = await picture();
+      const machines = ports.inventory.machines().filter(({ gpus }) => gpus > 0);
+      const found = await Promise.all(machines.map(({ name }) => kv.get("seen", gpusKey(name))));
+      return found.flatMap((entry) => (entry ? [entry.value as unknown as MachineGpus] : []));
+    },
+    noteRepair: (machine, faults, repair) =>
+      change(machine, (record) =>
+        changeFaults(record, faults, (fault) => {
+          const isNoted = fault.repairs.some(
+            ({ bootId, how, run }) => run === repair.run && how === repair.how && bootId === repair.bootId,
+          );
+          return isNoted ? fault : { ...fault, repairs: [...fault.repairs.slice(-11), { ...repair, at: clock.now() }] };
+        }),
+      ),
+    end: (machine, faults, ending) =>
+      change(machine, (record) => changeFaults(record, faults, (fault) => ({ ...fault, ended: { ...ending, at: clock.now() } }))),
+    setLemon: (machine, address, why) =>
+      change(machine, (record) => ({
+        ...record,
+        gpus: record.gpus.map((gpu) => {
+          if (gpu.address !== address) return gpu;
+          const { lemon, ...rest } = gpu;
+          return why === undefined ? rest : { ...rest, lemon: lemon ?? { at: clock.now(), why } };
+        }),
+      })),
+  };
+}

@@ -1,0 +1,174 @@
+import { hash } from "node:crypto";
+import { type GpuSign, harmless, type KernelMarks } from "#events";
+import { judgeSign } from "../rules/gpu-verdict.ts";
+
+// The lines are those of NVIDIA's driver (github.com/NVIDIA/open-gpu-kernel-modules). Every pattern is anchored at the start of the message,
+// because later parts hold the name of a process, which any workload can choose.
+
+/** A sign as a source shows it, with the PCI address or the uuid of its GPU. */
+export type Sighting = Pick<GpuSign, "source" | "kind" | "code" | "asks" | "text" | "process" | "logged"> & { readonly gpu?: string };
+
+/** What a line of the kernel says about GPUs. */
+export type KernelLine =
+  | { readonly sign: Sighting }
+  | { readonly gpu: string; readonly uuid: string }
+  | { readonly serial: string }
+  | { readonly driver: string };
+
+/** Talos writes `facility: priority: [time]: message`. */
+const prefix = /^ {0,8}(\w{1,10}): {1,8}\w{1,10}: \[([\d:.T+Z-]{10,40})\]: /;
+const pci = "([0-9a-f]{4,8}:[0-9a-f]{2}:[0-9a-f]{2})(?:\\.[0-7])?";
+const pattern = (text: string) => new RegExp(`^${text}`, "i");
+const xid = pattern(`NVRM: Xid \\((?:PCI:)?${pci}(?: GPU-[\\w: -]{1,30})?\\): (\\d{1,4}), `);
+const sxid = pattern(`nvidia-nvswitch\\d{1,3}: SXid \\(PCI:${pci}\\): (\\d{1,6}), (Fatal|Non-fatal), `);
+const fallen = pattern(`NVRM: GPU (?:at )?${pci}:? (?:GPU )?has fallen off the bus`);
+const fallenAtStart = pattern(`NVRM: The NVIDIA GPU ${pci}.{0,120}fallen off the bus`);
+const uuid = pattern(`NVRM: GPU at (?:PCI:)?${pci}: (GPU-[0-9a-f-]{36})`);
+const serial = /^NVRM: GPU Board Serial Number: (\w{4,40})/;
+const driver = /^NVRM: loading NVIDIA UNIX [\w ]{1,50}? (\d{3,4}\.\d{1,3}(?:\.\d{1,3})?) /;
+/** A process name has at most 15 bytes, which is too short for these words. */
+const recovery = /GPU recovery action changed from 0x[0-9a-f]{1,8} \([^)]{0,40}\) to 0x([0-9a-f]{1,8}) /;
+/** By the number, because the names differ between drivers. 3 is "drain P2P", 4 is "drain and reset". */
+const recoveries: readonly GpuSign["asks"][] = ["nothing", "reset", "reboot", "drain", "reset"];
+
+/** A PCI address as Talos writes it, `0000:3b:00.0`; `undefined` if the text is none. NVIDIA's tools write eight digits for the domain. */
+export function pciAddress(text: string): string | undefined {
+  const found = pattern(`(?:PCI:)?${pci}$`).exec(text)?.[1];
+  return found && addressOf(found);
+}
+
+const addressOf = (found = "") => `${found.toLowerCase().replace(/^0+(?=[0-9a-f]{4}:)/, "")}.0`;
+
+/** Shortens the words of a source, and makes them safe to print. */
+export const signText = (text: string): string => harmless(text.slice(0, 200).toWellFormed());
+
+/** Reads one line of Talos's `Dmesg`. Returns `undefined` if it says nothing about a GPU, or only reports an application's own error. */
+export function readKernelLine(line: string): KernelLine | undefined {
+  const head = prefix.exec(line);
+  if (!head) return undefined;
+  const [{ length }, facility, logged = ""] = head;
+  if (!line.startsWith("NVRM: ", length) && !line.startsWith("nvidia-nvswitch", length)) return undefined;
+  const message = line.slice(length, length + 1000).replace(/(\\x0a|\n)\s*(NVRM: )?/g, " ");
+  const sign = signOf(message);
+  if (sign) {
+    // Only the kernel can log with its own facility. What a program writes to /dev/kmsg gets another one.
+    const seen: Sighting = { ...sign, source: "kernel", text: signText(message), logged };
+    if (sign.asks !== "nothing" && judgeSign(seen).remedy === "none") return undefined;
+    return { sign: facility === "kern" ? seen : { ...seen, source: "hint" } };
+  }
+  return facility === "kern" ? factOf(message) : undefined;
+}
+
+function signOf(message: string): Omit<Sighting, "source" | "text"> | undefined {
+  const ofGpu = xid.exec(message);
+  if (ofGpu) {
+    const code = Number(ofGpu[2]);
+    const asks = code === 154 ? recoveries[Number.parseInt(recovery.exec(message)?.[1] ?? "", 16)] : undefined;
+    const name = /^pid=\d{1,10}, name=([^,]{1,15}),/.exec(message.slice(ofGpu[0].length))?.[1];
+    return { kind: "xid", gpu: addressOf(ofGpu[1]), code, ...(asks && { asks }), ...(name && { process: signText(name) }) };
+  }
+  const ofSwitch = sxid.exec(message);
+  if (ofSwitch)
+    return { kind: "sxid", gpu: addressOf(ofSwitch[1]), code: Number(ofSwitch[2]), ...(ofSwitch[3] === "Fatal" && { asks: "reboot" }) };
+  const off = fallen.exec(message) ?? fallenAtStart.exec(message);
+  return off ? { kind: "fallen-off", gpu: addressOf(off[1]) } : undefined;
+}
+
+function factOf(message: string): KernelLine | undefined {
+  const named = uuid.exec(message);
+  if (named?.[2]) return { gpu: addressOf(named[1]), uuid: named[2] };
+  const [board, version] = [serial.exec(message)?.[1], driver.exec(message)?.[1]];
+  if (board) return { serial: board };
+  return version ? { driver: version } : undefined;
+}
+
+/** A sign in the log, with what tells it from other lines. */
+export interface LoggedSign {
+  readonly sign: Sighting;
+  readonly mark: KernelMarks[number];
+  /** How long before the newest line of the log it was written. A wrong clock of the machine does not change this. */
+  readonly ageMs: number;
+}
+
+/** What the whole log of a boot says about GPUs, as far as the kernel still has it. */
+export interface KernelLog {
+  readonly signs: readonly LoggedSign[];
+  readonly names: ReadonlyMap<string, { uuid: string; serial?: string }>;
+  readonly driver: string | undefined;
+}
+
+/** The kernel's buffer holds far fewer lines. This ends the reading of a log that is written faster than it is read. */
+const mostLines = 100_000;
+
+/** The time of a line in microseconds; 0 if it has none. */
+function microsOf(line: string): number {
+  const time = prefix.exec(line)?.[2] ?? "";
+  const fraction = /\.(\d+)/.exec(time)?.[1] ?? "";
+  return Date.parse(time.replace(/\.\d+/, "")) * 1000 + Number(fraction.padEnd(6, "0").slice(0, 6)) || 0;
+}
+
+/** Reads a log to its end. */
+export async function readKernelLog(lines: AsyncIterable<string>): Promise<KernelLog> {
+  const signs: Omit<LoggedSign, "ageMs">[] = [];
+  const names = new Map<string, { uuid: string; serial?: string }>();
+  /** The GPUs that have named their uuid and not yet their serial. The line with the serial does not say whose it is. */
+  let naming: { readonly name: { uuid: string; serial?: string }; readonly micros: number }[] = [];
+  let [version, last, count] = [undefined as string | undefined, "", 0];
+  for await (const line of lines) {
+    last = line;
+    count += 1;
+    if (count > mostLines) break;
+    const read = readKernelLine(line);
+    if (!read) continue;
+    const micros = microsOf(line);
+    if ("sign" in read) signs.push({ sign: read.sign, mark: [hash("sha256", read.sign.text).slice(0, 12), micros] });
+    else if ("driver" in read) version = read.driver;
+    else if ("uuid" in read) {
+      const name = { uuid: read.uuid };
+      names.set(read.gpu, name);
+      naming = [...naming.slice(-1), { name, micros }];
+    } else {
+      const [one, other] = naming.filter((named) => micros - named.micros < 1e6);
+      if (one && !other) one.name.serial = read.serial;
+      naming = [];
+    }
+  }
+  const end = microsOf(last);
+  return {
+    signs: signs.map((found) => ({ ...found, ageMs: Math.max(0, Math.round((end - found.mark[1]) / 1000)) })),
+    names,
+    driver: version,
+  };
+}
+
+/** The marks to remember when all these signs have been counted. */
+export const marksOf = (signs: readonly LoggedSign[]): KernelMarks => signs.slice(-8).map(({ mark }) => mark);
+
+/**
+ * The signs after those that `marks` end with. Talos sends no sequence numbers, and works out the times anew for each reader, from a clock
+ * that may have been set meanwhile. So the place is found by the texts and the distances between the lines, and only then by the time.
+ */
+export function signsAfter(marks: KernelMarks, signs: readonly LoggedSign[]): readonly LoggedSign[] {
+  const lastMicros = marks.at(-1)?.[1] ?? 0;
+  let best: { readonly at: number; readonly fits: number; readonly shift: number } | undefined;
+  for (const [at, { mark }] of signs.entries()) {
+    const shift = mark[1] - lastMicros;
+    const fits = fitting(marks, signs, at, shift);
+    if (fits > 0 && (!best || fits > best.fits || (fits === best.fits && Math.abs(shift) < Math.abs(best.shift))))
+      best = { at, fits, shift };
+  }
+  return signs.slice((best?.at ?? -1) + 1);
+}
+
+/** How much the distance between two lines may differ from one reading to the next, in microseconds. */
+const jitter = 2000;
+
+/** How many marks fit the signs up to `at`, counted backwards; 0 if one does not. The kernel may have dropped the oldest lines. */
+function fitting(marks: KernelMarks, signs: readonly LoggedSign[], at: number, shift: number): number {
+  const count = Math.min(marks.length, at + 1);
+  for (let back = 0; back < count; back += 1) {
+    const [wanted, found] = [marks.at(-1 - back), signs[at - back]?.mark];
+    if (!wanted || wanted[0] !== found?.[0] || Math.abs(found[1] - wanted[1] - shift) > jitter) return 0;
+  }
+  return count;
+}

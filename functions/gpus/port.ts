@@ -1,0 +1,41 @@
+import type { Gpu, GpuFault, GpuRepair, MachineGpus } from "#events";
+import type { GpuVerdict } from "../rules/gpu-verdict.ts";
+
+/** What another program says about a machine's GPUs: the data of a `gpu-fault` event. */
+export interface GpuHint {
+  readonly gpu?: string | undefined;
+  readonly xid?: number | undefined;
+  readonly reason?: string | undefined;
+}
+
+/** The GPUs of a machine in its present boot. */
+export interface GpusNow {
+  readonly bootId: string;
+  readonly driver?: string;
+  /** Those that were on the PCI bus when the machine started. One that has fallen off since is still listed: its fault shows that. */
+  readonly gpus: readonly Gpu[];
+  /** Those that the machine had in earlier boots and lacks in this one. */
+  readonly missing: readonly Gpu[];
+  /** The open faults. One whose `bootId` is not the present one has not shown in this boot. */
+  readonly faults: readonly (GpuFault & { readonly verdict: GpuVerdict })[];
+}
+
+/** The GPUs of the machines, and their faults. No call changes a machine, and each may be repeated. */
+export interface Gpus {
+  /**
+   * Reads the machine's GPUs and every sign of its present boot, and records what is new. Throws a `DeviceError` if Talos cannot be read.
+   *
+   * @param hint is recorded as a sign that proves nothing
+   */
+  look(machine: string, signal?: AbortSignal, hint?: GpuHint): Promise<GpusNow>;
+  /** What the store has about the machine: its GPUs, its open faults and those of the last 90 days. Asks no device. */
+  of(machine: string): Promise<MachineGpus>;
+  /** The same for all machines with GPUs, from the fleet picture. */
+  all(): Promise<readonly MachineGpus[]>;
+  /** Notes on open faults that a run tries a repair. The same run, way and boot are noted once. */
+  noteRepair(machine: string, faults: readonly string[], repair: Omit<GpuRepair, "at">): Promise<void>;
+  /** Ends open faults. Signs that were counted for them do not count again. */
+  end(machine: string, faults: readonly string[], ending: Omit<NonNullable<GpuFault["ended"]>, "at">): Promise<void>;
+  /** Marks the GPU at this PCI address as a lemon. Without a reason, takes the mark away. */
+  setLemon(machine: string, address: string, why: string | undefined): Promise<void>;
+}

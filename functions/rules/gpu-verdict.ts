@@ -1,0 +1,78 @@
+import type { GpuFault, GpuSign } from "#events";
+import { type Remedy, remedies, xidEntry, xidName } from "./xids.ts";
+
+/** What a fault is, and what it needs. */
+export interface GpuVerdict {
+  readonly remedy: Remedy;
+  /** Such as `Xid 79 (fallen off the bus)`. */
+  readonly cause: string;
+  /** Who says so, such as `NVIDIA's table says RESTART_BM`. */
+  readonly why: string;
+  /** Jobs on the other GPUs of the machine cannot be relied on either. */
+  readonly fatalToAll: boolean;
+}
+
+type Sign = Pick<GpuSign, "source" | "kind" | "code" | "asks">;
+type Finding = Pick<GpuVerdict, "remedy" | "cause" | "why">;
+
+/** Whether something has to be done to the machine or the card. */
+export const needsRepair = ({ remedy }: Pick<GpuVerdict, "remedy">): boolean => remedy !== "none" && remedy !== "report";
+
+/** Whether the sign is Xid 154, with which the driver says itself what the GPU needs. */
+export const isDriversWord = ({ code, kind, source }: Sign): boolean => source === "kernel" && kind === "xid" && code === 154;
+
+/** Such as `Xid 48 (double-bit ECC error)`. Signs with the same cause belong to one fault. */
+export function causeOf({ code, kind }: Sign): string {
+  if (kind === "fallen-off") return xidName(79);
+  if (code !== undefined) return kind === "sxid" ? `SXid ${code}` : xidName(code);
+  return kind === "missing" ? "too few GPUs" : "reported unhealthy";
+}
+
+/** What one sign calls for if it is true. */
+export function judgeSign(sign: Sign): Finding {
+  const { asks, kind, source } = sign;
+  const code = kind === "fallen-off" ? 79 : sign.code;
+  const says = (remedy: Remedy, why: string): Finding => ({ remedy, cause: causeOf(sign), why });
+  const restarts = asks === "reset" || asks === "reboot";
+  if (kind === "sxid") return restarts ? says("reboot", "the NVSwitch calls it fatal") : says("report", "it is not fatal");
+  if (isDriversWord(sign)) {
+    if (restarts) return says("reboot", `the driver asks for a ${asks === "reset" ? "reset of the GPU" : "reboot"} (Xid 154)`);
+    return asks === "nothing"
+      ? says("none", "the driver asks for nothing any more (Xid 154)")
+      : says("report", "the driver asks for no reset");
+  }
+  if (code !== undefined && code !== 154) {
+    const entry = xidEntry(code);
+    return entry ? says(entry.remedy, `NVIDIA's table says ${entry.action}`) : says("report", "the table of Xids does not have this code");
+  }
+  if (source === "nvsentinel" && restarts) return says("reboot", `NVSentinel asks for a ${asks}`);
+  return says("report", kind === "missing" ? "a lower count alone proves no fault" : "no sign says what it needs");
+}
+
+const worst = <Found extends Finding>(findings: readonly Found[]): Found | undefined =>
+  findings.toSorted((a, b) => remedies.indexOf(b.remedy) - remedies.indexOf(a.remedy))[0];
+
+/**
+ * Judges a fault by its signs. The worst sign decides, and the driver's last word stands above the table. A hint proves nothing. Neither
+ * does a lower count of GPUs, unless a second sign stands beside it.
+ */
+export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
+  const word = signs.filter(isDriversWord).at(-1);
+  const others = signs.filter((sign) => !isDriversWord(sign));
+  const table = worst(others.filter(({ source }) => source !== "hint").map(judgeSign));
+  const fatalToAll = word?.asks === "reboot" || signs.some(({ asks, kind, source }) => source === "kernel" && kind === "sxid" && asks);
+  // The driver has no word for a cut of the power or for a new card.
+  if (table?.remedy === "cold-cycle" || table?.remedy === "replace") return { ...table, fatalToAll };
+  if (word?.asks) return { ...judgeSign(word), ...(table && { cause: table.cause }), fatalToAll };
+  if (table && needsRepair(table)) return { ...table, fatalToAll };
+
+  const hinted = worst(others.filter(({ source }) => source === "hint").map(judgeSign));
+  if (others.some(({ kind }) => kind === "missing")) {
+    const why = "the machine has too few GPUs, and a second sign shows a fault";
+    if (hinted && needsRepair(hinted)) return { ...hinted, why, fatalToAll };
+    const second = others.find(({ kind, source }) => kind === "unhealthy" && source !== "hint");
+    if (second) return { remedy: "reboot", cause: causeOf(second), why, fatalToAll };
+  }
+  const unproven: Finding = { remedy: "report", cause: hinted?.cause ?? "unknown", why: "only another program says so" };
+  return { ...(table ?? (word && judgeSign(word)) ?? unproven), fatalToAll };
+}

@@ -1,0 +1,113 @@
+import { stableId } from "#events";
+
+/** The ways in which a machine starts anew, from the weakest to the strongest. */
+const restarts = ["kexec", "reboot", "cold-cycle", "mains"] as const;
+type Restart = (typeof restarts)[number];
+
+/** How a simulated GPU fails. */
+export interface GpuFailure {
+  /** Which GPU, counted from 0. Default 0. */
+  readonly gpu?: number;
+  /** Default 79: it falls off the bus. */
+  readonly xid?: number;
+  /** The weakest restart that cures it. Default `cold-cycle`. */
+  readonly curedBy?: Restart | "never";
+  /** The number of a recovery action that the driver then asks for with Xid 154: 1 is a reset of the GPU, 2 a reboot. */
+  readonly asks?: number;
+  /** Default `python`. */
+  readonly process?: string;
+}
+
+export interface FakeGpu {
+  readonly address: string;
+  readonly uuid: string;
+  readonly serial: string;
+  readonly model: string;
+}
+
+/** The GPUs of a simulated machine, and what their driver logs. The fakes and the lab both use it. */
+export interface FakeGpus {
+  /** All cards, also those that have failed. Put another one in to replace a card. */
+  readonly cards: FakeGpu[];
+  driver: string;
+  /** Logs an Xid and makes the GPU unusable until it is cured. One that fell off the bus is missing after a restart; others log again. */
+  fail(failure?: GpuFailure): void;
+  /** Only logs an Xid, as the error of an application does. */
+  logXid(xid: number, options?: Pick<GpuFailure, "gpu" | "process">): void;
+  /** The cards that the kernel found when it started. */
+  onBus(): readonly FakeGpu[];
+  /** How many cards cannot be used now. */
+  failed(): number;
+  /** Tells the GPUs that the machine has lost its power, or its mains. The next start counts as that kind of restart. */
+  lost(what: "cold-cycle" | "mains"): void;
+  /** Tells the GPUs that a new kernel has started. */
+  started(by: "kexec" | "reboot"): void;
+}
+
+const words: Readonly<Record<number, string>> = {
+  48: "An uncorrectable double bit error (DBE) has been detected on GPU in the framebuffer at partition 6, subpartition 1.",
+  79: "GPU has fallen off the bus.",
+  119: "Timeout after 6s of waiting for RPC response from GPU0 GSP! Expected function 76 (GSP_RM_CONTROL).",
+};
+const recoveries = ["None", "GPU Reset Required", "Node Reboot Required", "Drain P2P", "Drain and Reset"];
+
+function cardOf(machine: string, index: number): FakeGpu {
+  const hex = stableId(machine, index) + stableId(index, machine);
+  return {
+    address: `0000:${(16 + index).toString(16)}:00.0`,
+    uuid: `GPU-${hex.slice(0, 32).replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")}`,
+    serial: `165${String(Number.parseInt(hex.slice(0, 8), 16)).padStart(10, "0")}`,
+    model: "NVIDIA L40S",
+  };
+}
+
+/** @param log takes a message of the kernel */
+export function createFakeGpus(machine: string, count: number, log: (message: string) => void): FakeGpus {
+  const cards = Array.from({ length: count }, (_, index) => cardOf(machine, index));
+  const failures = new Map<FakeGpu, GpuFailure>();
+  const named = new Set<FakeGpu>();
+  let absent = new Set<FakeGpu>();
+  let deepest = 0;
+
+  const cardAt = (index = 0) => {
+    const card = cards[index];
+    if (!card) throw new RangeError(`${machine} has ${cards.length} GPUs, so it has no GPU ${index}`);
+    return card;
+  };
+  const report = (card: FakeGpu, { asks, process = "python", xid = 79 }: GpuFailure) => {
+    const pci = `PCI:${card.address.slice(0, -2)}`;
+    // The driver names a GPU once, before its first Xid.
+    if (!named.has(card))
+      for (const line of [`GPU at ${pci}: ${card.uuid}`, `GPU Board Serial Number: ${card.serial}`]) log(`NVRM: ${line}`);
+    named.add(card);
+    log(`NVRM: Xid (${pci}): ${xid}, pid=4242, name=${process}, ${words[xid] ?? "Ch 00000008"}`);
+    if (xid === 79) log(`NVRM: GPU ${card.address}: GPU has fallen off the bus.`);
+    if (asks !== undefined) log(`NVRM: Xid (${pci}): 154, GPU recovery action changed from 0x0 (None) to 0x${asks} (${recoveries[asks]})`);
+  };
+  return {
+    cards,
+    driver: "580.95.05",
+    fail(failure = {}) {
+      failures.set(cardAt(failure.gpu), failure);
+      report(cardAt(failure.gpu), failure);
+    },
+    logXid: (xid, options = {}) => report(cardAt(options.gpu), { ...options, xid }),
+    onBus: () => cards.filter((card) => !absent.has(card)),
+    failed: () => cards.filter((card) => failures.has(card)).length,
+    lost(what) {
+      deepest = Math.max(deepest, restarts.indexOf(what));
+    },
+    started(by) {
+      const cures = restarts.slice(0, Math.max(deepest, restarts.indexOf(by)) + 1);
+      deepest = 0;
+      named.clear();
+      absent = new Set();
+      for (const [card, failure] of failures) {
+        const { curedBy = "cold-cycle", xid = 79 } = failure;
+        if (!cards.includes(card) || cures.some((cure) => cure === curedBy)) failures.delete(card);
+        else if (xid === 79) absent.add(card);
+        else report(card, failure);
+      }
+    },
+  };
+}
