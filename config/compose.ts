@@ -25,6 +25,7 @@ import { limited, loadFunctions } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
 import { ingressName, openNatsIngress } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
+import { createMains } from "./mains.ts";
 import { openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
@@ -132,7 +133,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
     world: {
       configs,
       power: powers,
-      mains: { outlets: () => [] },
+      mains: createMains({ machines: config.machines, clock: systemClock }),
       supplies: await openSupplies(config),
       cluster: cluster.cluster,
       scheduling: cluster.scheduling,

@@ -1,13 +1,15 @@
 import type { Machine } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
+import { outletName } from "#adapters/power/mains/drivers.ts";
 import type { Duration } from "#events";
 import { present } from "./schema/store.ts";
 import type { Config, MachineConfig } from "./schema.ts";
 
 /** The configured machines as the inventory needs them, without credentials. */
 export function machinesOf(config: Config): Machine[] {
-  return config.machines.map(({ patience: _, talos: __, bmc, ...machine }) => ({
+  return config.machines.map(({ patience: _, talos: __, bmc, mains, ...machine }) => ({
     ...machine,
+    ...(mains && { mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }),
     ...(bmc && { bmc: { kind: bmc.kind, address: bmc.address, ...(bmc.port !== undefined && { port: bmc.port }) } }),
   }));
 }

@@ -47,6 +47,16 @@ export const serverTls = section({
   .prefault({})
   .describe("How to check the server's certificate.");
 
+/** The key `tls` of a server whose certificate is renewed often, so that the first one cannot be pinned. */
+export const verifiedTls = section({
+  ca: path.optional().describe("PEM file with the certificate authority that signs the server's certificate; default the public ones."),
+  pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),
+  plain: flag.optional().describe("Uses HTTP without TLS: anyone on the network can read the token; default false."),
+})
+  .transform((written, context) => chooseCheck({ ...written, trustOnFirstUse: false }, context))
+  .prefault({})
+  .describe("How to check the server's certificate.");
+
 type WrittenTls = Partial<Record<"ca" | "pin", string | undefined> & Record<"trustOnFirstUse" | "legacy" | "plain", boolean | undefined>>;
 
 function chooseCheck({ ca, legacy = false, pin, plain = false, trustOnFirstUse }: WrittenTls, context: z.RefinementCtx): BmcTls {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { PowerDriver } from "#adapters/power/driver.ts";
+import { network, type PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, type BmcKind, bmcKinds, drivers, notDriven } from "#adapters/power/drivers.ts";
 import { choice, section } from "#adapters/values.ts";
 import { present } from "./store.ts";
@@ -27,9 +27,9 @@ const usualPorts = kinds.map(
 );
 
 /** A key as it is written at one level. It is optional and has no default, because another level may hold its value. */
-function atOneLevel([key, reader]: readonly [string, z.ZodType]): [string, z.ZodType] {
+export function atOneLevel([key, reader]: readonly [string, z.ZodType]): [string, z.ZodType] {
   const given = (reader instanceof z.ZodDefault || reader instanceof z.ZodPrefault ? reader.unwrap() : reader) as z.ZodType;
-  const description = key === "port" ? `Its port; default ${usualPorts.join(", ")}.` : reader.description;
+  const { description } = reader;
   return [key, description === undefined ? given.optional() : given.optional().describe(description)];
 }
 
@@ -38,7 +38,7 @@ const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
 );
 
 /** `bmc` as written, of a machine, of a pool and in `defaults`. What is missing at one level may be given at another. */
-export const writtenBmc = section({ kind, ...keys });
+export const writtenBmc = section({ kind, ...keys, port: network.port.describe(`Its port; default ${usualPorts.join(", ")}.`) });
 
 /**
  * Completes the `bmc` of one machine, into which its pool and `defaults` are merged. Returns `undefined` if the machine has no BMC, or if

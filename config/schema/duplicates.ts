@@ -1,5 +1,6 @@
 import { normaliseHost } from "#adapters/inventory/mod.ts";
 import { portOf } from "#adapters/power/drivers.ts";
+import { placeOf } from "#adapters/power/mains/drivers.ts";
 import { shown } from "#adapters/values.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, uuidByteOrders } from "#events";
 import { normaliseMac } from "./address.ts";
@@ -19,7 +20,7 @@ interface Mark {
 
 /**
  * Finds values that several machines share although only one can have them: a name, uuid (in any byte order), serial, MAC, Node, address,
- * sign of life, BMC or disk. Works on the text as written, so that it finds them in a file with other problems too. Stops after about a
+ * sign of life, BMC, outlet or disk. Works on the text as written, so that it finds them in a file with other problems too. Stops after about a
  * hundred.
  *
  * @param merged the machines with everything that they inherit, as far as they could be read: a BMC's address may stand in `defaults`
@@ -75,6 +76,14 @@ function* marks(machine: { [key: string]: Raw }, merged: MachineConfig | undefin
   // The other signs are made from the address.
   if (alive?.startsWith("http")) yield { key: `alive ${alive}`, value: alive, what: "sign of life", path: [...path, "alive"] };
   if (bmc) yield { key: `bmc ${bmc.address} ${portOf(bmc)}`, value: bmc.address, what: "BMC address", path: [...path, "bmc", "address"] };
+  for (const [index, place] of (merged?.mains ?? []).map(placeOf).entries()) {
+    yield {
+      key: `outlet ${place}`,
+      value: place,
+      what: "outlet",
+      path: [...path, "mains", ...(Array.isArray(machine.mains) ? [index] : [])],
+    };
+  }
   const disk = isRawMap(talos) && isRawMap(talos.disk) ? talos.disk : {};
   for (const [key, id] of Object.entries(disk)) {
     if (typeof id === "string") yield { key: `disk ${key} ${id.trim()}`, value: id, what: "disk", path: [...path, "talos", "disk", key] };

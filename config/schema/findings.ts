@@ -10,7 +10,7 @@ const forms: Readonly<Record<string, string>> = {
 };
 
 /** Converts zod's issues to messages for the person who writes the file. */
-export function findings(error: z.ZodError): readonly Finding[] {
+export function findings(error: Pick<z.ZodError, "issues">): readonly Finding[] {
   return error.issues.flatMap((issue): readonly Finding[] => {
     const path = issue.path.filter((segment) => typeof segment !== "symbol");
     switch (issue.code) {
@@ -24,6 +24,12 @@ export function findings(error: z.ZodError): readonly Finding[] {
             fix: `Write ${forms[issue.expected] ?? issue.expected}`,
           },
         ];
+      case "invalid_union": {
+        // Of a map and a list, only the form that was written is judged.
+        const isOtherForm = ([first]: z.core.$ZodIssue[]) => first?.code === "invalid_type" && first.path.length === 0;
+        const issues = issue.errors.find((form) => !isOtherForm(form)) ?? issue.errors[0] ?? [];
+        return findings({ issues }).map((finding) => ({ ...finding, path: [...path, ...finding.path] }));
+      }
       case "invalid_key":
         return [{ path, on: "key", message: "The name cannot be used", fix: "Write lower-case letters, digits, - and . only" }];
       case "too_small":

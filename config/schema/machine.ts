@@ -5,6 +5,7 @@ import { mac } from "./address.ts";
 import { alive } from "./alive.ts";
 import { writtenBmc } from "./bmc.ts";
 import { gpuFaults } from "./gpu-faults.ts";
+import { writtenMains } from "./mains.ts";
 import { scale } from "./scale.ts";
 import { sharedTalos, writtenTalos } from "./talos.ts";
 
@@ -59,6 +60,9 @@ const kindOfMachine = {
     .optional()
     .describe("Switches and PDUs that it depends on; the storm guard counts their machines."),
   bmc: writtenBmc.optional().describe("How its power is controlled; keys that are missing here come from the pool or from defaults."),
+  mains: writtenMains
+    .optional()
+    .describe("The outlets that feed it, one or a list. In a pool or in defaults: keys for the outlets of its machines."),
   talos: sharedTalos.optional().describe("What it should run."),
 };
 

@@ -52,7 +52,9 @@ export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
     problems,
     locate({ path: [, index, ...keys], message, fix }) {
       const { starts = [] } = written[Number(index)] ?? {};
-      const column = columns?.findIndex((one) => one?.path.every((key, depth) => key === keys[depth])) ?? -1;
+      const within = (one: Column | undefined | null) => one?.path.every((key, depth) => key === String(keys[depth]));
+      const below = (one: Column | undefined | null) => keys.length > 0 && keys.every((key, depth) => String(key) === one?.path[depth]);
+      const column = columns?.findIndex((one) => within(one) || (keys[0] === "mains" && below(one))) ?? -1;
       return at(starts[column] ?? starts[0] ?? 0, pathOf(machines[Number(index)]?.name, ...keys), message, fix);
     },
   };
@@ -99,6 +101,7 @@ export function withMachinesCsv(bytes: Uint8Array, machines: readonly object[]):
 /** The cells of a machine, by their columns. */
 const cellsOf = (machine: object, path = ""): readonly (readonly [string, string])[] =>
   Object.entries(machine).flatMap(([key, value]: [string, unknown]) => {
+    if (key === "mains") return [value as object].flat().flatMap((outlet, index) => cellsOf(outlet, `${outletColumn(index)}.`));
     if (Array.isArray(value)) return [[path + key, value.join(" ")] as const];
     return typeof value === "object" && value !== null ? cellsOf(value, `${path}${key}.`) : [[path + key, String(value)] as const];
   });
@@ -109,7 +112,14 @@ interface Column {
   readonly kind: "text" | "list" | "map";
 }
 
-const nameOf = ({ kind, path }: Column) => `${path.join(".")}${kind === "map" ? ".<name>" : ""}`;
+/** A line can have so many outlets. The columns of the first are `mains.kind` and so on, those of the second `mains.2.kind`. */
+const mostOutlets = 8;
+const outletColumn = (index: number) => (index === 0 ? "mains" : `mains.${index + 1}`);
+
+function nameOf({ kind, path }: Column): string {
+  const [first, index, ...rest] = path;
+  return `${(first === "mains" ? [outletColumn(Number(index)), ...rest] : path).join(".")}${kind === "map" ? ".<name>" : ""}`;
+}
 
 /** The column of each cell of a line: `undefined` for one without a name, and `null` for one whose name is refused. */
 type Columns = readonly (Column | undefined | null)[];
@@ -166,13 +176,18 @@ function readRow({ cells, starts }: Row, columns: Columns, name: string | undefi
     }, machine);
     inner[column.path.at(-1) ?? ""] = column.kind === "list" ? cell.split(/[\s;,]+/).filter((item) => item !== "") : cell;
   }
-  return machine;
+  return machine.mains ? { ...machine, mains: Object.values(machine.mains) } : machine;
 }
 
 type Part = z.core.JSONSchema.BaseSchema;
 
 /** All keys below a part of the schema that fit into a cell. A schematic fits by its id. */
-function columnsOf({ additionalProperties, inOneWord, items, properties, type }: Part, path: readonly string[] = []): readonly Column[] {
+function columnsOf(
+  { additionalProperties, anyOf, inOneWord, items, properties, type }: Part,
+  path: readonly string[] = [],
+): readonly Column[] {
+  if (path.join() === "mains")
+    return Array.from({ length: mostOutlets }, (_, index) => columnsOf(anyOf?.[0] ?? {}, ["mains", String(index)])).flat();
   if (properties && inOneWord === undefined)
     return Object.entries(properties).flatMap(([key, part]) => (typeof part === "object" ? columnsOf(part, [...path, key]) : []));
   if (type === "array") return typeof items === "object" && "properties" in items ? [] : [{ path, kind: "list" }];

@@ -1,11 +1,13 @@
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
+import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { Duration } from "#events";
 import { signAt } from "./alive.ts";
 import { completeBmc } from "./bmc.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
+import { completeMains } from "./mains.ts";
 import type { Finding } from "./problem.ts";
 import { present } from "./store.ts";
 import type { TalosConfig } from "./talos.ts";
@@ -23,6 +25,8 @@ export interface MachineConfig {
   readonly domains: readonly string[];
   /** Absent for a machine without out-of-band control (`kind: none`). */
   readonly bmc?: AnyBmc;
+  /** The outlets that feed it. Absent if none is configured. */
+  readonly mains?: readonly AnyOutlet[];
   readonly node: string;
   readonly address?: string;
   /** Its sign of life, as a URL. */
@@ -57,11 +61,7 @@ export interface Inherited {
 const usualBootTime = (gpus: number): Duration => (gpus > 0 ? "10m" : "5m");
 
 /** Merges a machine with the values of its pool, then of `defaults`, then the built-in defaults. The most specific value wins. */
-export function mergeMachine(
-  written: WrittenMachine,
-  above: Inherited,
-  report: (finding: Omit<Finding, "path"> & { path: string[] }) => void,
-): MachineConfig {
+export function mergeMachine(written: WrittenMachine, above: Inherited, report: (finding: Finding) => void): MachineConfig {
   const { defaults, pool: shared } = above;
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;
@@ -82,7 +82,7 @@ export function mergeMachine(
   return {
     name: written.name,
     ...present({ uuid, serial, rack, address, bmc, talos, watts: written.watts ?? shared?.watts ?? defaults.watts }),
-    ...present({ alive }),
+    ...present({ alive, mains: completeMains(written.mains, [shared?.mains, defaults.mains], report) }),
     macs: written.macs,
     role,
     pool,

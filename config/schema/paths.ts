@@ -1,6 +1,7 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
+import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { BmcTls } from "#adapters/power/tls.ts";
 import { hasTls } from "../api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "../file-access.ts";
@@ -27,9 +28,13 @@ export function withPaths(config: Config, { given, kept }: { given: Absolute; ke
     ...config,
     store: config.store.kind === "embedded" ? { ...config.store, path: ofStore(config.store.path) } : withTlsFiles(config.store, given),
     http: { ...config.http, tls: ofApi(config, { given, kept }) },
-    machines: config.machines.map(({ bmc, talos, ...machine }) => ({
+    machines: config.machines.map(({ bmc, mains, talos, ...machine }) => ({
       ...machine,
-      ...present({ bmc: bmc && ofBmc(bmc, given), talos: talos && ofTalos(talos, given) }),
+      ...present({
+        bmc: bmc && ofDevice(bmc, given),
+        mains: mains?.map((outlet) => ofDevice(outlet, given)),
+        talos: talos && ofTalos(talos, given),
+      }),
     })),
     ...present({
       talos: config.talos && withFile(config.talos, "talosconfig", given),
@@ -63,13 +68,14 @@ function ofApi({ http: { tls }, store }: Config, { given, kept }: { given: Absol
   return { ...tls, file: kept(tls.file || beside) };
 }
 
-function ofBmc(bmc: AnyBmc, absolute: Absolute): AnyBmc {
-  const ca = authorityOf(bmc);
-  return "tls" in bmc && ca !== undefined ? { ...bmc, tls: { ...bmc.tls, verify: "ca", ca: absolute(ca) } } : bmc;
+function ofDevice<Device extends AnyBmc | AnyOutlet>(device: Device, absolute: Absolute): Device {
+  const ca = authorityOf(device);
+  return "tls" in device && ca !== undefined ? { ...device, tls: { ...device.tls, ca: absolute(ca) } } : device;
 }
 
-/** The file with the certificate authority that verifies the BMC's certificate, if one is configured. */
-const authorityOf = (bmc: AnyBmc | undefined) => (bmc && "tls" in bmc && bmc.tls.verify === "ca" ? bmc.tls.ca : undefined);
+/** The file with the certificate authority that verifies the device's certificate, if one is configured. */
+const authorityOf = (device: AnyBmc | AnyOutlet | undefined) =>
+  device && "tls" in device && device.tls.verify === "ca" ? device.tls.ca : undefined;
 
 function ofStorage({ http, truenas, ...rest }: Config["storage"], absolute: Absolute): Config["storage"] {
   const ofGate = <Gate extends { readonly tls: BmcTls }>(gate: Gate): Gate =>
@@ -146,9 +152,11 @@ export function namedFiles(config: Config): readonly NamedFile[] {
   // A name without a slash is looked up in PATH.
   const [program] = (cni && "command" in cni && cni.command) || [];
   if (program?.includes("/")) add(["cni", "command", 0], resolve(program), "the program that installs the CNI");
-  for (const [index, { bmc, name, talos: own }] of machines.entries()) {
+  for (const [index, { bmc, mains, name, talos: own }] of machines.entries()) {
     const authority = authorityOf(bmc);
     add(["machines", index, "bmc", "tls", "ca"], authority, `the certificate authority of ${name}'s BMC`, { needed: "start" });
+    for (const outlet of mains ?? [])
+      add(["machines", index, "mains"], authorityOf(outlet), `the certificate authority of ${name}'s outlet`, { needed: "start" });
     add(["machines", index, "talos", "config"], own?.base, `the base configuration of ${name}`, { secret: true });
     for (const patch of own?.patches ?? []) add(["machines", index, "talos", "patches"], patch, `a patch of ${name}`, { secret: true });
   }

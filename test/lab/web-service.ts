@@ -32,6 +32,7 @@ export interface WebService {
 /** Starts a service on the loopback address. If `handle` returns nothing, it writes the response itself; if it throws, that is a 400. */
 export async function startWebService(
   handle: (request: WebRequest, response: ServerResponse) => WebAnswer | undefined,
+  address = "127.0.0.1",
 ): Promise<WebService> {
   const requests: WebRequest[] = [];
   const sockets = new Set<Socket>();
@@ -53,8 +54,8 @@ export async function startWebService(
     }
   });
   server.on("connection", (socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  const url: string = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  await once(server.listen(0, address), "listening");
+  const url: string = `http://${address}:${(server.address() as AddressInfo).port}`;
   const drop = () => {
     for (const socket of sockets) socket.destroy();
   };

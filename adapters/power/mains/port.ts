@@ -25,3 +25,13 @@ export interface Mains {
   /** Empty for a machine without `mains:`. A machine has no mains only while all of them are off. */
   outlets(machine: string): readonly Outlet[];
 }
+
+/** The settings of an outlet's device that matter for the machine. Values that the device does not report are absent. */
+export interface OutletAbout {
+  /** Why anybody on the network can switch it. */
+  readonly unprotected?: string;
+  /** What the outlet does when the device itself gets mains again, and how to make it return to its last state. */
+  readonly afterOutage?: { readonly does: "last" | "on" | "off" | "other"; readonly setting: string; readonly todo: string };
+  /** Settings by which the outlet switches by itself, such as `auto_off after 3600 s`. */
+  readonly timers: readonly string[];
+}

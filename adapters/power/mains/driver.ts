@@ -1,0 +1,94 @@
+import type { z } from "zod";
+import { DeviceError, type Permit } from "#events";
+import { duration, host, secret, text, user, whole } from "../../values.ts";
+import type { Misfit, ProbeTarget, Recognised } from "../driver.ts";
+import type { PowerStatus } from "../port.ts";
+import type { OutletAbout } from "./port.ts";
+
+/** One kind of plug or PDU: its keys in `lightsout.yaml`, how it is recognised, and its protocol. `drivers.ts` lists all of them. */
+export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
+  /** The kind's name in messages. */
+  readonly name: string;
+  readonly port: number;
+  /** The keys of `mains`, except `kind`. A key that is neither optional nor has a default must be given. */
+  readonly keys: Keys;
+  /** Finds values that are valid by themselves, but not for this kind. */
+  misfits?(settings: OutletSettings<Keys>): readonly Misfit[];
+  /** Tells the outlet from the others of its device, such as `outlet 5`. Empty for the first one of a plug. */
+  which(settings: OutletSettings<Keys>): string;
+  /** Finds out whether a device is of this kind. Sends no secret and changes nothing. If it is not, returns `undefined` or rejects. */
+  probe?(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
+  /** Sends nothing before the first call. */
+  open(settings: OutletSettings<Keys> & { readonly port: number }, line: Line): Relay;
+}
+
+type OutletKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof device, "address" | "port" | "spacing">;
+
+/** One entry of a machine's `mains`, with the values of its pool and `defaults`. */
+export type OutletSettings<Keys extends OutletKeys> = Readonly<z.output<z.ZodObject<Keys>>>;
+
+export interface Line {
+  /** Names the outlet in errors. */
+  readonly target: string;
+  /** How long one request may take, in real milliseconds. Default: what suits the protocol. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The protocol of one outlet. `createOutlets` adds what all kinds share: the permit, the queue, and the checks before an act. */
+export interface Relay {
+  state(signal?: AbortSignal): Promise<PowerStatus>;
+  /** Awaits the gate, sends one request, and returns the answer for evidence. `state` was called just before. */
+  set(on: boolean, permit: Permit): Promise<string>;
+  watts(signal?: AbortSignal): Promise<number | undefined>;
+  deviceId(signal?: AbortSignal): Promise<string | undefined>;
+  about(signal?: AbortSignal): Promise<OutletAbout>;
+}
+
+/** What a plug or PDU reports without a login. */
+export interface RecognisedOutlets extends Recognised {
+  /** It needs a login. */
+  readonly locked: boolean;
+  /** The value for the key `id`. */
+  readonly id?: string;
+  /** How many outlets it has. */
+  readonly outlets?: number;
+}
+
+/** Describes a driver. The types of its functions follow from its keys. */
+export const outletDriver = <Keys extends OutletKeys>(driver: OutletDriver<Keys>) => driver;
+
+/** Keys of every kind. */
+export const device = {
+  address: host.describe("Host name or IP address of the plug, the PDU or Home Assistant, without scheme and port."),
+  port: whole(1, 65_535).optional().describe("Its port; default 80 for plugs, 161 for PDUs, 8123 for Home Assistant."),
+  spacing: duration("1m").optional().describe("Least time between two readings or acts on this device; default none."),
+};
+
+/** Keys of plugs and PDUs, which are reached directly. */
+export const direct = {
+  ...device,
+  outlet: whole(0, 999)
+    .optional()
+    .describe("Its number, as the device counts: a Shelly from 0, all others from 1; for a plug default the first."),
+  id: text("the MAC address or serial number")
+    .optional()
+    .describe("MAC address of the plug or serial number of the PDU; another device at its address is not switched."),
+  user: user.optional().describe("The user's name; for a plug default admin. A PDU with a user is asked over SNMP v3."),
+  password: secret.optional().describe("Reference to the password; over SNMP v3, the one for authentication."),
+};
+
+/** Refuses outlet 0 for a device that counts from 1. To Tasmota, 0 means all outlets. */
+export const countedFromOne = (outlet: number | undefined): Misfit[] =>
+  outlet === 0 ? [{ key: "outlet", message: "This device counts its outlets from 1", fix: "Write the number that it shows" }] : [];
+
+/** The state for what a device has reported, if that is one of its two values for on and off. */
+export const statusOf = <Value>(value: Value, on: Value, off: Value, raw: string): PowerStatus => ({
+  state: value === on ? "on" : value === off ? "off" : "unknown",
+  raw,
+});
+
+/** The error for a device that has rejected the login, and so has done nothing. */
+export const wrongLogin = (target: string, operation: string, why: string) =>
+  new DeviceError("LO_BMC_AUTH", { target, operation, effect: "none" }, why, {
+    hint: "Correct the login in mains in lightsout.yaml, and reload",
+  });

@@ -1,0 +1,32 @@
+import { hostInUrl } from "../../url-host.ts";
+import type { OutletDriver, OutletSettings } from "./driver.ts";
+import { homeAssistant } from "./home-assistant.ts";
+import { apc, apcRpdu, raritan } from "./pdu.ts";
+import { shelly } from "./shelly.ts";
+import { tasmota } from "./tasmota.ts";
+
+/** Every kind of outlet, by its `mains.kind` in `lightsout.yaml`. */
+export const outletDrivers = { shelly, tasmota, homeassistant: homeAssistant, apc, "apc-rpdu": apcRpdu, raritan };
+
+export type OutletKind = keyof typeof outletDrivers;
+export const outletKinds = Object.keys(outletDrivers) as readonly OutletKind[];
+
+/** One entry of a machine's `mains`, with the values of its pool and `defaults`. */
+export type AnyOutlet = {
+  [Kind in OutletKind]: { readonly kind: Kind } & ((typeof outletDrivers)[Kind] extends OutletDriver<infer Keys>
+    ? OutletSettings<Keys>
+    : never);
+}[OutletKind];
+
+/** The address of the outlet's device, with its port unless that is the usual one. */
+export const deviceOf = ({ address, kind, port }: AnyOutlet): string =>
+  port === undefined || port === outletDrivers[kind].port ? address : `${hostInUrl(address)}:${port}`;
+
+/** Where an outlet is, such as `10.0.30.2 outlet 5`. Two entries with the same place mean the same outlet. */
+export function placeOf(outlet: AnyOutlet): string {
+  const driver: OutletDriver = outletDrivers[outlet.kind];
+  return `${deviceOf(outlet)} ${driver.which(outlet)}`.trimEnd();
+}
+
+/** The name of an outlet, such as `apc 10.0.30.2 outlet 5`. */
+export const outletName = (outlet: AnyOutlet): string => `${outlet.kind} ${placeOf(outlet)}`;

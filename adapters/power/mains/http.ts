@@ -1,0 +1,110 @@
+import { type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
+import type { Socket } from "node:net";
+import { DeviceError, type Permit, readAll } from "#events";
+import { jsonOf } from "../../json-of.ts";
+import { raceAbort } from "../../race-abort.ts";
+import { hostInUrl } from "../../url-host.ts";
+import { createConnector, type TlsCheck } from "../tls.ts";
+import { type Line, wrongLogin } from "./driver.ts";
+
+export interface Call {
+  /** Names the request in errors. The path is never shown, because it may hold a password. */
+  readonly operation: string;
+  readonly path: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Is posted as JSON. Without it the request is a GET. */
+  readonly body?: unknown;
+  readonly signal?: AbortSignal | undefined;
+  /** Given for a request that switches. Its gate is passed once the connection is open. */
+  readonly permit?: Permit | undefined;
+}
+
+export interface Answer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  /** `undefined` if the body is no JSON. */
+  readonly json: unknown;
+}
+
+/** The largest answer to read, in bytes. */
+const sizeLimit = 256 * 1024;
+
+/**
+ * Returns a function that sends one request, and resolves for any status. It never resends and follows no redirect. Each request has a
+ * connection of its own, because a plug has only a few and drops idle ones. A plug is switched by a GET, which `../http.ts` cannot gate.
+ */
+export function createCaller(
+  line: Line,
+  at: { address: string; port: number },
+  tls: TlsCheck = { plain: true },
+): (call: Call) => Promise<Answer> {
+  const { target, timeoutMs = 10_000 } = line;
+  const host = `${hostInUrl(at.address)}:${at.port}`;
+  const connector = createConnector({ machine: target, tls, connectMs: timeoutMs });
+  const connect = (over: AbortSignal) =>
+    new Promise<Socket>((resolve, reject) => {
+      over.throwIfAborted();
+      const protocol = "plain" in tls ? "http:" : "https:";
+      connector({ protocol, host, hostname: at.address, port: String(at.port) }, (error, socket) => {
+        if (!socket) return reject(error);
+        if (over.aborted) socket.destroy();
+        resolve(socket.on("error", () => undefined));
+      });
+    });
+
+  return async ({ body, headers, operation, path, permit, signal = permit?.signal }) => {
+    const within = () => AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]);
+    const connecting = within();
+    const socket = await raceAbort(connect(connecting).catch(toError), connecting).catch(toError);
+    if (socket instanceof Error) throw failed(socket, { target, operation, effect: "none" }, "no connection");
+    try {
+      await permit?.gate();
+      const payload = body === undefined ? undefined : JSON.stringify(body);
+      const all = { host, connection: "close", ...(payload && { "content-type": "application/json" }), ...headers };
+      return await new Promise<IncomingMessage>((resolve, reject) => {
+        const options = { method: payload ? "POST" : "GET", path, headers: all, signal: within(), createConnection: () => socket };
+        request(options, resolve).on("error", reject).end(payload);
+      })
+        .then(async (response) => ({
+          status: response.statusCode ?? 0,
+          headers: response.headers,
+          json: jsonOf(String(await readAll(sizeLimit, response))),
+        }))
+        .catch((error: Error) => {
+          throw failed(error, { target, operation, effect: permit ? "unknown" : "none" }, "no answer");
+        });
+    } finally {
+      socket.destroy();
+    }
+  };
+}
+
+const toError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
+
+/** Keeps only the code of the cause: its message may quote the request. */
+function failed(error: NodeJS.ErrnoException, about: ConstructorParameters<typeof DeviceError>[1], what: string): DeviceError {
+  if (error instanceof DeviceError) return error;
+  const code = String(error.code ?? error.name);
+  if (/CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|ERR_TLS/.test(code)) {
+    const hint = "Set mains.tls.ca to the CA that signed it, or mains.tls.pin to its fingerprint";
+    return new DeviceError("LO_BMC_CERTIFICATE", about, `its certificate is not trusted: ${code}`, { hint });
+  }
+  const hint = code.startsWith("ERR_SSL_")
+    ? "If it has no TLS, write mains.tls.plain: true"
+    : "Check its address, its power and the network";
+  const isLate = /Timeout|Abort|TIMEOUT/.test(`${error.name} ${code}`);
+  return new DeviceError(isLate ? "LO_BMC_TIMEOUT" : "LO_BMC_UNREACHABLE", about, isLate ? `${what} in time` : `${what}: ${code}`, {
+    hint,
+  });
+}
+
+/** Returns the JSON of a good answer, and throws for any other. `unknown` is the hint for a device that does not know the outlet. */
+export function accepted({ json, status }: Answer, target: string, { operation, permit }: Call, unknown: string): unknown {
+  if (status === 200 && json !== undefined) return json;
+  if (status === 401) throw wrongLogin(target, operation, "the device rejects the login");
+  const isRefusal = status >= 400 && status < 500;
+  const about = { target, operation, effect: permit && !isRefusal ? "unknown" : "none" } as const;
+  if (status === 429 || status === 503) throw new DeviceError("LO_BMC_BUSY", about, `the device is busy: HTTP ${status}`);
+  if (status >= 400) throw new DeviceError("LO_BMC_REFUSED", about, `the device answers HTTP ${status}`, { hint: unknown });
+  throw new DeviceError("LO_BMC_PROTOCOL", about, `the answer (HTTP ${status}) is no JSON`, { hint: "Check mains.kind, address and port" });
+}

@@ -1,0 +1,75 @@
+import { z } from "zod";
+import type { OutletDriver } from "#adapters/power/mains/driver.ts";
+import { type AnyOutlet, outletDrivers, outletKinds } from "#adapters/power/mains/drivers.ts";
+import { choice, section } from "#adapters/values.ts";
+import { atOneLevel } from "./bmc.ts";
+import type { Finding } from "./problem.ts";
+import { present } from "./store.ts";
+
+const kind = choice(outletKinds, {
+  "home-assistant": "Write homeassistant",
+  snmp: "Write the PDU's family: apc, apc-rpdu or raritan",
+  pdu: "Write the PDU's family: apc, apc-rpdu or raritan",
+})
+  .optional()
+  .describe("What switches the outlet; apc-rpdu is for APC's AP7000 series.");
+
+const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
+  Object.values<OutletDriver>(outletDrivers)
+    .toReversed()
+    .flatMap((driver) => Object.entries(driver.keys).map(atOneLevel)),
+);
+
+const entry = section({ kind, ...keys });
+type Entry = Readonly<Record<string, unknown>> & z.output<typeof entry>;
+
+/** `mains` as written, of a machine, of a pool and in `defaults`: one entry or a list. */
+export const writtenMains = z.union([entry, z.array(entry).min(1)]);
+type Written = z.output<typeof writtenMains> | undefined;
+
+/**
+ * Completes the outlets of one machine. Each takes what it lacks from the entries of `inherited` that name no other kind and no other
+ * address, so that one device never gets the password of another. What is wrong is reported.
+ *
+ * @param inherited the most specific level first
+ */
+export function completeMains(
+  written: Written,
+  inherited: readonly Written[],
+  report: (finding: Finding) => void,
+): readonly AnyOutlet[] | undefined {
+  if (written === undefined) return undefined;
+  const shared: readonly Entry[] = inherited.flatMap((level) => level ?? []);
+  const outlets = [written].flat().map((own: Entry, index) => {
+    let merged: Entry = present(own);
+    for (const other of shared) if (agree(merged, other)) merged = { ...present(other), ...merged };
+    const at = Array.isArray(written) ? ["mains", index] : ["mains"];
+    return complete(merged, own, ({ path, ...finding }) => report({ path: [...at, ...path], ...finding }));
+  });
+  return outlets.every((outlet) => outlet !== undefined) ? outlets : undefined;
+}
+
+const agree = (one: Entry, other: Entry) =>
+  ["kind", "address"].every((key) => one[key] === undefined || other[key] === undefined || one[key] === other[key]);
+
+function complete(merged: Entry, own: Entry, report: (finding: Finding) => void): AnyOutlet | undefined {
+  const lacks = (key: string) => {
+    report({ path: [], message: `The key ${key} is missing`, fix: `Write mains.${key} here, in the pool or in defaults` });
+    return undefined;
+  };
+  if (merged.kind === undefined) return lacks("kind");
+  const driver: OutletDriver = outletDrivers[merged.kind];
+  for (const key of Object.keys(present(own)).filter((one) => one !== "kind" && !(one in driver.keys))) {
+    const fix = `Remove it. Known for this kind: ${Object.keys(driver.keys).join(", ")}`;
+    report({ path: [key], on: "key", message: `${driver.name} has no ${key}`, fix });
+  }
+  const read = Object.entries(driver.keys).map(([key, reader]) => {
+    const found = merged[key] === undefined ? reader.safeParse(undefined) : { success: true, data: merged[key] };
+    if (!found.success) lacks(key);
+    return { key, ...found };
+  });
+  if (read.some(({ success }) => !success)) return undefined;
+  const outlet = present({ kind: merged.kind, ...Object.fromEntries(read.map(({ data, key }) => [key, data])) }) as AnyOutlet;
+  for (const { key, ...misfit } of driver.misfits?.(outlet) ?? []) report({ path: [key], ...misfit });
+  return outlet;
+}

@@ -1,0 +1,167 @@
+import { describe, expect, it, onTestFinished } from "vitest";
+import type { OutletDriver } from "#adapters/power/mains/driver.ts";
+import { type OutletKind, outletDrivers, outletKinds } from "#adapters/power/mains/drivers.ts";
+import { effectOf, systemClock } from "#events";
+import {
+  mainsPermit,
+  openOutlet,
+  openOutlets,
+  outletContract,
+  outletSecret,
+  secretReference,
+  showsSecret,
+} from "#test/contracts/outlet.ts";
+import { codeOf, failure } from "#test/contracts/power/rig.ts";
+import { createHost, type Host } from "#test/lab/host.ts";
+import { type OutletsOptions, startOutlets } from "#test/lab/outlets.ts";
+
+async function start(kind: OutletKind, options: OutletsOptions = {}, hosts: readonly (Host | undefined)[] = [undefined, undefined]) {
+  const device = await startOutlets(kind, hosts, { password: outletSecret, ...options });
+  onTestFinished(() => device.close());
+  const open = (index = 0, more?: Parameters<typeof openOutlet>[1]) => openOutlet(device.keys(index, secretReference), more);
+  return { ...device, open, orders: () => device.relays.map(({ orders }) => orders) };
+}
+
+const devices: readonly (readonly [string, OutletKind, OutletsOptions?])[] = [
+  ["Shelly, first generation", "shelly", { generation: 1 }],
+  ["Shelly", "shelly"],
+  ["Tasmota", "tasmota"],
+  ["Tasmota in German", "tasmota", { words: ["AUS", "AN"] }],
+  ["Home Assistant", "homeassistant"],
+  ["APC", "apc"],
+  ["APC over SNMP v3", "apc", { v3: true }],
+  ["older APC", "apc-rpdu"],
+  ["Raritan", "raritan"],
+];
+
+for (const [name, kind, options] of devices) {
+  outletContract(name, async () => {
+    const device = await start(kind, options);
+    return { ...device, id: kind === "homeassistant" ? undefined : device.id };
+  });
+
+  describe(`outlet with faults: ${name}`, () => {
+    /** A PDU that loses an answer stays silent; a plug breaks the connection. */
+    const quick = { timeoutMs: outletDrivers[kind].port === 161 ? 250 : 5000 };
+
+    it("does not repeat an order whose answer is lost, and says that it may have happened", async () => {
+      const { faults, open, orders } = await start(kind, options);
+      faults.losesAnswers = true;
+      const error = await failure(open(0, quick).off(mainsPermit("mains-off")));
+      expect([effectOf(error), showsSecret(error), orders()]).toEqual(["unknown", false, [[false], []]]);
+    });
+
+    it("says that nothing happened while the device is offline, and works when it is back", async () => {
+      const { faults, open } = await start(kind, options);
+      faults.offline = true;
+      const error = await failure(open(0, { timeoutMs: 20 }).off(mainsPermit("mains-off")));
+      expect([effectOf(error), showsSecret(error)]).toEqual(["none", false]);
+      faults.offline = false;
+      expect((await open().state()).state).toBe("on");
+    });
+
+    it("still reads on when the relay is stuck", async () => {
+      const { open, relays } = await start(kind, options);
+      for (const relay of relays) relay.fault = "stuck";
+      const outlet = open();
+      await outlet.off(mainsPermit("mains-off"));
+      expect((await outlet.state()).state).toBe("on");
+    });
+
+    it("measures what its machine draws, if it has a meter", async () => {
+      const { open } = await start(kind, options, [undefined, createHost({ name: "m0", clock: systemClock })]);
+      expect(await open(1).watts()).toBe(kind === "apc-rpdu" ? undefined : 180);
+    });
+  });
+}
+
+it("a machine with two supplies loses mains only when both outlets are off", async () => {
+  const host = createHost({ name: "m0", clock: systemClock });
+  const [a, b] = [await start("apc", {}, [host]), await start("tasmota", {}, [host])];
+  await a.open().off(mainsPermit("mains-off"));
+  expect([host.osUp(), await b.open().watts()]).toEqual([true, 180]);
+  await b.open().off(mainsPermit("mains-off"));
+  expect([host.power(), host.faults.noMains]).toEqual(["off", true]);
+});
+
+describe("a device that feeds 24 machines", () => {
+  const all = async (kind: OutletKind, options?: Parameters<typeof openOutlets>[1]) => {
+    const device = await start(kind, {}, Array.from({ length: 24 }));
+    const entries = device.relays.map((_, index) => device.keys(index, secretReference));
+    return { ...device, outlets: openOutlets(entries, options) };
+  };
+
+  it("gets one request at a time", async () => {
+    const { outlets, web } = await all("tasmota");
+    let [open, most] = [0, 0];
+    web?.server.on("connection", () => {
+      open += 1;
+      most = Math.max(most, open);
+    });
+    web?.fail(() => void open--);
+    await Promise.all(outlets.map((outlet) => outlet.state()));
+    expect([most, web?.requests.length]).toEqual([1, 24]);
+  });
+
+  it("is waited for once when it is silent, and is asked again afterwards", async () => {
+    const { faults, outlets, pdu } = await all("apc", { timeoutMs: 100 });
+    faults.offline = true;
+    const errors = await Promise.all(outlets.map((outlet) => failure(outlet.state())));
+    expect([new Set(errors.map(codeOf)), pdu?.datagrams.length]).toEqual([new Set(["LO_BMC_TIMEOUT"]), 3]);
+    faults.offline = false;
+    expect((await outlets[5]?.state())?.state).toBe("on");
+  });
+
+  it("gets a wrong token only once, so that it does not ban Lightsout", async () => {
+    const { outlets, web } = await all("homeassistant", { secret: "wrong" });
+    const errors = await Promise.all(outlets.map((outlet) => failure(outlet.state())));
+    expect([new Set(errors.map(codeOf)), web?.requests.length]).toEqual([new Set(["LO_BMC_AUTH"]), 1]);
+  });
+});
+
+it.each([
+  ["unavailable", { state: "unavailable" }, "unavailable"],
+  ["assumed", { state: "off", attributes: { assumed_state: true } }, "off, only assumed"],
+  ["restored after a restart", { state: "off", attributes: { restored: true } }, "off, only restored"],
+  ["off since long ago", { state: "off", last_reported: "2020-01-01T00:00:00+00:00" }, expect.stringMatching(/^off, reported .* ago$/)],
+  ["off without a time", { state: "off", last_reported: null }, "off, reported at an unknown time"],
+])("a switch that Home Assistant shows as %s proves nothing, and gets the order", async (_, instead, raw) => {
+  const { open } = await start("homeassistant", { instead });
+  expect(await open().state()).toEqual({ state: "unknown", raw });
+  expect((await open().off(mainsPermit("mains-off"))).did).toBe("sent");
+});
+
+it("does not send a Shelly's order again when the nonce expires at the gate, and switches at the next attempt", async () => {
+  const { open, orders } = await start("shelly", { nonceUses: 2 });
+  const outlet = open();
+  await outlet.state();
+  expect(await failure(outlet.off(mainsPermit("mains-off")))).toMatchObject({ code: "LO_BMC_BUSY", effect: "none" });
+  expect(orders()).toEqual([[], []]);
+  expect((await outlet.off(mainsPermit("mains-off"))).did).toBe("sent");
+});
+
+it("sends one datagram after the gate, also when the PDU answers it with a report of SNMP v3", async () => {
+  const { open, pdu } = await start("apc", { v3: true });
+  let before = 0;
+  const gate = async () => {
+    before = pdu?.datagrams.length ?? 0;
+    pdu?.removeUser();
+  };
+  const error = await failure(open(0, { timeoutMs: 250 }).off(mainsPermit("mains-off", { gate })));
+  expect([String(error), pdu?.datagrams.length]).toEqual([expect.stringContaining("reports an error of SNMP v3"), before + 1]);
+});
+
+it.each([
+  ["shelly", { generation: 1 }, { version: "generation 1", maker: "Shelly SHPLG-S", locked: true, outlets: 2 }],
+  ["shelly", {}, { version: "generation 2", locked: true }],
+  ["tasmota", {}, { locked: true }],
+  ["tasmota", { password: "" }, { version: "14.3.0(tasmota)", locked: false, outlets: 2 }],
+  ["homeassistant", {}, { locked: true }],
+] as const)("recognises %s %o without a secret, and as nothing else", async (kind, options, expected) => {
+  const { port } = await start(kind, options);
+  for (const each of outletKinds) {
+    const driver: OutletDriver = outletDrivers[each];
+    const found = await driver.probe?.({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) });
+    expect(found).toEqual(each === kind ? expect.objectContaining(expected) : undefined);
+  }
+});
