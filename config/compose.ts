@@ -125,7 +125,8 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
 
   const cluster = opened(openCluster(config, { inventory, log, text: options.kubeconfigText }));
   const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
-  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store) }));
+  const os = createOs(addressOf, clock);
+  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os }));
   const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
   const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log });
   const siteWorker = createSiteWorker(config, {
@@ -137,7 +138,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
       supplies: await openSupplies(config),
       cluster: cluster.cluster,
       scheduling: cluster.scheduling,
-      os: createOs(addressOf, clock),
+      os,
       talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
       etcd: await openEtcd(config, addressOf),
       netboot: netboot.port,

@@ -1,5 +1,6 @@
 import type { Machine } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
+import { drivers } from "#adapters/power/drivers.ts";
 import { outletName } from "#adapters/power/mains/drivers.ts";
 import type { Duration } from "#events";
 import { present } from "./schema/store.ts";
@@ -10,7 +11,9 @@ export function machinesOf(config: Config): Machine[] {
   return config.machines.map(({ patience: _, talos: __, bmc, mains, ...machine }) => ({
     ...machine,
     ...(mains && { mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }),
-    ...(bmc && { bmc: { kind: bmc.kind, address: bmc.address, ...(bmc.port !== undefined && { port: bmc.port }) } }),
+    ...(bmc && {
+      bmc: { kind: bmc.kind, address: bmc.address, can: drivers[bmc.kind].can, ...(bmc.port !== undefined && { port: bmc.port }) },
+    }),
   }));
 }
 

@@ -1,9 +1,8 @@
-import type { OpenDriver, PowerDriver } from "#adapters/power/driver.ts";
+import type { DriverOptions, OpenDriver, PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, type BmcKind, drivers, portOf } from "#adapters/power/drivers.ts";
 import type { BmcAbout, Power, Powers, SelfDescribing } from "#adapters/power/port.ts";
 import { createShownPower } from "#adapters/power/reads.ts";
-import type { Pins } from "#adapters/power/tls.ts";
-import { type Clock, type FunctionSpec, UnsupportedError } from "#events";
+import { type FunctionSpec, UnsupportedError } from "#events";
 import type { MachineConfig } from "./schema.ts";
 
 /**
@@ -26,7 +25,7 @@ export interface OpenPowers extends Powers {
 }
 
 /** Creates power control for every machine, with the driver for its kind of BMC. */
-export function createPowers(options: { machines: readonly MachineConfig[]; clock: Clock; pins: Pins }): OpenPowers {
+export function createPowers(options: { machines: readonly MachineConfig[] } & DriverOptions): OpenPowers {
   const opened = new Map<BmcKind, OpenDriver<AnyBmc>>();
   const open = (kind: BmcKind): OpenDriver<AnyBmc> => {
     const driver: PowerDriver = drivers[kind];

@@ -10,6 +10,8 @@ export interface BmcIdentity {
   readonly model?: string;
   /** Firmware version of the BMC. */
   readonly firmware?: string;
+  /** What the configuration tells a device that cannot identify its machine to switch: a MAC address, a port of a KVM switch. */
+  readonly configured?: string;
 }
 
 /** What any worker last saw of a machine through its BMC. Kept in the bucket `seen`, and written when it changes. */

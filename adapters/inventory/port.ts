@@ -1,4 +1,5 @@
 import type { Duration, Rate } from "#events";
+import type { Capability } from "../power/port.ts";
 
 /** The machines in `lightsout.yaml`. Read-only: a reload replaces the whole inventory. */
 export interface Inventory {
@@ -28,7 +29,13 @@ export interface Machine {
   readonly domains: readonly string[];
   readonly rack?: string;
   /** Absent for a machine without out-of-band control. Lightsout then says what it cannot prove, and does not guess. */
-  readonly bmc?: { readonly kind: string; readonly address: string; readonly port?: number };
+  readonly bmc?: {
+    readonly kind: string;
+    readonly address: string;
+    readonly port?: number;
+    /** The most that a device of this kind can do. `Power.capabilities` reads what this one can. */
+    readonly can?: readonly Capability[];
+  };
   /** The outlets that feed it, each with its `Outlet.name`. Absent if none is configured. */
   readonly mains?: readonly { readonly kind: string; readonly name: string }[];
   /** Kubernetes Node name. */

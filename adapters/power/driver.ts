@@ -1,5 +1,6 @@
 import type { z } from "zod";
-import type { Clock } from "#events";
+import type { Clock, Duration } from "#events";
+import type { Os } from "../os/port.ts";
 import { duration, host, secret, user, whole } from "../values.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
@@ -24,13 +25,34 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
    */
   readonly keys: Keys;
   /** Finds values that are valid by themselves, but not for this protocol. */
-  misfits?(bmc: Bmc<Keys>): readonly Misfit[];
+  misfits?(bmc: Bmc<Keys>, machine: Pick<DrivenMachine, "macs">): readonly Misfit[];
+  /** Which machine is meant, if several share one address: `VM 101`. Two machines must not have the same. */
+  unit?(bmc: Bmc<Keys>, machine: Pick<DrivenMachine, "macs">): string | undefined;
+  /** The default of a machine's `offFor`, if ten seconds are too short. */
+  readonly offFor?: Duration;
   /** All capabilities that the protocol supports. `Power.capabilities` reads those of one machine. */
   readonly can: readonly Capability[];
   /** Finds out whether a device speaks the protocol. Logs in nowhere and changes nothing. If it does not, returns `undefined` or rejects. */
   probe(at: ProbeTarget): Promise<Recognised | undefined>;
+  /** Logs in and lists the machines at an address that has several. It ignores the keys that choose one of them. */
+  list?(bmc: Bmc<Keys> & { readonly port: number }, options: DriverOptions & { readonly signal: AbortSignal }): Promise<readonly Listed[]>;
   /** Prepares power control for all machines of this kind. Sends nothing. */
-  open(options: { readonly clock: Clock; readonly pins: Pins }): OpenDriver<Bmc<Keys>>;
+  open(options: DriverOptions): OpenDriver<Bmc<Keys>>;
+}
+
+export interface DriverOptions {
+  readonly clock: Clock;
+  readonly pins: Pins;
+  /** Signs of life, for devices that cannot read the power themselves. */
+  readonly os?: Os;
+}
+
+/** One of several machines at an address. */
+interface Listed {
+  /** The keys of `bmc` that choose it. */
+  readonly keys: Readonly<Record<string, string>>;
+  readonly name: string;
+  readonly state: string;
 }
 
 export interface OpenDriver<Settings> {
@@ -43,7 +65,7 @@ export interface OpenDriver<Settings> {
   close?(): Promise<void>;
 }
 
-type BmcKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof network, "address" | "port">;
+type BmcKeys = Readonly<Record<string, z.ZodType>> & { readonly address: z.ZodType<string>; readonly port: typeof network.port };
 
 /** The `bmc` of one machine, with the values of its pool and `defaults`. */
 export type Bmc<Keys extends BmcKeys> = Readonly<z.output<z.ZodObject<Keys>>>;
@@ -60,6 +82,8 @@ export interface DrivenMachine {
   readonly name: string;
   readonly uuid?: string;
   readonly serial?: string;
+  readonly macs: readonly string[];
+  readonly alive?: string;
 }
 
 export interface ProbeTarget {
@@ -85,7 +109,7 @@ export const powerDriver = <Keys extends BmcKeys>(driver: PowerDriver<Keys>) => 
 
 /** Keys of every BMC that is reached over the network. */
 export const network = {
-  address: host.describe("Host name or IP address of the BMC, without scheme and port."),
+  address: host.describe("Host name or IP address of the BMC, without scheme and port; for wol a broadcast address."),
   port: whole(1, 65_535).optional().describe("Its port; default the usual one."),
   spacing: duration("1m").optional().describe("Least time between two requests; default none."),
 };

@@ -1,10 +1,12 @@
 import { recogniseAmt } from "./amt/recognise.ts";
-import type { Bmc, PowerDriver } from "./driver.ts";
+import type { Bmc, DrivenMachine, PowerDriver } from "./driver.ts";
 import { ipmi } from "./ipmi/driver.ts";
+import { proxmox } from "./proxmox/driver.ts";
 import { redfish } from "./redfish/driver.ts";
+import { wol } from "./wol/driver.ts";
 
 /** Every protocol for power control, by its `bmc.kind` in `lightsout.yaml`. If a BMC speaks several, `lightsout init` takes the first. */
-export const drivers = { redfish, ipmi };
+export const drivers = { redfish, ipmi, proxmox, wol };
 
 export type BmcKind = keyof typeof drivers;
 export const bmcKinds = Object.keys(drivers) as readonly BmcKind[];
@@ -17,7 +19,6 @@ export type AnyBmc = {
 /** Protocols that have no driver yet, by the kind that people would write. `recognise` finds out whether a device speaks one. */
 export const notDriven: Readonly<Record<string, { readonly name: string; readonly recognise?: typeof recogniseAmt }>> = {
   amt: { name: "Intel AMT", recognise: recogniseAmt },
-  wol: { name: "Wake-on-LAN" },
 };
 
 /** The kind of BMC that people mean: they may write the name of a product. */
@@ -29,6 +30,10 @@ function usualPort(kind: string, plain: boolean): number {
   const { plainPort, port }: PowerDriver = drivers[kindCalled(kind) ?? "redfish"];
   return plain && plainPort !== undefined ? plainPort : port;
 }
+
+/** Which machine is meant, if several share the address of their `bmc`. */
+export const unitOf = (bmc: AnyBmc, machine: Pick<DrivenMachine, "macs">): string | undefined =>
+  (drivers[bmc.kind] as PowerDriver).unit?.(bmc, machine);
 
 /** The port that is configured, or else the usual one. */
 export const portOf = (bmc: AnyBmc): number => bmc.port ?? usualPort(bmc.kind, "tls" in bmc && bmc.tls.verify === "plain");

@@ -21,6 +21,8 @@ export interface Exchange {
 /** One response, whatever its status. */
 export interface HttpAnswer {
   readonly status: number;
+  /** The text of the status line. */
+  readonly reason: string;
   /** The value of a header by its lower-case name. */
   readonly header: (name: string) => string | undefined;
   /** Empty if the response to a change broke off after its status. */
@@ -110,7 +112,7 @@ export function createConnection(options: { machine: string; address: string; tl
         });
         answered += 1;
         const text = await read(response.body, changes);
-        return { status: response.statusCode, header: (name) => [response.headers[name]].flat()[0], text };
+        return { status: response.statusCode, reason: response.statusText, header: (name) => [response.headers[name]].flat()[0], text };
       } catch (error) {
         if (closed) throw closed.error;
         if (error instanceof DeviceError) throw error;

@@ -27,7 +27,10 @@ export interface Power {
   bootOnce(permit: Permit, target: BootTarget, uri?: string): Promise<Receipt>;
   /** The boot override that the BMC reports now. */
   bootOverride(signal?: AbortSignal): Promise<BootOverride>;
-  /** A device that knows nothing about its machine returns `{ uuids: [] }`. Guards then refuse every act that uses it. */
+  /**
+   * A device that knows nothing about its machine returns `{ uuids: [] }`. Guards then refuse every act that uses it, unless it says what
+   * it is `configured` for.
+   */
   identity(signal?: AbortSignal): Promise<BmcIdentity>;
   /** A fingerprint that changes when the host was reset or power-cycled, or `undefined` where the BMC has none. */
   lastReset(signal?: AbortSignal): Promise<string | undefined>;
@@ -90,11 +93,18 @@ export type Capability =
   | "power-reading"
   | "identify"
   | "reset-controller"
-  | "boot-progress";
+  | "boot-progress"
+  /** The device starts the machine again when its operating system shuts down, unless the device itself was asked for that. */
+  | "keeps-on";
 
 /** `unknown` covers transitional states (PoweringOff), `null`, `Reset` and every unfamiliar value. None of these counts as off. */
 export interface PowerStatus {
   readonly state: "on" | "off" | "unknown";
+  /**
+   * With `unknown`: the machine looks off, and the device can tell no more, because it has only silence or a dark LED to go by. That is
+   * enough to switch it on, and to end a shutdown. It is never enough to take its storage or its etcd member.
+   */
+  readonly seems?: "off";
   /** The value as the BMC gave it, for evidence. */
   readonly raw: string;
 }
@@ -134,6 +144,8 @@ export interface Activity {
   readonly firmwareUpdate: boolean;
   /** True while POST or the boot runs; `undefined` if the BMC does not report it. */
   readonly booting?: boolean;
+  /** Another reason to leave the machine alone, such as a backup of a VM. */
+  readonly busy?: string;
   readonly raw: string;
 }
 

@@ -3,6 +3,7 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
+import { createOs } from "../os.ts";
 import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
@@ -132,7 +133,8 @@ async function checkMachines(
   const seen = new Map<string, string>();
   // Only send the password to a BMC that shows the certificate that was just checked. Nothing is stored.
   const pins = { get: (machine: string) => seen.get(machine), set: () => undefined };
-  const powers = createPowers({ machines, clock: systemClock, pins });
+  const addresses = new Map(machines.map(({ address, name }) => [name, address === undefined ? undefined : { host: address }]));
+  const powers = createPowers({ machines, clock: systemClock, pins, os: createOs((name) => addresses.get(name), systemClock) });
   const bmcs = { powers, pinned, saw: (machine: string, fingerprint: string) => void seen.set(machine, fingerprint), now, withinMs };
   const waiting = [...machines.entries()];
   const results: { name: string; found: readonly Finding[] }[] = [];

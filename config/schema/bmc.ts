@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { network, type PowerDriver } from "#adapters/power/driver.ts";
+import { type DrivenMachine, network, type PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, type BmcKind, bmcKinds, drivers, notDriven } from "#adapters/power/drivers.ts";
 import { choice, section } from "#adapters/values.ts";
 import { present } from "./store.ts";
@@ -40,18 +40,23 @@ const keys: Readonly<Record<string, z.ZodType>> = Object.fromEntries(
 /** `bmc` as written, of a machine, of a pool and in `defaults`. What is missing at one level may be given at another. */
 export const writtenBmc = section({ kind, ...keys, port: network.port.describe(`Its port; default ${usualPorts.join(", ")}.`) });
 
+/** Whether this kind has a default for its address, so that a pool can give it to its machines by the kind alone. */
+export const needsNoAddress = (kind: unknown): boolean => kinds.some((one) => one.kind === kind && !one.required.includes("address"));
+
 /**
  * Completes the `bmc` of one machine, into which its pool and `defaults` are merged. Returns `undefined` if the machine has no BMC, or if
  * something is missing, which is reported. Keys of other kinds are left out.
  */
 export function completeBmc(
   bmc: Readonly<Record<string, unknown>> & { readonly kind?: BmcKind | "none" | undefined },
+  machine: Pick<DrivenMachine, "macs">,
   report: (finding: { path: string[]; message: string; fix: string }) => void,
 ): AnyBmc | undefined {
   if (bmc.kind === "none") return undefined;
   const possible = kinds.filter(({ kind }) => bmc.kind === undefined || kind === bmc.kind);
-  // As long as the kind is missing too, only what every kind requires is reported.
-  const required = Object.keys(keys).filter((key) => possible.every((one) => one.required.includes(key)));
+  // As long as the kind is missing too, only what every kind with a login requires is reported.
+  const likely = possible.length > 1 ? possible.filter((one) => one.required.includes("password")) : possible;
+  const required = Object.keys(keys).filter((key) => likely.every((one) => one.required.includes(key)));
   const missing = ["kind", ...required].filter((key) => bmc[key] === undefined);
   for (const key of missing) {
     report({
@@ -65,6 +70,6 @@ export function completeBmc(
   const { defaults, driver } = found;
   const values = Object.entries(defaults).map(([key, usual]) => [key, bmc[key] ?? usual]);
   const complete = present({ kind: bmc.kind, ...Object.fromEntries(values) }) as AnyBmc;
-  for (const { key, ...misfit } of driver.misfits?.(complete) ?? []) report({ path: ["bmc", key], ...misfit });
+  for (const { key, ...misfit } of driver.misfits?.(complete, machine) ?? []) report({ path: ["bmc", key], ...misfit });
   return complete;
 }

@@ -1,5 +1,5 @@
 import { normaliseHost } from "#adapters/inventory/mod.ts";
-import { portOf } from "#adapters/power/drivers.ts";
+import { portOf, unitOf } from "#adapters/power/drivers.ts";
 import { placeOf } from "#adapters/power/mains/drivers.ts";
 import { shown } from "#adapters/values.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, uuidByteOrders } from "#events";
@@ -75,7 +75,6 @@ function* marks(machine: { [key: string]: Raw }, merged: MachineConfig | undefin
   const { alive, bmc } = merged ?? {};
   // The other signs are made from the address.
   if (alive?.startsWith("http")) yield { key: `alive ${alive}`, value: alive, what: "sign of life", path: [...path, "alive"] };
-  if (bmc) yield { key: `bmc ${bmc.address} ${portOf(bmc)}`, value: bmc.address, what: "BMC address", path: [...path, "bmc", "address"] };
   for (const [index, place] of (merged?.mains ?? []).map(placeOf).entries()) {
     yield {
       key: `outlet ${place}`,
@@ -83,6 +82,10 @@ function* marks(machine: { [key: string]: Raw }, merged: MachineConfig | undefin
       what: "outlet",
       path: [...path, "mains", ...(Array.isArray(machine.mains) ? [index] : [])],
     };
+  }
+  if (merged && bmc) {
+    const value = [bmc.address, unitOf(bmc, merged)].filter(Boolean).join(" ");
+    yield { key: `bmc ${value} ${portOf(bmc)}`, value, what: "BMC address", path: [...path, "bmc", "address"] };
   }
   const disk = isRawMap(talos) && isRawMap(talos.disk) ? talos.disk : {};
   for (const [key, id] of Object.entries(disk)) {

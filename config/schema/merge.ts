@@ -1,10 +1,11 @@
 import type { Role, Trust } from "#adapters/inventory/mod.ts";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
-import type { AnyBmc } from "#adapters/power/drivers.ts";
+import type { PowerDriver } from "#adapters/power/driver.ts";
+import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { Duration } from "#events";
 import { signAt } from "./alive.ts";
-import { completeBmc } from "./bmc.ts";
+import { completeBmc, needsNoAddress } from "./bmc.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
@@ -66,9 +67,9 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;
   const inherited: Readonly<Record<string, unknown>> = { ...present(defaults.bmc ?? {}), ...present(shared?.bmc ?? {}) };
-  // A machine without a `bmc` key still has a BMC if its pool or `defaults` give the address.
-  const hasBmc = written.bmc !== undefined || inherited.address !== undefined;
-  const bmc = hasBmc ? completeBmc({ ...inherited, ...present(written.bmc ?? {}) }, report) : undefined;
+  // A machine without a `bmc` key still has a BMC if its pool or `defaults` give the address, or a kind that needs none.
+  const hasBmc = written.bmc !== undefined || inherited.address !== undefined || needsNoAddress(inherited.kind);
+  const bmc = hasBmc ? completeBmc({ ...inherited, ...present(written.bmc ?? {}) }, written, report) : undefined;
   const role = written.role ?? shared?.role ?? defaults.role ?? "worker";
   const talos = mergeTalos(
     { site: above.talos, shared: [defaults.talos, shared?.talos], own: written.talos },
@@ -91,7 +92,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     gpus,
     ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
     bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime ?? usualBootTime(gpus),
-    offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? "10s",
+    offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",
     patience: written.patience ?? shared?.patience ?? above.patience,
     trust: written.trust ?? shared?.trust ?? above.trust,
     disposable: written.disposable ?? shared?.disposable ?? false,

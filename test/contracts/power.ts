@@ -4,6 +4,7 @@ import { faulty } from "./power/faults.ts";
 import { offering } from "./power/offering.ts";
 import { permitted } from "./power/permits.ts";
 import type { Differences, MakeRig, SimulatedRig } from "./power/rig.ts";
+import { waking } from "./power/waking.ts";
 
 /**
  * Tests the `Power` port against one BMC: a simulator or a third-party program. `differs` names the known deviations of that BMC, which
@@ -11,8 +12,8 @@ import type { Differences, MakeRig, SimulatedRig } from "./power/rig.ts";
  */
 export function powerContract(name: string, make: MakeRig, differs: Differences = {}): void {
   describe(`power contract: ${name}`, () => {
-    acting(make, differs);
-    permitted(make);
+    (differs.cannot?.includes("off") ? waking : acting)(make, differs);
+    permitted(make, differs);
     offering(make, differs);
   });
 }

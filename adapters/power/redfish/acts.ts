@@ -1,10 +1,11 @@
 import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
+import type { Life } from "../life.ts";
 import type { BootTarget, Receipt } from "../port.ts";
 import type { Action, Service } from "./discovery.ts";
 import { assertIdentity, type Expected } from "./identity.ts";
 import type { Writing } from "./media.ts";
 import { setOverride } from "./override.ts";
-import { statusOf } from "./readings.ts";
+import { readPower, statusOf } from "./readings.ts";
 import { accepted, type Reply } from "./reply.ts";
 import type { Session } from "./session.ts";
 import { follow } from "./task.ts";
@@ -31,8 +32,8 @@ export interface Acts {
 }
 
 /** Creates the acts for one session. */
-export function createActs(options: { machine: string; session: Session; clock: Clock; expect: Expected }): Acts {
-  const { machine, session, clock, expect } = options;
+export function createActs(options: { machine: string; session: Session; clock: Clock; expect: Expected; life: Life | undefined }): Acts {
+  const { machine, session, clock, expect, life } = options;
 
   const act = async (permit: Permit, verb: ActVerb, work: (context: Context) => Promise<Receipt>): Promise<Receipt> => {
     admit(permit, machine, verb);
@@ -55,7 +56,7 @@ export function createActs(options: { machine: string; session: Session; clock: 
     press: (permit, verb, preferred, until) =>
       act(permit, verb, async (context) => {
         const { client, service, system } = context;
-        const { state, raw } = statusOf(system);
+        const { state: proven, seems: state = proven, raw } = await readPower(service, system, life, permit.signal);
         if (state === until) return { did: "already", answer: `PowerState ${raw}` };
         if (verb === "reset" && state === "off") {
           throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation: verb, effect: "none" }, "the machine is off", {
@@ -73,7 +74,12 @@ export function createActs(options: { machine: string; session: Session; clock: 
       }),
 
     bootOnce: (permit, target, uri) =>
-      act(permit, "boot-once", (context) => setOverride({ ...context, machine, clock, permit }, target, uri)),
+      act(permit, "boot-once", async (context) => {
+        const { lacks, vendor } = context.service.quirks;
+        if (lacks?.includes("boot-once"))
+          throw new UnsupportedError(machine, "boot-once", `${vendor} accepts a boot override and ignores it`);
+        return setOverride({ ...context, machine, clock, permit }, target, uri);
+      }),
 
     resetController: (permit) =>
       act(permit, "reset-controller", async (context) => {

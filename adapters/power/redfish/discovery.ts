@@ -4,7 +4,7 @@ import { members } from "./collection.ts";
 import { at, type Fields, fields, link, links, list, pathOf, text, texts } from "./fields.ts";
 import { contradiction, type Expected } from "./identity.ts";
 import type { Quirks } from "./vendors.ts";
-import { quirksFor } from "./vendors.ts";
+import { quirksFor, unnamedVendor } from "./vendors.ts";
 
 /** An action: where to POST, and the allowed values of its type (`undefined`: not listed). */
 export interface Action {
@@ -57,6 +57,8 @@ export async function discover(machine: string, client: Client, expect: Expected
   const ofRoot = [text(root, "Vendor"), ...Object.keys(fields(root, "Oem")), text(root, "Product")];
   // bmcweb names itself only in its manager resource.
   const names = [...ofRoot, text(manager, "Model"), ...Object.keys(fields(manager, "Oem")), text(shape, "Manufacturer")];
+  // A system that has a uuid or a serial is behind a real BMC, whatever its root looks like.
+  if (!Object.hasOwn(shape, "UUID") && !Object.hasOwn(shape, "SerialNumber")) names.push(unnamedVendor(root));
   return {
     quirks: quirksFor(names.filter((name) => name !== undefined)),
     system: path,
@@ -86,20 +88,24 @@ async function only(client: Client, collection: string | undefined, signal?: Abo
   return found.length === 1 ? found[0] : undefined;
 }
 
-/** Picks the machine's system. A multi-node chassis lists several: the one with the expected uuid or serial is used. */
+/** The last part of a system's path, which is its Id. */
+export const idOf = (path: string): string => path.replace(/\/$/, "").split("/").at(-1) ?? "";
+
+/** Picks the machine's system. Of several, the one that is named is used, or else the one with the expected uuid or serial. */
 async function pick(
   machine: string,
   paths: readonly string[],
   expect: Expected,
   read: (path: string) => Promise<Fields>,
 ): Promise<{ path: string; body: Fields }> {
+  const choices = paths.length > 0 ? `, or bmc.system to one of ${paths.slice(0, 21).map(idOf).join(", ")}` : "";
   const refuse = (why: string) =>
     new DeviceError("LO_BMC_IDENTITY", { target: machine, operation: "discovery", effect: "none" }, why, {
-      hint: "Set this machine's uuid or serial in lightsout.yaml to what its BMC reports",
+      hint: `Set this machine's uuid or serial in lightsout.yaml to what its BMC reports${choices}`,
     });
-  const [first] = paths;
-  if (first === undefined) throw refuse("the BMC lists no system");
-  if (paths.length === 1) return { path: first, body: await read(first) };
+  const [first] = expect.system === undefined ? paths : paths.filter((path) => idOf(path) === expect.system);
+  if (first === undefined) throw refuse(`the BMC lists no system${expect.system === undefined ? "" : ` ${expect.system}`}`);
+  if (paths.length === 1 || expect.system !== undefined) return { path: first, body: await read(first) };
   const matching: { path: string; body: Fields }[] = [];
   for (const path of paths) {
     const body = await read(path);

@@ -6,6 +6,8 @@ import { type Fields, text } from "./fields.ts";
 export interface Expected {
   readonly uuid?: string | undefined;
   readonly serial?: string | undefined;
+  /** The Id of its system, where several cannot be told apart otherwise. */
+  readonly system?: string | undefined;
 }
 
 /** Compares a system with the expected identity. Returns how many of uuid and serial match, and the first mismatch. */

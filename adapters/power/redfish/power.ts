@@ -3,31 +3,34 @@ import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
-import type { Service } from "./discovery.ts";
+import { idOf, type Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
 import { at, fields } from "./fields.ts";
 import { identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { readOverride } from "./override.ts";
-import { readActivity, readWatts, resetProof, statusOf } from "./readings.ts";
+import { readActivity, readPower, readWatts, resetProof } from "./readings.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 
 /** Out-of-band power of one machine over Redfish (DSP0266). Sends nothing before its first call. */
 export function createRedfishPower(options: RedfishOptions): Power & SelfDescribing {
-  const { machine, clock, expect } = options;
+  const { machine, clock, expect, life } = options;
   const session = createSession(options);
   const { reads } = session;
-  const acts = createActs({ machine, session, clock, expect });
+  const acts = createActs({ machine, session, clock, expect, life });
   const light = createLight({ machine, client: reads, clock });
 
   const power: Power & SelfDescribing = {
     machine,
     capabilities: async (signal) => {
       const service = await session.service(reads, signal);
-      return new Set(redfishCan.filter((one) => offers[one](service)));
+      return new Set(redfishCan.filter((one) => offers[one](service) && !service.quirks.lacks?.includes(one)));
     },
-    state: async (signal) => statusOf((await session.system(reads, signal)).system),
+    async state(signal) {
+      const { service, system } = await session.system(reads, signal);
+      return readPower(service, system, life, signal);
+    },
     // PushPowerButton is never used to power on, because it toggles the power.
     on: (permit) => acts.press(permit, "power-on", () => ["On", "ForceOn"], "on"),
     off: (permit, how) =>
@@ -42,6 +45,8 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     },
     async identity(signal) {
       const { service, system } = await session.system(reads, signal);
+      const { frontPanel, vendor } = service.quirks;
+      if (frontPanel) return { uuids: [], model: vendor, configured: `system ${idOf(service.system)}` };
       const manager = service.manager === undefined ? {} : (await reads.get(service.manager, signal)).body;
       return identityOf(system, manager);
     },
@@ -68,7 +73,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
 }
 
 /** How discovery shows what a machine can do. */
-const offers: Readonly<Record<Capability, (service: Service) => boolean>> = {
+const offers = {
   on: ({ reset }) => offered(reset, ["On", "ForceOn"]) !== undefined,
   off: ({ reset }) => offered(reset, ["ForceOff"]) !== undefined,
   "graceful-off": ({ reset }) => offered(reset, ["GracefulShutdown"]) !== undefined,
@@ -85,7 +90,7 @@ const offers: Readonly<Record<Capability, (service: Service) => boolean>> = {
   "reset-controller": ({ managerReset }) => offered(managerReset, controllerTypes) !== undefined,
   "boot-progress": ({ quirks: { post }, shape }) =>
     at(shape, "BootProgress") !== undefined || (post !== undefined && at(shape, ...post.path) !== undefined),
-};
+} satisfies Partial<Record<Capability, (service: Service) => boolean>>;
 
 /** The capabilities that Redfish supports. */
-export const redfishCan = Object.keys(offers) as readonly Capability[];
+export const redfishCan = Object.keys(offers) as readonly (keyof typeof offers)[];

@@ -1,6 +1,7 @@
 import type { TlsCheck } from "../tls.ts";
 import { at, fields, text } from "./fields.ts";
 import { createHttp } from "./http.ts";
+import { unnamedVendor } from "./vendors.ts";
 
 /** What a Redfish service reports without a login. */
 export interface RedfishRoot {
@@ -23,9 +24,12 @@ export async function probeRedfish(options: {
   const { address, signal, target, tls } = options;
   const http = createHttp({ machine: target, address, tls, secret: "" });
   try {
-    const { body, status } = await http.exchange({ method: "GET", path: "/redfish/v1/", signal });
+    const read = (path: string) => http.exchange({ method: "GET", path, signal });
+    const first = await read("/redfish/v1/");
+    // PiKVM redirects to the path without its last slash.
+    const { body, status } = first.status === 308 ? await read("/redfish/v1") : first;
     if (status >= 300 || at(body, "Systems") === undefined) return undefined;
-    const names = [text(body, "Vendor") ?? Object.keys(fields(body, "Oem"))[0], text(body, "Product")];
+    const names = [text(body, "Vendor") ?? Object.keys(fields(body, "Oem"))[0] ?? unnamedVendor(fields(body)), text(body, "Product")];
     return { version: text(body, "RedfishVersion") ?? "of an unknown version", maker: names.filter(Boolean).join(" ") };
   } finally {
     await http.close();

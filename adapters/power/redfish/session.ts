@@ -1,6 +1,7 @@
 import { type Clock, DeviceError } from "#events";
 import { createGovernor } from "../governor.ts";
 import type { Timeouts } from "../http.ts";
+import type { Life } from "../life.ts";
 import type { TlsCheck } from "../tls.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
@@ -22,6 +23,8 @@ export interface RedfishOptions {
   readonly auth?: RedfishAuth;
   /** The expected identity. A BMC that reports another one is refused. */
   readonly expect: Expected;
+  /** Asked only where the BMC reads the power from an LED. */
+  readonly life?: Life;
   readonly clock: Clock;
   /** Minimum pause between two requests, in milliseconds; default 0. */
   readonly spacingMs?: number;

@@ -1,3 +1,6 @@
+import type { Capability } from "../port.ts";
+import { type Fields, link, text } from "./fields.ts";
+
 /** What one vendor's firmware does differently. Data only: the code that uses it is the same for all vendors. */
 export interface Quirks {
   readonly vendor: string;
@@ -21,6 +24,12 @@ export interface Quirks {
   readonly post?: { readonly path: readonly string[]; readonly running: readonly string[]; readonly ended: readonly string[] };
   /** Where the UpdateService reports what it is doing, and the values that mean "nothing". */
   readonly updating?: { readonly path: readonly string[]; readonly idle: readonly string[] };
+  /** For a service that gives no name: the Id of its root, and all links that the root may have. */
+  readonly root?: { readonly id: string; readonly links: readonly string[] };
+  /** What its resources seem to offer, and it cannot do. */
+  readonly lacks?: readonly Capability[];
+  /** It is wired to the buttons and the power LED of a machine, and knows nothing else about it. */
+  readonly frontPanel?: true;
 }
 
 /**
@@ -132,7 +141,33 @@ const ami: Quirks = {
   logs: ["SEL", "EventLog"],
 };
 
-const known: readonly Quirks[] = [dell, hpe, supermicro, lenovo, openbmc, ami];
+/**
+ * PiKVM, and devices that run its kvmd (github.com/pikvm/kvmd, kvmd/apps/kvmd/api/redfish).
+ * - It names no vendor, and has no sessions, no uuid and no serial.
+ * - Its systems are `0` for its own wires, and `SwitchPort<N>` for those of a PiKVM Switch.
+ * - PowerState is the wire of the power LED. A loose wire reads Off, and On then presses the button of a machine that runs.
+ * - It shows Boot and answers a PATCH with 204, but changes nothing (github.com/pikvm/pikvm/issues/1525).
+ */
+const pikvm: Quirks = {
+  vendor: "PiKVM",
+  names: /^(pikvm|kvmd)/i,
+  root: { id: "RootService", links: ["Systems", "Managers"] },
+  reset: ["ForceRestart"],
+  bootSendAll: false,
+  cd: [],
+  logs: [],
+  lacks: ["prove-off", "boot-once", "boot-http", "virtual-media"],
+  frontPanel: true,
+};
+
+const known: readonly Quirks[] = [dell, hpe, supermicro, lenovo, openbmc, ami, pikvm];
+
+/** The vendor whose service root looks like this one, if it has neither a name nor a uuid. */
+export function unnamedVendor(root: Fields): string | undefined {
+  if (["Vendor", "Oem", "Product", "UUID"].some((name) => Object.hasOwn(root, name))) return undefined;
+  const links = Object.keys(root).filter((name) => link(root, name) !== undefined);
+  return known.find((quirks) => quirks.root?.id === text(root, "Id") && links.every((name) => quirks.root?.links.includes(name)))?.vendor;
+}
 
 /** For a BMC of an unknown vendor: only what the standard defines. */
 export const standard: Quirks = {

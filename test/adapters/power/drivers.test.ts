@@ -8,8 +8,10 @@ import { createPowers } from "#config/powers.ts";
 import { type Clock, systemClock } from "#events";
 import { createHost, type Host } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
+import { createProxmox } from "#test/lab/proxmox.ts";
 import { createRedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { type PersonalityName, personalities } from "#test/lab/redfish-personalities.ts";
+import { createWolCard } from "#test/lab/wol.ts";
 
 type Simulate = (about: {
   host: Host;
@@ -22,15 +24,24 @@ type Simulate = (about: {
 const simulated: Readonly<Record<BmcKind, readonly Simulate[]>> = {
   redfish: (Object.keys(personalities) as PersonalityName[]).map((personality) => (about) => createRedfishBmc({ ...about, personality })),
   ipmi: [createIpmiBmc],
+  proxmox: [
+    async (about) => {
+      const proxmox = await createProxmox({ ...about, hosts: [about.host] });
+      for (const vm of proxmox.vms) vm.ha = "started";
+      return proxmox;
+    },
+  ],
+  wol: [({ host }) => createWolCard({ host })],
 };
 
 test.each(bmcKinds)("the driver for %s declares exactly what its BMCs can do", async (kind) => {
   const found = new Set<Capability>();
+  const user = kind === "proxmox" ? "root@pam!power" : "root";
   for (const simulate of simulated[kind]) {
     const host = createHost({ name: "m1", clock: systemClock });
-    const bmc = await simulate({ host, clock: systemClock, user: "root", password: "secret" });
+    const bmc = await simulate({ host, clock: systemClock, user, password: "secret" });
     onTestFinished(() => bmc.close());
-    const text = `machines: {m1: {bmc: {kind: ${kind}, address: 127.0.0.1, port: ${bmc.port}, user: root, password: "\${env:PW}"}}}`;
+    const text = `machines: {m1: {macs: ["${host.macs[0]}"], bmc: {kind: ${kind}, address: 127.0.0.1, port: ${bmc.port}, vmid: 100, user: "${user}", password: "\${env:PW}"}}}`;
     const { machines } = parseConfig(text, { file: "lightsout.yaml", folder: "/", env: { PW: "secret" } });
     const powers = createPowers({ machines, clock: systemClock, pins: { get: () => undefined, set: () => undefined } });
     onTestFinished(() => powers.close());

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { Power } from "#adapters/power/port.ts";
 import { DeviceError, effectOf, LightsoutError, type Permit, systemClock } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
-import { codeOf, type Differences, failure, type MakeRig, reads, use } from "./rig.ts";
+import { codeOf, type Differences, failure, type MakeRig, readingOf, reads, use } from "./rig.ts";
 
 /** Tests reading, switching and resetting a machine, and the effect that failures report. */
 export function acting(make: MakeRig, differs: Differences): void {
@@ -10,7 +10,7 @@ export function acting(make: MakeRig, differs: Differences): void {
     it.each(["on", "off"] as const)("reads %s, with the BMC's own value", async (state) => {
       const { power } = await use(make, state);
       const read = await power.state();
-      expect(read.state).toBe(state);
+      expect(read).toMatchObject(readingOf(state, differs));
       expect(read.raw).not.toBe("");
     });
 
@@ -33,7 +33,7 @@ export function acting(make: MakeRig, differs: Differences): void {
     it("turns off hard and on again", async () => {
       const { power, permit, pressed } = await use(make);
       expect((await power.off(permit("force-off"), "hard")).did).toBe("sent");
-      await reads(power, "off");
+      await reads(power, "off", differs);
       expect((await power.on(permit("power-on"))).did).toBe("sent");
       await reads(power, "on");
       expect(pressed()).toEqual(["force-off", "on"]);
@@ -43,7 +43,7 @@ export function acting(make: MakeRig, differs: Differences): void {
       const { power, permit, pressed } = await use(make);
       if (!(await power.capabilities()).has("graceful-off")) return;
       expect((await power.off(permit("power-off"), "graceful")).did).toBe("sent");
-      await reads(power, differs.deaf ? "on" : "off");
+      await reads(power, differs.deaf ? "on" : "off", differs);
       expect(pressed()).toEqual(["graceful-off"]);
     });
 
@@ -80,7 +80,7 @@ export function acting(make: MakeRig, differs: Differences): void {
       if (!(await power.capabilities()).has("reset")) return;
       expect(effectOf(await failure(power.reset(permit("reset"))))).toBe("none");
       expect(pressed()).toEqual([]);
-      expect((await power.state()).state).toBe("off");
+      expect(await power.state()).toMatchObject(readingOf("off", differs));
     });
   });
 

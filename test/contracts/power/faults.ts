@@ -41,34 +41,21 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, dif
     expect((await power.state()).state).not.toBe("off");
   });
 
-  it("fails and does not report off if standby power is gone, and answers again when it is back", async () => {
-    host.mains(false);
-    expect(effectOf(await failure(power.state()))).toBe("none");
-    host.mains(true);
-    expect((await power.state()).state).toBe("off");
-  });
+  // A device that only sees an LED has its own supply, cannot refuse by the machine's state, and has no identity to get wrong.
+  if (differs.cannot?.includes("prove-off")) {
+    it("does not report off without mains, nor if its reading is wrong", async () => {
+      host.faults.liesOff = true;
+      expect((await power.state()).state).not.toBe("off");
+      host.mains(false);
+      expect((await power.state()).state).not.toBe("off");
+    });
+  } else knowing(() => rig, offNow);
 
   it("switches the machine off once and on once", async () => {
     await power.off(rig.permit("force-off"), "hard");
     await eventually(() => expect(host.power()).toBe("off"));
     await power.on(rig.permit("power-on"));
     expect(host.count).toEqual({ off: 1, on: 1, reset: 0 });
-  });
-
-  it("returns already if the BMC refuses and the machine is in the wanted state", async () => {
-    host.faults.refusesAlready = true;
-    await offNow();
-    const permit = mintPermit({ ...rig.permit("power-on"), gate: async () => void host.press("on", "finger") });
-    expect((await power.on(permit)).did).toBe("already");
-    expect(host.count.on).toBe(1);
-  });
-
-  it("fails if the BMC refuses and the machine is not in the wanted state", async () => {
-    host.faults.refusesAlready = true;
-    host.faults.liesOff = true;
-    const error = await failure(power.on(rig.permit("power-on")));
-    expect(codeOf(error)).toBe("LO_BMC_REFUSED");
-    expect(effectOf(error)).toBe("none");
   });
 
   it("sends a reset once if its answer is lost, and reports an unknown effect", async () => {
@@ -86,18 +73,6 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, dif
     expect(rig.pressed()).toContain("force-off");
   });
 
-  it.each([
-    ["uuid", { uuid: "7d0e1a52-93c4-4b1f-8a6e-0c2f5d917b34" }],
-    ["serial", { serial: "SN-OF-ANOTHER" }],
-  ])("sends nothing if the BMC starts to report another %s", async (_, reports) => {
-    await power.state();
-    host.faults.reports = reports;
-    const error = await failure(power.off(rig.permit("force-off"), "hard"));
-    expect(codeOf(error)).toBe("LO_BMC_IDENTITY");
-    expect(effectOf(error)).toBe("none");
-    expect(rig.pressed()).toEqual([]);
-  });
-
   it("ignores placeholders", async () => {
     host.faults.reports = { uuid: "00000000-0000-0000-0000-000000000000", serial: "To be filled by O.E.M." };
     expect((await power.off(rig.permit("force-off"), "hard")).did).toBe("sent");
@@ -106,6 +81,7 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, dif
   it("fails if the BMC accepts a boot override and ignores it", async () => {
     if (!(await power.capabilities()).has("boot-once")) return;
     Object.defineProperty(host, "boot", { get: () => ({ target: "none", once: false, mode: "UEFI" }), set: () => {} });
+    rig.ignoreBoot?.();
     expect(codeOf(await failure(power.bootOnce(rig.permit("boot-once"), "pxe")))).toBe("LO_BMC_REFUSED");
   });
 
@@ -126,5 +102,47 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, dif
   it.skipIf(differs.hidesFirmwareUpdates)("reports a firmware update", async () => {
     host.faults.firmwareUpdate = true;
     expect((await power.activity()).firmwareUpdate).toBe(true);
+  });
+}
+
+/** What a device promises that knows its machine and its power. */
+function knowing(now: () => SimulatedRig, offNow: () => Promise<void>): void {
+  it("fails and does not report off if standby power is gone, and answers again when it is back", async () => {
+    const { host, power } = now();
+    host.mains(false);
+    expect(effectOf(await failure(power.state()))).toBe("none");
+    host.mains(true);
+    expect((await power.state()).state).toBe("off");
+  });
+
+  it("returns already if the BMC refuses and the machine is in the wanted state", async () => {
+    const { host, power, ...rig } = now();
+    host.faults.refusesAlready = true;
+    await offNow();
+    const permit = mintPermit({ ...rig.permit("power-on"), gate: async () => void host.press("on", "finger") });
+    expect((await power.on(permit)).did).toBe("already");
+    expect(host.count.on).toBe(1);
+  });
+
+  it("fails if the BMC refuses and the machine is not in the wanted state", async () => {
+    const { host, power, ...rig } = now();
+    host.faults.refusesAlready = true;
+    host.faults.liesOff = true;
+    const error = await failure(power.on(rig.permit("power-on")));
+    expect(codeOf(error)).toBe("LO_BMC_REFUSED");
+    expect(effectOf(error)).toBe("none");
+  });
+
+  it.each([
+    ["uuid", { uuid: "7d0e1a52-93c4-4b1f-8a6e-0c2f5d917b34" }],
+    ["serial", { serial: "SN-OF-ANOTHER" }],
+  ])("sends nothing if the BMC starts to report another %s", async (_, reports) => {
+    const { host, power, ...rig } = now();
+    await power.state();
+    host.faults.reports = reports;
+    const error = await failure(power.off(rig.permit("force-off"), "hard"));
+    expect(codeOf(error)).toBe("LO_BMC_IDENTITY");
+    expect(effectOf(error)).toBe("none");
+    expect(rig.pressed()).toEqual([]);
   });
 }

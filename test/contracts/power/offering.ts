@@ -11,7 +11,7 @@ export function offering(make: MakeRig, differs: Differences): void {
       it("applies to one boot from the target, and is read back", async () => {
         const { power, permit } = await use(make);
         if (!(await power.capabilities()).has("boot-once")) return;
-        for (const target of ["pxe", "disk", "cd", "bios", "none"] as const) {
+        for (const target of [...(differs.bootTargets ?? (["pxe", "disk", "cd", "bios"] as const)), "none"] as const) {
           expect((await power.bootOnce(permit("boot-once"), target)).did).toBe("sent");
           const override = await power.bootOverride();
           expect(override.target).toBe(target);
@@ -62,6 +62,11 @@ export function offering(make: MakeRig, differs: Differences): void {
       ["power-reading", (power) => power.powerReading()],
       ["identify", (power) => power.identify(1)],
     ];
+
+    it.each(differs.cannot ?? [])("%s: is not among those that the device declares", async (capability) => {
+      const { power } = await use(make);
+      expect(await power.capabilities()).not.toContain(capability);
+    });
 
     it.each(optional)("%s: is refused with a typed error if the BMC does not have it, and nothing is sent", async (capability, ask) => {
       const { power, permit, pressed } = await use(make);

@@ -2,11 +2,13 @@ import { describe, expect, it } from "vitest";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, effectOf, GateClosedError, type Permit } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
-import { codeOf, failure, type MakeRig, use } from "./rig.ts";
+import { eventually } from "#test/eventually.ts";
+import { codeOf, type Differences, failure, type MakeRig, use } from "./rig.ts";
 
 const nowhere = { uuid: "7d0e1a52-93c4-4b1f-8a6e-0c2f5d917b34", serial: "SN-OF-ANOTHER" };
 
 const needs: Partial<Record<ActVerb, Capability>> = {
+  "force-off": "off",
   "power-off": "graceful-off",
   reset: "reset",
   "boot-once": "boot-once",
@@ -20,7 +22,12 @@ async function refusals(power: Power, verb: ActVerb): Promise<string[]> {
 }
 
 /** Tests that acts need a valid permit and the right machine. */
-export function permitted(make: MakeRig): void {
+export function permitted(make: MakeRig, { cannot = [] }: Differences): void {
+  // The act that stands for all: a hard off, or the only one that the device has.
+  const sample = cannot.includes("off")
+    ? ({ from: "off", verb: "power-on", presses: "on", act: (power: Power, permit: Permit) => power.on(permit) } as const)
+    : ({ from: "on", verb: "force-off", presses: "force-off", act: (power: Power, permit: Permit) => power.off(permit, "hard") } as const);
+
   describe("permits", () => {
     const acts: [string, ActVerb, (power: Power, permit: Permit) => Promise<unknown>][] = [
       ["on", "power-on", (power, permit) => power.on(permit)],
@@ -42,7 +49,7 @@ export function permitted(make: MakeRig): void {
 
     it("for a graceful off do not allow a hard off, and the reverse", async () => {
       const { power, permit, pressed } = await use(make);
-      expect(codeOf(await failure(power.off(permit("power-off"), "hard")))).toBe("LO_PERMIT");
+      expect(codeOf(await failure(power.off(permit("power-off"), "hard")))).toBeOneOf(await refusals(power, "force-off"));
       expect(codeOf(await failure(power.off(permit("force-off"), "graceful")))).toBeOneOf(await refusals(power, "power-off"));
       expect(pressed()).toEqual([]);
     });
@@ -55,11 +62,11 @@ export function permitted(make: MakeRig): void {
     });
 
     it("pass the gate before the write", async () => {
-      const { power, permit, pressed } = await use(make);
+      const { power, permit, pressed } = await use(make, sample.from);
       const atGate: string[][] = [];
-      await power.off(mintPermit({ ...permit("force-off"), gate: async () => void atGate.push(pressed()) }), "hard");
+      await sample.act(power, mintPermit({ ...permit(sample.verb), gate: async () => void atGate.push(pressed()) }));
       expect(atGate[0]).toEqual([]);
-      expect(pressed()).toEqual(["force-off"]);
+      await eventually(() => expect(pressed()).toEqual([sample.presses]));
     });
 
     it("allow no write if the gate is closed", async () => {
@@ -74,14 +81,22 @@ export function permitted(make: MakeRig): void {
     });
 
     it("allow no write after the act's time has run out", async () => {
-      const { power, permit, pressed } = await use(make);
-      const over = mintPermit({ ...permit("force-off"), signal: AbortSignal.abort() });
-      expect(effectOf(await failure(power.off(over, "hard")))).toBe("none");
+      const { power, permit, pressed } = await use(make, sample.from);
+      const over = mintPermit({ ...permit(sample.verb), signal: AbortSignal.abort() });
+      expect(effectOf(await failure(sample.act(power, over)))).toBe("none");
       expect(pressed()).toEqual([]);
     });
   });
 
   describe("identity", () => {
+    if (cannot.includes("identity")) {
+      it("is not claimed: the device says only what it is configured for", async () => {
+        const { configured, serial, uuids } = await (await use(make)).power.identity();
+        expect({ configured, serial, uuids }).toEqual({ configured: expect.stringMatching(/./), serial: undefined, uuids: [] });
+      });
+      return;
+    }
+
     it("includes the machine's uuid, and its serial if the BMC reports one", async () => {
       const { power, identity } = await use(make);
       const { uuids, serial } = await power.identity();

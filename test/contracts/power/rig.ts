@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from "vitest";
-import type { Capability, Power } from "#adapters/power/port.ts";
+import type { BootTarget, Capability, Power } from "#adapters/power/port.ts";
 import { type ActVerb, LightsoutError, type Permit } from "#events";
 import { eventually } from "#test/eventually.ts";
 import type { Host, HostAction } from "#test/lab/host.ts";
@@ -28,6 +28,13 @@ export interface Differences {
    * firmware is behind it that would take the override out of force.
    */
   readonly bootOnce?: "unmarked" | "every-start" | "kept";
+  /** The targets that it can boot from once, if not all. */
+  readonly bootTargets?: readonly BootTarget[];
+  /**
+   * What this kind of device cannot do at all. The contract then demands that it says so and refuses. Without `prove-off` it must never
+   * read off, and without `identity` it must say what it is configured for.
+   */
+  readonly cannot?: readonly Capability[];
   /** The machine has no operating system that reacts to a graceful off. */
   readonly deaf?: true;
   /** The protocol cannot report a firmware update. */
@@ -49,6 +56,8 @@ export async function use(make: MakeRig, state: "on" | "off" = "on"): Promise<Po
 /** A rig whose machine is simulated, so that everything can go wrong with it. */
 export interface SimulatedRig extends PowerRig {
   readonly host: Host;
+  /** Makes the device accept a boot override and forget it, if it does not keep that in `host.boot`. */
+  ignoreBoot?(): void;
 }
 
 /** Creates a rig from a simulated `host` and its client. */
@@ -71,7 +80,12 @@ export function simulated(host: Host, client: Pick<PowerRig, "power" | "expectin
 }
 
 /** Waits until the BMC says that the machine is in this state. */
-export const reads = (power: Power, state: "on" | "off") => eventually(async () => expect((await power.state()).state).toBe(state));
+export const reads = (power: Power, state: "on" | "off", differs: Differences = {}) =>
+  eventually(async () => expect(await power.state()).toMatchObject(readingOf(state, differs)));
+
+/** How a device must report a machine in this state. */
+export const readingOf = (state: "on" | "off", { cannot }: Differences) =>
+  state === "off" && cannot?.includes("prove-off") ? { state: "unknown", seems: "off" } : { state };
 
 /** The stable code of an error of ours. */
 export const codeOf = (error: unknown): string | undefined => (error instanceof LightsoutError ? error.code : undefined);

@@ -1,0 +1,58 @@
+import { milliseconds } from "#events";
+import { hostInUrl } from "../../url-host.ts";
+import { whole } from "../../values.ts";
+import { login, type Misfit, network, powerDriver } from "../driver.ts";
+import { createConnection } from "../http.ts";
+import { fetchBmcCertificate, tls, tlsCheck } from "../tls.ts";
+import { createApi } from "./api.ts";
+import { createNodes, listVms, type Nodes } from "./nodes.ts";
+import { createProxmoxPower, proxmoxCan } from "./power.ts";
+
+export const proxmox = powerDriver({
+  name: "Proxmox VE",
+  products: ["pve"],
+  port: 8006,
+  keys: { ...network, ...login, tls, vmid: whole(100, 999_999_999).describe("The number of the VM in Proxmox.") },
+  misfits({ user }): Misfit[] {
+    if (/^[^\s!=]+@[^\s!=]+![\w.-]+$/.test(user)) return [];
+    const fix = "Write it like lightsout@pve!power, and refer to the token's secret in password";
+    return [{ key: "user", message: "This is not the id of an API token", fix }];
+  },
+  unit: ({ vmid }) => `VM ${vmid}`,
+  can: proxmoxCan,
+  async probe({ host, port, signal }) {
+    const certificate = await fetchBmcCertificate({ target: host, host, port, signal });
+    const http = createConnection({ machine: host, address: `${hostInUrl(host)}:${port}`, tls: { pin: certificate.fingerprint } });
+    try {
+      // The login page reads the list of realms, so it needs no login. Any other path would be logged as a failed one.
+      const reply = await http.exchange({ method: "GET", path: "/api2/json/access/domains", signal });
+      return reply.header("server")?.startsWith("pve-api-daemon") ? { version: "API", certificate } : undefined;
+    } finally {
+      await http.close();
+    }
+  },
+  async list({ address, password, port, tls, user }, { clock, pins, signal }) {
+    const at = { machine: address, address: `${hostInUrl(address)}:${port}`, tls: tlsCheck(tls, pins) };
+    const api = createApi({ ...at, user, password: password.reveal(), clock });
+    try {
+      return (await listVms(api, signal)).map(({ name, state, vmid }) => ({ keys: { vmid: String(vmid) }, name, state }));
+    } finally {
+      await api.close();
+    }
+  },
+  open({ clock, pins }) {
+    const clusters = new Map<string, Nodes>();
+    return {
+      create(machine, { address: host, password, port, spacing, tls, user, vmid }) {
+        const address = `${hostInUrl(host)}:${port}`;
+        const nodes = clusters.get(`${user} ${address}`) ?? createNodes(clock);
+        clusters.set(`${user} ${address}`, nodes);
+        return createProxmoxPower({
+          ...{ machine: machine.name, expect: machine, address, user, password: password.reveal(), vmid, nodes, clock },
+          tls: tlsCheck(tls, pins),
+          ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
+        });
+      },
+    };
+  },
+});

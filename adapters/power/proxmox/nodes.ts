@@ -1,0 +1,95 @@
+import { type Clock, DeviceError } from "#events";
+import { raceAbort } from "../../race-abort.ts";
+import { numeric, text } from "../redfish/fields.ts";
+import { type Api, isElsewhere } from "./api.ts";
+
+/** A VM in the cluster's list. Its state is seconds old there, so it is only shown to people. */
+export interface ListedVm {
+  readonly vmid: number;
+  readonly node: string;
+  readonly name: string;
+  readonly state: string;
+}
+
+/** All VMs that the token may see, without containers and templates. */
+export async function listVms(api: Api, signal?: AbortSignal): Promise<ListedVm[]> {
+  const entries = await api.get("/cluster/resources?type=vm", signal);
+  return (Array.isArray(entries) ? entries : []).flatMap((entry: unknown) => {
+    const [vmid, node] = [numeric(entry, "vmid"), text(entry, "node")];
+    if (text(entry, "type") !== "qemu" || numeric(entry, "template") === 1 || vmid === undefined || node === undefined) return [];
+    return { vmid, node, name: text(entry, "name") ?? `vm-${vmid}`, state: text(entry, "status") ?? "unknown" };
+  });
+}
+
+export interface Asking {
+  readonly machine: string;
+  readonly vmid: number;
+  readonly api: Api;
+}
+
+/** Finds the node of each VM in one cluster. */
+export interface Nodes {
+  /** Reads a path below the VM's own, at the node that has the VM now. */
+  read(vm: Asking, path: string, signal?: AbortSignal): Promise<{ readonly node: string; readonly data: unknown }>;
+}
+
+/** While a node is down or a VM is missing, the cluster is listed at most this often. */
+const listAgainMs = 5000;
+const listMs = 30_000;
+
+/**
+ * All VMs of a cluster share one list. It only says whom to ask: a node refuses to answer for a VM that has left it, and only then, or if
+ * the node is silent, is the cluster listed again.
+ */
+export function createNodes(clock: Clock): Nodes {
+  let nodes = new Map<number, string>();
+  let listedAt = Number.NEGATIVE_INFINITY;
+  let listing: Promise<void> | undefined;
+
+  const list = async (api: Api, signal: AbortSignal | undefined): Promise<void> => {
+    signal?.throwIfAborted();
+    // Others wait for the same list, so it does not end with this caller's signal.
+    listing ??= listVms(api, AbortSignal.timeout(listMs))
+      .then((vms) => {
+        nodes = new Map(vms.map(({ node, vmid }) => [vmid, node]));
+        listedAt = clock.mono();
+      })
+      .finally(() => {
+        listing = undefined;
+      });
+    return signal ? raceAbort(listing, signal) : listing;
+  };
+  const isOld = () => clock.mono() - listedAt >= listAgainMs;
+
+  return {
+    async read({ api, machine, vmid }, path, signal) {
+      const about = { target: machine, operation: `find VM ${vmid}`, effect: "none" } as const;
+      const relist = () =>
+        list(api, signal).catch((cause: unknown) => {
+          if (!(cause instanceof DeviceError)) throw new DeviceError("LO_BMC_TIMEOUT", about, "the time ran out", { cause });
+          if (cause.target === machine) throw cause;
+          // The list was another machine's request, and its error names that machine.
+          const details = { cause, ...(cause.hint !== undefined && { hint: cause.hint }) };
+          throw new DeviceError("LO_BMC_UNREACHABLE", about, "the cluster could not be listed", details);
+        });
+      const ask = async (node: string | undefined) => {
+        if (node !== undefined) return { node, data: await api.get(`${pathOfVm(node, vmid)}${path}`, signal) };
+        const hint = "Check bmc.vmid, and that the token has VM.Audit on this VM";
+        throw new DeviceError("LO_BMC_REFUSED", about, "Proxmox lists no such VM", { hint });
+      };
+      if (!nodes.has(vmid) && isOld()) await relist();
+      const node = nodes.get(vmid);
+      try {
+        return await ask(node);
+      } catch (error) {
+        if (!(error instanceof DeviceError)) throw error;
+        const mayHaveMoved = isElsewhere(error.message) || (/ answered 59\d /.test(error.message) && isOld());
+        if (mayHaveMoved && nodes.get(vmid) === node) await relist();
+        if (nodes.get(vmid) === node) throw error;
+        return ask(nodes.get(vmid));
+      }
+    },
+  };
+}
+
+export const pathOfVm = (node: string, vmid: number): string => `/nodes/${encodeURIComponent(node)}/qemu/${vmid}`;
