@@ -1,6 +1,8 @@
 import { createHash, randomUUID } from "node:crypto";
 import type { Clock } from "#events";
+import { createFakeGpus, type FakeGpus } from "#functions/testing/gpus.ts";
 import { type Faults, type HostAction, type HostIdentity, noFaults } from "./host-faults.ts";
+import { createKernelLog, type KernelLog } from "./kernel-log.ts";
 
 export type { Faults, HostAction, HostIdentity };
 
@@ -37,6 +39,9 @@ export interface Host {
   /** The MACs of its network cards. It boots from the first. */
   readonly macs: readonly string[];
   readonly gpus: number;
+  /** Its GPUs one by one, and the ways to make them fail. */
+  readonly nvidia: FakeGpus;
+  readonly kernelLog: KernelLog;
   readonly faults: Faults;
   /** The real state. A BMC's answer depends on its simulator and the faults. */
   power(): HostPower;
@@ -117,6 +122,8 @@ export function createHost(options: {
   let going = new AbortController();
   const log: HostLogEntry[] = [];
   const count = { off: 0, on: 0, reset: 0 };
+  const kernelLog = createKernelLog(clock);
+  const nvidia = createFakeGpus(name, gpus, kernelLog.write);
   const listeners = new Set<() => void>();
   const changed = () => {
     for (const listener of listeners) listener();
@@ -149,6 +156,7 @@ export function createHost(options: {
     count.on += 1;
     lastReset = clock.now();
     note("power-on", via);
+    nvidia.lost("cold-cycle");
     boot("firmware");
   };
   const begin = () => {
@@ -161,6 +169,8 @@ export function createHost(options: {
     later(how === "firmware" ? bootMs + faults.longPostMs : Math.min(bootMs, KEXEC_MS), () => {
       posting = false;
       faults.hang = false;
+      kernelLog.clear();
+      nvidia.started(how === "kexec" ? how : "reboot");
       const override = host.boot;
       if (how === "firmware" && override.once) host.boot = { ...override, target: "none", once: false };
       const { loader } = host;
@@ -193,12 +203,14 @@ export function createHost(options: {
     identity,
     macs: options.macs ?? [macOf(name)],
     gpus,
+    nvidia,
+    kernelLog,
     faults,
     power: () => power,
     reportedPower: () => (faults.liesOff ? "off" : power),
     osUp: () => up && !faults.hang && power !== "off",
     bootId: () => bootId,
-    gpusUp: () => Math.max(0, gpus - faults.missingGpus),
+    gpusUp: () => Math.max(0, gpus - faults.missingGpus - nvidia.failed()),
     posting: () => posting,
     boot: { target: "none", once: false, mode: "UEFI" },
     bootOrder: "disk",
@@ -253,6 +265,7 @@ export function createHost(options: {
         power = "off";
         posting = false;
         note("ac-lost", "mains");
+        nvidia.lost("mains");
       } else note("ac-restored", "mains");
       changed();
     },

@@ -94,7 +94,8 @@ export const readyOf = (node: SimNode | undefined): string | undefined =>
 function condition(node: SimNode, clock: Clock, now: { status: string; reason: string; message: string }): Conditions {
   if (readyOf(node) === now.status) return node.status.conditions;
   const at = kubeTime(clock);
-  return [{ type: "Ready", ...now, lastHeartbeatTime: at, lastTransitionTime: at }];
+  const others = node.status.conditions.filter(({ type }) => type !== "Ready");
+  return [{ type: "Ready", ...now, lastHeartbeatTime: at, lastTransitionTime: at }, ...others];
 }
 
 export function lease(node: string, clock: Clock): SimLease {

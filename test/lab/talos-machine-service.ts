@@ -17,7 +17,7 @@ const partitions = ["EFI", "BIOS", "BOOT", "META", "STATE", "EPHEMERAL"];
 
 /** Talos's machine service over one simulated machine, without the calls about etcd: what it answers, and what it then does. */
 export function machineService(scene: LabScene): Partial<ServiceImpl<typeof MachineService>> {
-  const { os, etcd, clock, membership } = scene;
+  const { os, etcd, membership } = scene;
   const data = (text: string | Uint8Array) =>
     create(DataSchema, { bytes: typeof text === "string" ? new TextEncoder().encode(text) : text });
 
@@ -98,14 +98,13 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
       ];
       for (const line of os.console) lines.push(`user: warning: [2026-11-20T10:00:01.2Z]: [talos] ${line}`);
       if (!tail) for (const line of lines) yield data(`${line}\n`);
-      while (follow) {
-        await clock.sleep(100, context.signal);
-        yield data("kern: info: [2026-11-20T10:00:02.0Z]: tick\n");
-      }
+      for await (const line of os.host.kernelLog.read({ follow, tail }, context.signal)) yield data(`${line}\n`);
     },
     async *read({ path }) {
-      if (path !== "/proc/sys/kernel/random/boot_id") refuse(Code.NotFound, `stat ${path}: no such file or directory`);
-      yield data(`${os.host.bootId()}\n`);
+      const gpu = os.host.nvidia.onBus().find(({ address }) => path === `/proc/driver/nvidia/gpus/${address}/information`);
+      if (gpu) yield data(`Model: \t\t ${gpu.model}\nIRQ:   \t\t 151\nGPU UUID: \t ${gpu.uuid}\nBus Location: \t ${gpu.address}\n`);
+      else if (path === "/proc/sys/kernel/random/boot_id") yield data(`${os.host.bootId()}\n`);
+      else refuse(Code.NotFound, `stat ${path}: no such file or directory`);
     },
     imagePull({ namespace, reference }) {
       pullInto(scene, namespace, reference);

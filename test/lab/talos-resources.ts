@@ -78,8 +78,13 @@ export function labResources(scene: {
       uuid: os.faults.reports?.uuid ?? identity.uuid,
     }),
     pci(1, { class: "Network controller", class_id: "0x02", vendor: "Intel", vendor_id: "0x8086", product_id: "0x1533", driver: "igb" }),
-    ...Array.from({ length: gpus }, (_, index) =>
-      pci(16 + index, { class: "Display controller", class_id: "0x03", vendor: "NVIDIA Corporation", vendor_id: "0x10de" }),
+    ...os.host.nvidia.onBus().map((card) =>
+      hardware("PCIDevices", card.address, {
+        class: "Display controller",
+        class_id: "0x03",
+        vendor: "NVIDIA Corporation",
+        vendor_id: "0x10de",
+      }),
     ),
     ...(gpus > 0
       ? [hardware("PCIDevices", "0000:10:00.1", { class: "Multimedia controller", class_id: "0x04", vendor_id: "0x10de" })]

@@ -128,8 +128,10 @@ test("a control plane returns a kubeconfig, and a worker has none", async () => 
 });
 
 test("dmesg follows until its reader stops", async () => {
-  const { machine, box } = await createRig();
+  const { machine, box, host } = await createRig();
+  const ticking = setInterval(() => host.kernelLog.write("tick"), 10);
   for await (const line of machine.dmesg({ follow: true, tail: true })) {
+    clearInterval(ticking);
     expect(line).toContain("tick");
     break;
   }
@@ -138,6 +140,14 @@ test("dmesg follows until its reader stops", async () => {
   await until(() => expect(box.calls.filter(({ method }) => method === "Dmesg")).toHaveLength(2));
   stop.abort(new Error("enough"));
   await expect(reading).rejects.toThrow("enough");
+});
+
+test("GPUs are named by their driver to an admin, and by their PCI address to every role", async () => {
+  const extensions = [{ name: "nvidia-open-gpu-kernel-modules-lts", version: "580.95.05-v1.13.9" }];
+  const { machine, host } = await createRig({ extensionsOf: () => extensions });
+  expect(await machine.gpus()).toEqual({ driver: "580.95.05", gpus: host.nvidia.cards.map(({ serial: _, ...gpu }) => gpu) });
+  const reader = await createRig({ roles: ["os:reader"] });
+  expect(await reader.machine.gpus()).toEqual({ gpus: [{ address: "0000:10:00.0" }, { address: "0000:11:00.0" }] });
 });
 
 test("a read stops when its signal is aborted, before and during the call", async () => {
