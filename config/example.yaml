@@ -137,8 +137,9 @@ machines:                        # or, for many, a CSV file with these keys as c
       address: 10.0.10.11
       password: ${env:CP_01_BMC_PASSWORD}
 
-  # HP EliteDesk: its out-of-band control is Intel AMT, which is not supported yet. Without a BMC Lightsout cordons,
-  # drains and asks, and says what it cannot prove.
+  # HP EliteDesk: a machine without out-of-band control. Lightsout cordons, drains and asks, and says what it cannot prove.
+  # With Intel AMT set up, which answers at the machine's own address (docs/amt.md):
+  #   bmc: { kind: amt, user: admin, password: "${env:AMT_PASSWORD}" }
   desk-01:
     serial: CZC8257XNL
     macs: [c4:65:16:aa:02:01]

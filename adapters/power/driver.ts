@@ -20,6 +20,11 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
   /** The port without TLS, if that is another one. */
   readonly plainPort?: number;
   /**
+   * The device shares the network card of its machine, so `bmc.address` defaults to the machine's address. It answers ping and these ports
+   * while the machine is off, so they are no signs of life.
+   */
+  readonly atMachine?: { readonly ports: readonly number[] };
+  /**
    * The keys of `bmc` in `lightsout.yaml`, except `kind`. A key that is neither optional nor has a default must be given for the machine,
    * its pool or in `defaults`. Drivers that have the same key share its reader, because a pool may hold it for machines of several kinds.
    */
@@ -109,9 +114,11 @@ export const powerDriver = <Keys extends BmcKeys>(driver: PowerDriver<Keys>) => 
 
 /** Keys of every BMC that is reached over the network. */
 export const network = {
-  address: host.describe("Host name or IP address of the BMC, without scheme and port; for wol a broadcast address."),
+  address: host.describe(
+    "Host name or IP address of the BMC, without scheme and port; for wol a broadcast address; for amt by default the machine's.",
+  ),
   port: whole(1, 65_535).optional().describe("Its port; default the usual one."),
-  spacing: duration("1m").optional().describe("Least time between two requests; default none."),
+  spacing: duration("1m").optional().describe("Least time between two requests; default none, for amt 1s."),
 };
 
 /** Keys of every BMC that knows its users by name and password. */

@@ -1,4 +1,4 @@
-import { recogniseAmt } from "./amt/recognise.ts";
+import { amt } from "./amt/driver.ts";
 import type { Bmc, DrivenMachine, PowerDriver } from "./driver.ts";
 import { ipmi } from "./ipmi/driver.ts";
 import { proxmox } from "./proxmox/driver.ts";
@@ -6,7 +6,7 @@ import { redfish } from "./redfish/driver.ts";
 import { wol } from "./wol/driver.ts";
 
 /** Every protocol for power control, by its `bmc.kind` in `lightsout.yaml`. If a BMC speaks several, `lightsout init` takes the first. */
-export const drivers = { redfish, ipmi, proxmox, wol };
+export const drivers = { redfish, ipmi, amt, proxmox, wol };
 
 export type BmcKind = keyof typeof drivers;
 export const bmcKinds = Object.keys(drivers) as readonly BmcKind[];
@@ -15,11 +15,6 @@ export const bmcKinds = Object.keys(drivers) as readonly BmcKind[];
 export type AnyBmc = {
   [Kind in BmcKind]: { readonly kind: Kind } & ((typeof drivers)[Kind] extends PowerDriver<infer Keys> ? Bmc<Keys> : never);
 }[BmcKind];
-
-/** Protocols that have no driver yet, by the kind that people would write. `recognise` finds out whether a device speaks one. */
-export const notDriven: Readonly<Record<string, { readonly name: string; readonly recognise?: typeof recogniseAmt }>> = {
-  amt: { name: "Intel AMT", recognise: recogniseAmt },
-};
 
 /** The kind of BMC that people mean: they may write the name of a product. */
 export const kindCalled = (word: string): BmcKind | undefined =>

@@ -10,6 +10,8 @@ import { createConnector, type TlsCheck } from "./tls.ts";
 export interface Exchange {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
+  /** What errors call the request. Default: its method and path. */
+  readonly operation?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
   readonly changes?: boolean;
@@ -52,9 +54,18 @@ export interface Timeouts {
  */
 const sizeLimit = 2 * 1024 * 1024;
 
-/** @param address host and port, as in a URL */
-export function createConnection(options: { machine: string; address: string; tls: TlsCheck; timeouts?: Timeouts }): Connection {
-  const { machine, address, tls } = options;
+/**
+ * @param address host and port, as in a URL
+ * @param whenSilent what a person should do if the BMC does not answer
+ */
+export function createConnection(options: {
+  machine: string;
+  address: string;
+  tls: TlsCheck;
+  timeouts?: Timeouts;
+  whenSilent?: string;
+}): Connection {
+  const { machine, address, tls, whenSilent = "Check the BMC's address, power and network" } = options;
   const { connectMs = 10_000, requestMs = 60_000 } = options.timeouts ?? {};
   const connect = createConnector({ machine, tls, connectMs });
   let answered = 0;
@@ -78,8 +89,7 @@ export function createConnection(options: { machine: string; address: string; tl
 
   return {
     origin,
-    async exchange({ method, path, headers, body, changes = false, gate, signal }) {
-      const operation = `${method} ${path}`;
+    async exchange({ method, path, headers, body, changes = false, gate, signal, operation = `${method} ${path}` }) {
       const about = (reached: boolean) => ({ target: machine, operation, effect: reached && changes ? "unknown" : "none" }) as const;
       // Sockets run in real time, so this timeout does not use the Clock.
       const bound = signal ? AbortSignal.any([signal, AbortSignal.timeout(requestMs)]) : AbortSignal.timeout(requestMs);
@@ -119,7 +129,7 @@ export function createConnection(options: { machine: string; address: string; tl
         if (gate && !sent) mine.reached = false;
         // HPE resets connections that are used again (libredfish network.rs): from then on each request gets one of its own.
         if (answered > 0 && broken.has(codeOf(error))) breaksReused = true;
-        const { code, message, hint } = judge(error, mine.reached);
+        const { code, message, hint } = judge(error, mine.reached, whenSilent);
         throw new DeviceError(code, about(mine.reached), message, { cause: error, ...(hint ? { hint } : {}) });
       } finally {
         current = undefined;
@@ -152,7 +162,7 @@ function codeOf(error: unknown): string {
   return typeof error === "object" && error !== null && "code" in error ? String(error.code) : "";
 }
 
-function judge(error: unknown, reached: boolean): { code: DeviceErrorCode; message: string; hint?: string } {
+function judge(error: unknown, reached: boolean, whenSilent: string): { code: DeviceErrorCode; message: string; hint?: string } {
   const code = codeOf(error);
   const detail = error instanceof Error ? error.message : String(error);
   const name = error instanceof Error ? error.name : "";
@@ -165,12 +175,12 @@ function judge(error: unknown, reached: boolean): { code: DeviceErrorCode; messa
   if (/Timeout|Abort/.test(name) || code.endsWith("_TIMEOUT")) {
     return reached
       ? { code: "LO_BMC_TIMEOUT", message: "no answer in time" }
-      : { code: "LO_BMC_UNREACHABLE", message: "no connection in time", hint: "Check the BMC's address, power and network" };
+      : { code: "LO_BMC_UNREACHABLE", message: "no connection in time", hint: whenSilent };
   }
   if (error instanceof TooLongError)
     return { code: "LO_BMC_PROTOCOL", message: detail, hint: "Clear the BMC's log, or update its firmware" };
   if (code.startsWith("HPE_") || code.startsWith("UND_ERR_HEADERS")) {
     return { code: "LO_BMC_PROTOCOL", message: `the answer is not valid HTTP: ${detail}` };
   }
-  return { code: "LO_BMC_UNREACHABLE", message: detail || code || "no answer", hint: "Check the BMC's address, power and network" };
+  return { code: "LO_BMC_UNREACHABLE", message: detail || code || "no answer", hint: whenSilent };
 }

@@ -67,13 +67,12 @@ export async function unanswered({ address, kind, port }: AnyBmc, error: unknown
   if (answered) return finding;
   const answering = await tryWithin(withinMs, (signal) => probe(address, { port, signal }));
   if ("error" in answering) return finding;
-  const { answers, notDriven } = answering.found;
+  const { answers } = answering.found;
   const other = answers.find((answer) => answer.kind !== kind);
   if (other) {
     const { name, service = name }: PowerDriver = drivers[kind];
     const speaks = `${other.name}${other.maker === undefined ? "" : ` (${other.maker})`}`;
     return { ...finding, todo: `It speaks ${speaks}: write kind: ${other.kind}, or turn on ${service} at the BMC` };
   }
-  if (notDriven) return { ...finding, todo: `This is ${notDriven.server}, which is not supported yet: write kind: none` };
   return finding;
 }

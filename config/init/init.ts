@@ -2,11 +2,11 @@ import { readFile } from "node:fs/promises";
 import { Failure, type InitAsked, type InitMade } from "#adapters/cli/mod.ts";
 import { normaliseHost } from "#adapters/inventory/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
-import { type BmcKind, bmcKinds, drivers, kindCalled, notDriven } from "#adapters/power/drivers.ts";
+import { type BmcKind, bmcKinds, drivers, kindCalled } from "#adapters/power/drivers.ts";
 import { LightsoutError } from "#events";
 import { withMachinesCsv } from "../schema/machines-csv.ts";
 import type { Environment } from "../secret.ts";
-import { type Entered, known, unsupported } from "./entry.ts";
+import { type Entered, known } from "./entry.ts";
 import { check, csvOf, readBefore, replaceFile, type WrittenEntry, withMachines } from "./file.ts";
 import { type Answering, probe } from "./probe.ts";
 import { askAddresses, askLogin, askName, askTrust, type Login } from "./questions.ts";
@@ -82,7 +82,6 @@ async function addressed(
   const answering = await probe(address, { port, legacy, only, signal: AbortSignal.timeout(withinMs) });
   for (const line of described(address, answering)) asked.say(line);
   const [answer] = answering.answers;
-  if (!answer && answering.notDriven) return unsupported(address, answering.notDriven.server, await askName(asked, address, more.taken));
   if (!answer) throw silent(address, only);
 
   const { certificate, kind } = answer;
@@ -109,23 +108,19 @@ function readKind(given: string): BmcKind {
   throw new Failure("usage", `"${given}" is not a supported kind of BMC`, { hint: `Write ${bmcKinds.join(" or ")}` });
 }
 
-function described(address: string, { answers, notDriven: other }: Answering): string[] {
+function described(address: string, { answers }: Answering): string[] {
   return [
     ...answers.flatMap(({ certificate, maker, name, version }) => [
       `${address} speaks ${name} ${version}${maker === undefined ? "" : ` (${maker})`}`,
       ...(certificate ? [`  its certificate: sha256 ${certificate.fingerprint}, ${certificate.subject || "without a name"}`] : []),
     ]),
-    ...(other ? [`${address} speaks ${other.server}, on port ${other.port}`] : []),
   ];
 }
 
 function silent(address: string, only: BmcKind | undefined): LightsoutError {
   const asked: readonly PowerDriver[] = only === undefined ? Object.values(drivers) : [drivers[only]];
-  const others = Object.values(notDriven).filter(({ recognise }) => recognise);
   const what =
-    only === undefined
-      ? `neither ${[...asked, ...others].map(({ name }) => name).join(" nor ")} answers`
-      : `${drivers[only].name} does not answer`;
+    only === undefined ? `neither ${asked.map(({ name }) => name).join(" nor ")} answers` : `${drivers[only].name} does not answer`;
   const services = asked.map(({ name, service = name }) => service).join(" or ");
   return new LightsoutError("LO_INIT_SILENT", `${address}: ${what}. Nothing was written`, {
     hint: `Check the BMC's address and the network, and turn on ${services} at the BMC: it is often off by default. Old ones may need --legacy`,

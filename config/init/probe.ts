@@ -1,5 +1,5 @@
 import type { PowerDriver, Recognised } from "#adapters/power/driver.ts";
-import { type BmcKind, bmcKinds, drivers, notDriven } from "#adapters/power/drivers.ts";
+import { type BmcKind, bmcKinds, drivers } from "#adapters/power/drivers.ts";
 
 /** A protocol that an address answers. */
 export interface Answer extends Recognised {
@@ -11,8 +11,6 @@ export interface Answer extends Recognised {
 export interface Answering {
   /** In the order of the drivers. */
   readonly answers: readonly Answer[];
-  /** A service that answers, but has no driver yet. */
-  readonly notDriven?: { readonly server: string; readonly port: number };
 }
 
 /** Finds out which protocols an address speaks. Tries all of them, or only `only`, at the same time and without a login. Never rejects. */
@@ -31,11 +29,5 @@ export async function probe(
       return [];
     }
   };
-  const others = only === undefined ? Object.values(notDriven) : [];
-  const [answers, recognised] = await Promise.all([
-    Promise.all((only === undefined ? bmcKinds : [only]).map(ask)),
-    Promise.all(others.map(({ recognise }) => recognise?.(host, signal))),
-  ]);
-  const [first] = recognised.filter((one) => one !== undefined);
-  return { answers: answers.flat(), ...(first && { notDriven: first }) };
+  return { answers: (await Promise.all((only === undefined ? bmcKinds : [only]).map(ask))).flat() };
 }

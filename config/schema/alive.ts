@@ -1,5 +1,7 @@
-import { hostInUrl } from "#adapters/url-host.ts";
+import type { AnyBmc } from "#adapters/power/drivers.ts";
+import { hostInUrl, hostOf } from "#adapters/url-host.ts";
 import { Refused, value } from "#adapters/values.ts";
+import { driverAtMachine } from "./bmc.ts";
 
 const form = "ping, a port such as tcp:22, or a URL without login and query such as http://10.0.20.31/health";
 
@@ -15,4 +17,13 @@ export const alive = value(form, (given) => {
 export function signAt(written: string, address: string | undefined): string | undefined {
   if (written.startsWith("http")) return written;
   return address && written.replace(/^\w+/, (scheme) => `${scheme}://${hostInUrl(address)}`);
+}
+
+/** Why a sign proves nothing, if the machine's BMC would give it while the machine is off. */
+export function givenByBmc(sign: string, bmc: AnyBmc): string | undefined {
+  const driver = driverAtMachine(bmc.kind);
+  if (!driver || !URL.canParse(sign) || hostOf(sign) !== bmc.address) return undefined;
+  const { port, protocol } = new URL(sign);
+  const answers = protocol === "ping:" || [bmc.port, ...(driver.atMachine?.ports ?? [])].includes(Number(port));
+  return answers ? `proves nothing, because ${driver.name} answers it while the machine is off` : undefined;
 }

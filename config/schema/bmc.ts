@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type DrivenMachine, network, type PowerDriver } from "#adapters/power/driver.ts";
-import { type AnyBmc, type BmcKind, bmcKinds, drivers, notDriven } from "#adapters/power/drivers.ts";
+import { type AnyBmc, type BmcKind, bmcKinds, drivers } from "#adapters/power/drivers.ts";
 import { choice, section } from "#adapters/values.ts";
 import { present } from "./store.ts";
 
@@ -15,10 +15,10 @@ const kinds = Object.entries<PowerDriver>(drivers).map(([kind, driver]) => {
   };
 });
 
-const kind = choice([...bmcKinds, "none"], {
-  ...Object.fromEntries(Object.entries(notDriven).map(([word, { name }]) => [word, `${name} is not supported yet: write none`])),
-  ...Object.fromEntries(kinds.flatMap(({ driver: { products = [] }, kind }) => products.map((product) => [product, `Write ${kind}`]))),
-})
+const kind = choice(
+  [...bmcKinds, "none"],
+  Object.fromEntries(kinds.flatMap(({ driver: { products = [] }, kind }) => products.map((product) => [product, `Write ${kind}`]))),
+)
   .optional()
   .describe("What the BMC speaks; none for a machine without out-of-band control.");
 
@@ -43,6 +43,10 @@ export const writtenBmc = section({ kind, ...keys, port: network.port.describe(`
 /** Whether this kind has a default for its address, so that a pool can give it to its machines by the kind alone. */
 export const needsNoAddress = (kind: unknown): boolean => kinds.some((one) => one.kind === kind && !one.required.includes("address"));
 
+/** The driver of this kind, if its devices share the network card of their machine. */
+export const driverAtMachine = (kind: unknown): PowerDriver | undefined =>
+  kinds.find((one) => one.kind === kind && one.driver.atMachine)?.driver;
+
 /**
  * Completes the `bmc` of one machine, into which its pool and `defaults` are merged. Returns `undefined` if the machine has no BMC, or if
  * something is missing, which is reported. Keys of other kinds are left out.
@@ -62,7 +66,7 @@ export function completeBmc(
     report({
       path: ["bmc"],
       message: `The ${key} of the BMC is missing`,
-      fix: `Write bmc.${key}${key === "address" ? "" : " here, in the pool or in defaults"}`,
+      fix: `Write bmc.${key}${key === "address" ? (driverAtMachine(bmc.kind) ? ", or the machine's address" : "") : " here, in the pool or in defaults"}`,
     });
   }
   const [found] = possible;

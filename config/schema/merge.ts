@@ -4,8 +4,8 @@ import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { Duration } from "#events";
-import { signAt } from "./alive.ts";
-import { completeBmc, needsNoAddress } from "./bmc.ts";
+import { givenByBmc, signAt } from "./alive.ts";
+import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
@@ -67,9 +67,11 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
   const pool = written.pool ?? defaults.pool ?? "default";
   const gpus = written.gpus ?? shared?.gpus ?? defaults.gpus ?? 0;
   const inherited: Readonly<Record<string, unknown>> = { ...present(defaults.bmc ?? {}), ...present(shared?.bmc ?? {}) };
+  const given = { ...inherited, ...present(written.bmc ?? {}) };
+  const atMachine = driverAtMachine(given.kind) && present({ address: written.address });
   // A machine without a `bmc` key still has a BMC if its pool or `defaults` give the address, or a kind that needs none.
-  const hasBmc = written.bmc !== undefined || inherited.address !== undefined || needsNoAddress(inherited.kind);
-  const bmc = hasBmc ? completeBmc({ ...inherited, ...present(written.bmc ?? {}) }, written, report) : undefined;
+  const hasBmc = written.bmc !== undefined || inherited.address !== undefined || needsNoAddress(inherited.kind) || atMachine !== undefined;
+  const bmc = hasBmc ? completeBmc({ ...atMachine, ...given }, written, report) : undefined;
   const role = written.role ?? shared?.role ?? defaults.role ?? "worker";
   const talos = mergeTalos(
     { site: above.talos, shared: [defaults.talos, shared?.talos], own: written.talos },
@@ -80,6 +82,9 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
   const sign = written.alive ?? shared?.alive ?? defaults.alive;
   const alive = sign && signAt(sign, address);
   if (sign && !alive) report({ path: ["address"], message: `alive: ${sign} needs the machine's address`, fix: "Write its address" });
+  const deceptive = alive && bmc && givenByBmc(alive, bmc);
+  if (deceptive)
+    report({ path: ["alive"], message: `alive: ${sign} ${deceptive}`, fix: "Name a port of the operating system, such as tcp:22" });
   return {
     name: written.name,
     ...present({ uuid, serial, rack, address, bmc, talos, watts: written.watts ?? shared?.watts ?? defaults.watts }),

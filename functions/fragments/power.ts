@@ -11,8 +11,8 @@ const latency: Duration = "60s";
 const settle: Duration = "90s";
 
 async function seen(machine: string, want: "on" | "off", ports: Power, signal: AbortSignal): Promise<Observation> {
-  const { state, raw } = await ports.power.of(machine).state(signal);
-  const is = state === "unknown" ? "cannot-tell" : state === want ? "done" : "not-done";
+  const { raw, state, suspended } = await ports.power.of(machine).state(signal);
+  const is = state === "unknown" ? "cannot-tell" : state === want && !suspended ? "done" : "not-done";
   return { is, seen: `power ${raw}` };
 }
 

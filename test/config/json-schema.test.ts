@@ -106,7 +106,7 @@ describe("refuses what the loader refuses because of its structure", () => {
     "machines: {a: {gpus: 65}}",
     "machines: {a: {gpus: many}}",
     "machines: {a: {pet: maybe}}",
-    "machines: {a: {bmc: {kind: amt}}}",
+    "machines: {a: {bmc: {kind: drac}}}",
     "machines: {a: {bmc: {kind: redfish, address: https://10.0.0.1, user: u}}}",
     "machines: {a: {bmc: {kind: redfish, address: 10.0.0.1, user: u, password: hunter2}}}",
     "machines: {a: {bmc: {cipherSuite: 0}}}",

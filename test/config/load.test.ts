@@ -330,7 +330,7 @@ machines:
         "1:7 site: "Home Lab" cannot be a site's name → Write up to 32 lower-case letters, digits and -",
         "2:8 trust: "yolo" is not observe, ask or auto → Write observe, ask or auto",
         "3:1 htp: "htp" is not a known key → Did you mean http?",
-        "7:13 machines.gpu-01.bmc.kind: "redfsh" is not redfish, ipmi, proxmox, wol or none → Write redfish, ipmi, proxmox, wol or none",
+        "7:13 machines.gpu-01.bmc.kind: "redfsh" is not redfish, ipmi, amt, proxmox, wol or none → Write redfish, ipmi, amt, proxmox, wol or none",
         "8:7 machines.gpu-01.bmc.adress: "adress" is not a known key → Did you mean address?",
         "9:11 machines.gpu-01.gpus: "many" is not valid → Write a whole number from 0 to 64",
         "10:15 machines.gpu-01.bootTime: "5 minutes" is not a duration → Write it like "90s", "5m" or "2h"",
@@ -415,7 +415,6 @@ machines:
 
   it.each([
     ["machines: {a: {bmc: {kind: redfish}}}", "The address of the BMC is missing"],
-    ["machines: {a: {bmc: {kind: amt}}}", "Intel AMT is not supported yet: write none"],
     ["machines: {a: {bmc: {address: 10.0.0.1}}}", "The kind of the BMC is missing"],
     ["machines: {a: {bmc: {kind: none, tls: {pin: abc}}}}", "is not a SHA-256 fingerprint"],
     [

@@ -1,5 +1,5 @@
 import type { ImportedNode } from "#adapters/inventory/mod.ts";
-import { type BmcKind, drivers, kindCalled, notDriven } from "#adapters/power/drivers.ts";
+import { type BmcKind, drivers, kindCalled } from "#adapters/power/drivers.ts";
 import { Failure } from "../failure.ts";
 
 /** A part of `lightsout.yaml`, ready to be written. */
@@ -16,8 +16,9 @@ interface Login {
 
 /** How Lightsout talks to a BMC of one of Nightwatch's types, if it can. `plain` means without TLS. */
 function drivenAs({ plain, type }: ImportedNode["bmc"]): { readonly kind: BmcKind; readonly plain: boolean } | undefined {
-  const kind = kindCalled(type);
-  return kind && { kind, plain: plain && "tls" in drivers[kind].keys };
+  const kind = type === "wol" ? undefined : kindCalled(type);
+  // Nightwatch speaks to AMT only without TLS, so TLS may not be set up there.
+  return kind && { kind, plain: (plain || kind === "amt") && "tls" in drivers[kind].keys };
 }
 
 /** What Nightwatch's other keys mean for Lightsout. */
@@ -98,13 +99,10 @@ function entryOf({ address, bmc, gpus, node, role }: ImportedNode, as: string, o
 
 function notesOf({ bmc, name, role }: ImportedNode, as: string): string[] {
   const driven = drivenAs(bmc);
-  const speaks = notDriven[bmc.type]?.name ?? bmc.type;
   return [
     ...(as === name ? [] : [`${name} is renamed to ${as}: names have lower-case letters, digits, - and .`]),
     ...(role === undefined || usable.test(role) ? [] : [`${as}: its role cannot be the name of a pool; write pool yourself`]),
-    ...(driven
-      ? []
-      : [`${as}: Lightsout does not support ${speaks} (${bmc.address}) yet; without a BMC it cordons, drains and asks a person`]),
+    ...(driven ? [] : [`${as}: Wake-on-LAN needs the MAC address, which Nightwatch does not know: write macs, and kind: wol`]),
     ...(driven?.plain ? [`${as}: the connection to its BMC has no TLS, so others on the network can read its password`] : []),
   ];
 }

@@ -69,7 +69,10 @@ it("prints a valid section for lightsout.yaml, and what a person must add", asyn
         address: 192.0.2.10
         gpus: 1
         bmc:
-          kind: none
+          kind: amt
+          address: 192.0.2.1
+          tls:
+            plain: true
       node-2:
         pool: gpu-worker-large
         address: 192.0.2.11
@@ -89,7 +92,7 @@ it("prints a valid section for lightsout.yaml, and what a person must add", asyn
             plain: true"
   `);
   expect(err).toMatchInlineSnapshot(`
-    "# node-1: Lightsout does not support Intel AMT (192.0.2.1) yet; without a BMC it cordons, drains and asks a person
+    "# node-1: the connection to its BMC has no TLS, so others on the network can read its password
     # Node_3 is renamed to node-3: names have lower-case letters, digits, - and .
     # node-3: its role cannot be the name of a pool; write pool yourself
     # node-3: the connection to its BMC has no TLS, so others on the network can read its password
@@ -110,7 +113,7 @@ it("prints a valid section for lightsout.yaml, and what a person must add", asyn
   const { machines } = loadConfig(file, { env }).config;
   const loginOf = (bmc: (typeof machines)[number]["bmc"]) => (bmc && "user" in bmc ? [bmc.user, bmc.password.reveal()] : undefined);
   expect(machines.map(({ bmc, gpus, name, node, pool }) => [name, node, pool, gpus, bmc?.kind, bmc?.port, loginOf(bmc)])).toEqual([
-    ["node-1", "node-1", "gpu-worker-small", 1, undefined, undefined, undefined],
+    ["node-1", "node-1", "gpu-worker-small", 1, "amt", undefined, ["root", "for all"]],
     ["node-2", "node-2", "gpu-worker-large", 0, "redfish", undefined, ["root", "for all"]],
     ["node-3", "talos-3", "default", 2, "redfish", 8080, ["root", "of-its-own"]],
   ]);
@@ -127,12 +130,12 @@ it("prints no secrets, neither as text nor as JSON", async () => {
 it("keeps its notes in the document with --json", async () => {
   const { err, out } = await imported(nodes, {}, "--json");
   expect(err).toBe("");
-  expect(JSON.parse(out)).toMatchObject({ section: { machines: { "node-1": { bmc: { kind: "none" } } } }, notes: expect.any(Array) });
+  expect(JSON.parse(out)).toMatchObject({ section: { machines: { "node-1": { bmc: { kind: "amt" } } } }, notes: expect.any(Array) });
 });
 
-it("refers to no login if no BMC is supported", async () => {
+it("refers to no login if no machine has a BMC", async () => {
   const { err, out } = await imported(
-    stringify({ nodes: { a: { talos_endpoint: "10.0.0.1", kube_node_name: "a", bmc: { type: "amt", host: "10.0.1.1" } } } }),
+    stringify({ nodes: { a: { talos_endpoint: "10.0.0.1", kube_node_name: "a", bmc: { type: "wol", host: "10.0.1.1" } } } }),
   );
   expect(out + err).not.toContain("NIGHTWATCH_BMC");
   expect(parseConfig(out, { file: "lightsout.yaml", folder, env: {} }).machines).toHaveLength(1);

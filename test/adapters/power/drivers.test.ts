@@ -6,6 +6,7 @@ import type { Capability } from "#adapters/power/port.ts";
 import { parseConfig } from "#config/load.ts";
 import { createPowers } from "#config/powers.ts";
 import { type Clock, systemClock } from "#events";
+import { createAmtBmc } from "#test/lab/amt-bmc.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
 import { createProxmox } from "#test/lab/proxmox.ts";
@@ -24,6 +25,7 @@ type Simulate = (about: {
 const simulated: Readonly<Record<BmcKind, readonly Simulate[]>> = {
   redfish: (Object.keys(personalities) as PersonalityName[]).map((personality) => (about) => createRedfishBmc({ ...about, personality })),
   ipmi: [createIpmiBmc],
+  amt: [(about) => createAmtBmc({ ...about, settings: { agent: true } })],
   proxmox: [
     async (about) => {
       const proxmox = await createProxmox({ ...about, hosts: [about.host] });
@@ -41,7 +43,7 @@ test.each(bmcKinds)("the driver for %s declares exactly what its BMCs can do", a
     const host = createHost({ name: "m1", clock: systemClock });
     const bmc = await simulate({ host, clock: systemClock, user, password: "secret" });
     onTestFinished(() => bmc.close());
-    const text = `machines: {m1: {macs: ["${host.macs[0]}"], bmc: {kind: ${kind}, address: 127.0.0.1, port: ${bmc.port}, vmid: 100, user: "${user}", password: "\${env:PW}"}}}`;
+    const text = `machines: {m1: {macs: ["${host.macs[0]}"], bmc: {kind: ${kind}, address: 127.0.0.1, port: ${bmc.port}, spacing: 1ms, vmid: 100, user: "${user}", password: "\${env:PW}"}}}`;
     const { machines } = parseConfig(text, { file: "lightsout.yaml", folder: "/", env: { PW: "secret" } });
     const powers = createPowers({ machines, clock: systemClock, pins: { get: () => undefined, set: () => undefined } });
     onTestFinished(() => powers.close());

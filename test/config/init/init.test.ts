@@ -1,5 +1,4 @@
 import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -172,7 +171,7 @@ test("reports a wrong password, an address that does not answer, and values that
     message: expect.stringContaining("BMC_PASSWORD is not set"),
   });
   await expect(run(file, bmc.port, { ...only, passwordEnv: "not-a-name" }).made).rejects.toMatchObject({ code: "LO_CLI_USAGE" });
-  await expect(run(file, bmc.port, { kind: "amt" }).made).rejects.toMatchObject({
+  await expect(run(file, bmc.port, { kind: "drac" }).made).rejects.toMatchObject({
     code: "LO_CLI_USAGE",
     hint: expect.stringContaining("redfish"),
   });
@@ -265,20 +264,4 @@ test("adds several machines at once, or none if one fails", async () => {
   // The same box under two names has one uuid: the file would not load, so it is not written.
   await expect(run(file, first.port, { addresses: ["127.0.0.1", "localhost"] }).made).rejects.toMatchObject({ code: "LO_CONFIG" });
   expect(existsSync(file)).toBe(false);
-});
-
-test("Intel AMT is recognised, and reported as not supported yet", async () => {
-  const server = createServer((_, answer) =>
-    answer.writeHead(200, { server: "Intel(R) Active Management Technology 11.8.50" }).end("<html>"),
-  );
-  // An address of its own, since AMT's port is fixed.
-  const address = "127.16.99.2";
-  await new Promise<void>((listening) => server.listen(16_992, address, listening));
-  onTestFinished(() => void server.close());
-  const file = newFile();
-  const { machines } = await run(file, 1, { addresses: [address], name: "desk-01" }).made;
-  expect(machines).toMatchObject([{ name: "desk-01", kind: "none", notes: [expect.stringContaining("is not supported yet")] }]);
-  expect(loadConfig(file, { env }).config.machines[0]).not.toHaveProperty("bmc");
-  expect(readFileSync(file, "utf8")).toContain(`Intel(R) Active Management Technology 11.8.50 at ${address}: not supported yet`);
-  expect(await complaintsOf(file)).toEqual([]);
 });

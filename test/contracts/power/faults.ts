@@ -91,6 +91,7 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, dif
     host.mains(true);
     host.press("on", "bmc");
     const said = (await power.eventLog()).map((entry) => entry.power).filter((meaning) => meaning !== undefined);
+    if (differs.logsNoPower) return expect(said).toEqual([]);
     expect(said.indexOf("ac-lost")).toBeGreaterThanOrEqual(0);
     expect(said.lastIndexOf("turned-on")).toBeGreaterThan(said.lastIndexOf("ac-lost"));
   });

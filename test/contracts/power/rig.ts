@@ -39,6 +39,8 @@ export interface Differences {
   readonly deaf?: true;
   /** The protocol cannot report a firmware update. */
   readonly hidesFirmwareUpdates?: true;
+  /** Its event log has no entries about power. The client must not invent any. */
+  readonly logsNoPower?: true;
   /** Capabilities that the protocol declares and this BMC lacks. The client finds that out only when it uses them. */
   readonly lacks?: readonly Capability[];
 }

@@ -73,8 +73,8 @@ export function lastPowerEvent(records: readonly SelRecord[]): string | undefine
   return newest && `sel ${newest.id} ${newest.bytes.subarray(3, 16).toString("hex")}`;
 }
 
-// Values below 0x20000000 are seconds since the BMC started, because its clock was not set.
-function selTime(seconds: number): string | undefined {
+/** The date of a record. Values below 0x20000000 are seconds since the BMC started, because its clock was not set. */
+export function selTime(seconds: number): string | undefined {
   return seconds < 0x2000_0000 || seconds === 0xffff_ffff ? undefined : new Date(seconds * 1000).toISOString();
 }
 
