@@ -166,6 +166,9 @@ machines:                        # or, for many, a CSV file with these keys as c
       address: 10.0.10.31
       password: ${env:R740_01_BMC_PASSWORD}
       tls: { trustOnFirstUse: true }     # or: { ca: ./bmc-ca.pem }, { pin: <sha-256> }; old iDRACs: legacy: true
+    # mains:                     # the outlets that feed it: shelly, tasmota, homeassistant, apc, apc-rpdu, raritan (docs/mains.md)
+    #   - { kind: apc, address: 10.0.30.2, outlet: 5, community: "${env:PDU_COMMUNITY}" }
+    #   - { kind: apc, address: 10.0.30.3, outlet: 5, community: "${env:PDU_COMMUNITY}" }
 
   # A Supermicro workstation over IPMI. The board's uuid is a placeholder, so serial and MAC identify it.
   ws-01:

@@ -100,7 +100,14 @@ async function startClusterWatchers(config: Config, { lookMs, ports, started, wo
 function startMachineWatchers(config: Config, { lookMs, ports, started, watchesTalos, worker: { runtime } }: WatcherOptions): PowerWatcher {
   const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
-  const powerWatcher = watchPower({ power: ports.power, machines, isMetered, runtime, ...(lookMs && { everyMs: lookMs.power }) });
+  const powerWatcher = watchPower({
+    power: ports.power,
+    mains: ports.mains,
+    machines,
+    isMetered,
+    runtime,
+    ...(lookMs && { everyMs: lookMs.power }),
+  });
   started(powerWatcher);
   started(watchAttested({ power: ports.power, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
   if (watchesTalos) {

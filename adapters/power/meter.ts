@@ -1,4 +1,6 @@
 import { createRecords, isPossibleDraw, type RuntimeContext, type Watts, wattsKey } from "#events";
+import { givingWay } from "./governor.ts";
+import type { Mains, Outlet } from "./mains/port.ts";
 import type { PowerStatus, Powers } from "./port.ts";
 
 /** A reading above this, and above twice the machine's peak, counts only if the next reading is so high too. */
@@ -16,22 +18,27 @@ function changed(before: Watts, state: PowerStatus["state"], reading: number | u
   const fits = (watts: number) => (state === "on" ? watts > 2 * (standby ?? 0) : watts <= (most === undefined ? 100 : most / 2));
   if (reading === undefined) return now === undefined ? undefined : kept;
   const learned = state === "on" ? { most: Math.max(most ?? 0, reading) } : { standby: steady(standby, reading) };
-  const next = { ...kept, now: steady(now, reading), ...(fits(reading) && learned) };
+  const next = { ...kept, now: steady(now, reading), ...(state !== "unknown" && fits(reading) && learned) };
   return next.now === now && next.most === most && next.standby === standby ? undefined : next;
 }
 
-/** Returns a function that reads what a machine draws, and stores it if it has changed. With an unknown state the BMC is not asked. */
+/** What the outlets deliver together; `undefined` unless each has a meter. */
+async function delivered(outlets: readonly Outlet[], signal: AbortSignal): Promise<number | undefined> {
+  const all = await givingWay(() => Promise.all(outlets.map((outlet) => outlet.watts(signal))));
+  return all.length > 0 && all.every((watts) => watts !== undefined) ? all.reduce((sum, watts) => sum + watts) : undefined;
+}
+
+/**
+ * Returns a function that reads what a machine draws, and stores it if it has changed. It asks the BMC if that has a meter and has reported
+ * a state, and else the machine's outlets.
+ */
 export function createMeter(
-  power: Powers,
+  { mains, power }: { readonly power: Powers; readonly mains?: Mains },
   { picture, store }: Pick<RuntimeContext, "picture" | "store">,
-): (machine: string, state: PowerStatus["state"], signal: AbortSignal) => Promise<void> {
+): (machine: string, state: PowerStatus["state"], bmcHasMeter: boolean, signal: AbortSignal) => Promise<void> {
   const records = createRecords<Watts>(store.kv, "capacity");
   const doubted = new Map<string, number>();
-  const read = async (machine: string, most: number, signal: AbortSignal): Promise<number | undefined> => {
-    const watts = await power
-      .of(machine)
-      .powerReading(signal)
-      .then(Math.round, () => undefined);
+  const believed = (machine: string, watts: number | undefined, most: number): number | undefined => {
     const last = doubted.get(machine);
     doubted.delete(machine);
     if (!isPossibleDraw(watts)) return undefined;
@@ -39,10 +46,13 @@ export function createMeter(
     doubted.set(machine, watts);
     return last === undefined ? undefined : Math.min(last, watts);
   };
-  return async (machine, state, signal) => {
+  return async (machine, state, bmcHasMeter, signal) => {
     const key = wattsKey(machine);
     const known = (await picture.records<Watts>("capacity")).get(key)?.value ?? {};
-    const reading = state === "unknown" ? undefined : await read(machine, known.most ?? 0, signal);
+    const asked =
+      bmcHasMeter && state !== "unknown" ? power.of(machine).powerReading(signal) : delivered(mains?.outlets(machine) ?? [], signal);
+    const watts = await asked.catch(() => undefined);
+    const reading = believed(machine, watts && Math.round(watts), known.most ?? 0);
     if (!signal.aborted && changed(known, state, reading)) await records.change(key, (stored = {}) => changed(stored, state, reading));
   };
 }

@@ -16,6 +16,7 @@ import {
   workersOf,
 } from "#events";
 import { raceAbort } from "../race-abort.ts";
+import type { Mains } from "./mains/port.ts";
 import { createMeter } from "./meter.ts";
 import { createPace } from "./pace.ts";
 import type { PowerStatus, Powers } from "./port.ts";
@@ -63,9 +64,10 @@ export interface PowerWatcher extends Stop {
  */
 export function watchPower(options: {
   power: Powers;
+  mains?: Mains;
   machines: () => readonly string[];
   runtime: RuntimeContext;
-  /** Whether the watts of a machine are read too, if its BMC can measure them. Default: of none. */
+  /** Whether the watts of a machine are read too, if its BMC or its outlets can measure them. Default: of none. */
   isMetered?: (machine: string) => boolean;
   /** Default 1 minute. */
   everyMs?: number;
@@ -73,7 +75,7 @@ export function watchPower(options: {
   const { power, runtime, everyMs = 60_000 } = options;
   const { clock, bus, log, picture, store } = runtime;
   const source = `lightsout/${runtime.site}/power`;
-  const measure = createMeter(power, runtime);
+  const measure = createMeter(options, runtime);
   /** BMCs that do not respond to this worker, and when this worker last stored that. */
   const silent = new Map<string, number>();
   /** When this worker last asked a BMC for its identity and capabilities, and was not told. */
@@ -164,8 +166,8 @@ export function watchPower(options: {
     if (signal.aborted) return;
     await ("silence" in answer ? recordSilence(machine, answer.silence, stored) : recordState(machine, answer, stored, identifies, signal));
     if (!options.isMetered?.(machine)) return;
-    const canMeasure = !("silence" in answer) && stored.value?.bmc?.can.includes("power-reading");
-    await measure(machine, canMeasure ? answer.state : "unknown", signal);
+    const hasMeter = stored.value?.bmc?.can.includes("power-reading") === true;
+    await measure(machine, "silence" in answer ? "unknown" : answer.state, hasMeter, signal);
   };
   const read = async (machine: string, signal: AbortSignal): Promise<PowerStatus | { readonly silence: unknown }> => {
     try {

@@ -22,6 +22,7 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEve
   const state = await tryWithin(withinMs, (signal) => powers.of(name).state(signal));
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
   const { raw, state: power } = state.found;
+  scene.states.set(name, power);
   const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "answers";
   const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [

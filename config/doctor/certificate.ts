@@ -1,5 +1,6 @@
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers, portOf } from "#adapters/power/drivers.ts";
+import type { PowerStatus } from "#adapters/power/port.ts";
 import { fetchBmcCertificate } from "#adapters/power/tls.ts";
 import { DeviceError } from "#events";
 import { probe } from "../init/probe.ts";
@@ -15,6 +16,8 @@ export interface BmcScene {
   readonly pinned: ReadonlyMap<string, string> | undefined;
   /** Records the certificate that a machine's BMC has shown. The login then accepts only this one. */
   readonly saw: (machine: string, fingerprint: string) => void;
+  /** Gets the power state that each BMC has reported, by machine. */
+  readonly states: Map<string, PowerStatus["state"]>;
   readonly now: () => number;
   readonly withinMs: number;
 }

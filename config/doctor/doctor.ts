@@ -3,6 +3,7 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
+import { createMains } from "../mains.ts";
 import { createOs } from "../os.ts";
 import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
@@ -12,10 +13,12 @@ import { checkAlive } from "./alive.ts";
 import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
 import { checkReceiver, type SubscriptionCheck, subscriptionCheck } from "./bmc-events.ts";
+import type { BmcScene } from "./certificate.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
 import { checkEtcd } from "./etcd.ts";
+import { checkMains } from "./mains.ts";
 import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
@@ -135,7 +138,16 @@ async function checkMachines(
   const pins = { get: (machine: string) => seen.get(machine), set: () => undefined };
   const addresses = new Map(machines.map(({ address, name }) => [name, address === undefined ? undefined : { host: address }]));
   const powers = createPowers({ machines, clock: systemClock, pins, os: createOs((name) => addresses.get(name), systemClock) });
-  const bmcs = { powers, pinned, saw: (machine: string, fingerprint: string) => void seen.set(machine, fingerprint), now, withinMs };
+  const mains = createMains({ machines, clock: systemClock });
+  const states: BmcScene["states"] = new Map();
+  const bmcs = {
+    powers,
+    pinned,
+    states,
+    saw: (machine: string, fingerprint: string) => void seen.set(machine, fingerprint),
+    now,
+    withinMs,
+  };
   const waiting = [...machines.entries()];
   const results: { name: string; found: readonly Finding[] }[] = [];
   const worker = async () => {
@@ -147,7 +159,11 @@ async function checkMachines(
         talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
         checkAlive(machine, !cluster.absent),
       ]);
-      results[index] = { name: machine.name, found: [...bmc, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive] };
+      const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
+      results[index] = {
+        name: machine.name,
+        found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive],
+      };
     }
   };
   try {

@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { createCli, exitCodes } from "#adapters/cli/mod.ts";
 import { createApp } from "#adapters/http/mod.ts";
@@ -212,6 +213,7 @@ function keysIn(part: ReturnType<typeof jsonSchema>, above: string): Key[] {
     }),
     ...(typeof additionalProperties === "object" ? keysIn(additionalProperties, `${above}.<name>`) : []),
     ...(items ? keysIn(items, `${above}[]`) : []),
-    ...anyOf.flatMap((one) => keysIn(one, above)),
+    // The keys of something that can also be a list of it are listed once.
+    ...anyOf.filter(({ items }) => !items || !isDeepStrictEqual(items, anyOf[0])).flatMap((one) => keysIn(one, above)),
   ];
 }

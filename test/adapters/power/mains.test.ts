@@ -1,7 +1,14 @@
+import { X509Certificate } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { createServer } from "node:tls";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { OutletDriver } from "#adapters/power/mains/driver.ts";
 import { type OutletKind, outletDrivers, outletKinds } from "#adapters/power/mains/drivers.ts";
-import { effectOf, systemClock } from "#events";
+import { createMeter } from "#adapters/power/meter.ts";
+import { createMemoryStore, createWorker, effectOf, systemClock, wattsKey } from "#events";
+import { createFakeWorld } from "#functions/testing/mod.ts";
 import {
   mainsPermit,
   openOutlet,
@@ -13,6 +20,7 @@ import {
 } from "#test/contracts/outlet.ts";
 import { codeOf, failure } from "#test/contracts/power/rig.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
+import { createLabCertificate } from "#test/lab/kube-cert.ts";
 import { type OutletsOptions, startOutlets } from "#test/lab/outlets.ts";
 
 async function start(kind: OutletKind, options: OutletsOptions = {}, hosts: readonly (Host | undefined)[] = [undefined, undefined]) {
@@ -164,4 +172,53 @@ it.each([
     const found = await driver.probe?.({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) });
     expect(found).toEqual(each === kind ? expect.objectContaining(expected) : undefined);
   }
+});
+
+it("believes no answer of SNMP v3 without a signature, and survives datagrams that are no SNMP", async () => {
+  const { keys, port } = await start("apc", { v3: true });
+  const forger = createSocket("udp4");
+  onTestFinished(() => void forger.close());
+  let client = 0;
+  forger.on("message", (datagram, from) => {
+    if (from.port !== port) client = from.port;
+    else {
+      forger.send(datagram.subarray(0, 20), client);
+      // Turns the unsigned report, with which the PDU names itself, into an answer.
+      datagram[datagram.lastIndexOf(Buffer.from([0x04, 0x00, 0xa8])) + 2] = 0xa2;
+    }
+    forger.send(datagram, from.port === port ? client : port);
+  });
+  await once(forger.bind(0, "127.0.0.1"), "listening");
+  const error = await failure(openOutlet({ ...keys(0, secretReference), port: forger.address().port }).state());
+  expect(error).toMatchObject({ code: "LO_BMC_PROTOCOL", message: expect.stringContaining("not signed") });
+});
+
+it("sends the token of Home Assistant only to a certificate that it trusts", async () => {
+  const { keys, web } = await start("homeassistant");
+  const { cert, key } = createLabCertificate("Home Assistant");
+  const proxy = createServer({ cert, key }, (socket) => web?.server.emit("connection", socket));
+  onTestFinished(() => void proxy.close());
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const open = (tls?: object) => openOutlet({ ...keys(0, secretReference), port: (proxy.address() as AddressInfo).port, tls });
+  for (const tls of [undefined, { pin: "ab".repeat(32) }]) expect(codeOf(await failure(open(tls).state()))).toBe("LO_BMC_CERTIFICATE");
+  expect(web?.requests).toEqual([]);
+  expect((await open({ pin: new X509Certificate(cert).fingerprint256 }).off(mainsPermit("mains-off"))).did).toBe("sent");
+});
+
+it("counts what the outlets deliver together for a machine whose BMC has no meter", async () => {
+  const host = createHost({ name: "m0", clock: systemClock });
+  const [a, b, unmetered] = [await start("raritan", {}, [host]), await start("shelly", {}, [host]), await start("apc-rpdu")];
+  const outlets = [a.open(), b.open()];
+  const store = createMemoryStore({ clock: systemClock });
+  const log = { fact: () => undefined, note: () => undefined };
+  const { runtime } = createWorker({ site: "test", store, clock: systemClock, functions: [], ports: {}, guards: () => [], log });
+  const { power } = createFakeWorld(systemClock, { machines: ["m0"] }).ports;
+  const measure = async (state: "on" | "unknown") => {
+    await createMeter({ power, mains: { outlets: () => outlets } }, runtime)("m0", state, false, AbortSignal.timeout(10_000));
+    return (await store.kv.get("capacity", wattsKey("m0")))?.value;
+  };
+  expect(await measure("unknown")).toEqual({ now: 180 });
+  expect(await measure("on")).toEqual({ now: 180, most: 180 });
+  outlets.push(unmetered.open());
+  expect(await measure("on")).toEqual({ most: 180 });
 });

@@ -1,0 +1,78 @@
+import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
+import type { OutletAbout } from "#adapters/power/mains/port.ts";
+import type { PowerStatus } from "#adapters/power/port.ts";
+import type { MachineConfig } from "../schema.ts";
+import { broken, type Finding, failure, ok, tryWithin, warning } from "./check.ts";
+
+/** A machine that runs draws more than `leastOn` watts, and one that is off less than `mostOff`. */
+const [leastOn, mostOff] = [2, 100];
+
+interface Seen {
+  readonly state: PowerStatus["state"];
+  readonly watts?: number | undefined;
+  readonly findings: readonly Finding[];
+}
+
+/**
+ * Checks the outlets of a machine: whether they answer, their settings, and whether they fit what its BMC reports. Only reads.
+ *
+ * @param byBmc the power state, if a BMC has reported it
+ */
+export async function checkMains(
+  { mains = [], name }: MachineConfig,
+  outlets: readonly OpenOutlet[],
+  byBmc: PowerStatus["state"] | undefined,
+  withinMs: number,
+): Promise<readonly Finding[]> {
+  const seen = await Promise.all(outlets.map((outlet, index) => checkOutlet(outlet, "id" in (mains[index] ?? {}), withinMs)));
+  return [...seen.flatMap(({ findings }) => findings), ...(seen.length === 0 ? [] : compare(name, seen, byBmc))];
+}
+
+async function checkOutlet(outlet: OpenOutlet, hasId: boolean, withinMs: number): Promise<Seen> {
+  const read = await tryWithin(withinMs, async (signal) => ({
+    ...(await outlet.state(signal)),
+    watts: await outlet.watts(signal),
+    id: await outlet.deviceId(signal),
+    about: await outlet.about(signal),
+  }));
+  if ("error" in read) return { state: "unknown", findings: [broken("outlet", read.error)] };
+  const { about, id, raw, state, watts } = read.found;
+  const is = `${outlet.name} is ${state} (${raw})${watts === undefined ? "" : `, ${Math.round(watts)} W`}`;
+  const which = id === undefined ? "" : hasId ? `; it is ${id}` : `; with id: "${id}" no other device at this address is switched`;
+  const first =
+    state === "unknown"
+      ? warning("outlet", is, "Such a state proves nothing: check the plug and its radio link")
+      : ok("outlet", is + which);
+  return { state, watts, findings: [first, ...judgeSettings(outlet.name, about)] };
+}
+
+function* judgeSettings(outlet: string, { afterOutage, timers, unprotected }: OutletAbout): Iterable<Finding> {
+  if (unprotected !== undefined) {
+    const todo = "Protect it at the device, and write the login in mains";
+    yield warning("outlet login", `others on the network can switch ${outlet}: ${unprotected}`, todo);
+  }
+  if (timers.length > 0)
+    yield failure("outlet timers", `${outlet} switches by itself: ${timers.join(", ")}`, "Turn these timers off at the device");
+  if (!afterOutage) return;
+  const { does, setting, todo } = afterOutage;
+  const what = { last: "returns to its last state", on: "goes on", off: "stays off", other: "may stay off" }[does];
+  const seen = `after a power failure ${outlet} ${what} (${setting})`;
+  yield does === "last" || does === "on" ? ok("outlet after outage", seen) : warning("outlet after outage", seen, todo);
+}
+
+/** Finds outlets that feed another machine, which only their state and their meters can show without switching. */
+function* compare(machine: string, outlets: readonly Seen[], byBmc: PowerStatus["state"] | undefined): Iterable<Finding> {
+  const todo = `Follow the cords of ${machine}, and correct mains`;
+  const off = outlets.filter(({ state }) => state === "off").length;
+  if (off === outlets.length && (byBmc === "on" || byBmc === "off")) {
+    yield failure("mains", `all its outlets are off, but its BMC answers and reports power ${byBmc}`, todo);
+    return;
+  }
+  if (off > 0 && off < outlets.length)
+    yield warning("mains", `${off} of its ${outlets.length} outlets is off`, "Switch it on at the device");
+  // Without a meter at every outlet this is NaN, and fits every state.
+  const watts = Math.round(outlets.reduce((sum, outlet) => sum + (outlet.watts ?? Number.NaN), 0));
+  const seen = `its BMC reports power ${byBmc}, and its outlets deliver ${watts} W`;
+  if ((byBmc === "on" && watts < leastOn) || (byBmc === "off" && watts > mostOff)) yield failure("mains", seen, todo);
+  else if ((byBmc === "on" || byBmc === "off") && !Number.isNaN(watts)) yield ok("mains", seen);
+}
