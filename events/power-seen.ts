@@ -21,6 +21,8 @@ export interface PowerSeen {
   readonly state?: "on" | "off";
   /** The state as the BMC reported it. */
   readonly raw?: string;
+  /** With `off`: the machine only seems off, and may hang. */
+  readonly unproven?: true;
   /** When this state was first seen, ISO 8601. */
   readonly since?: string;
   /** The previous state; absent if this is the first one that was seen. */

@@ -24,8 +24,11 @@ export async function hardwareOf(
 }
 
 /** Like `hardwareOf`, for an identity that was read before. */
-export function describeHardware({ uuids, serial, firmware }: BmcIdentity, bmc: Machine["bmc"]): Readonly<Record<string, string>> {
+export function describeHardware(
+  { uuids, serial, firmware, configured }: BmcIdentity,
+  bmc: Machine["bmc"],
+): Readonly<Record<string, string>> {
   const address = bmc && `${bmc.address}${bmc.port === undefined ? "" : `:${bmc.port}`}`;
-  const parts = { uuid: uuids[0], serial, firmware, address };
+  const parts = { uuid: uuids[0], serial, firmware, address, target: configured };
   return Object.fromEntries(Object.entries(parts).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])));
 }

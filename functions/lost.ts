@@ -38,6 +38,7 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
     return { is: "lost", why: `${gone}; kubelet and Talos silent, and it has no BMC` };
   if (typeof activity === "string") return { is: "silent", why: activity };
   if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
+  if (activity.busy !== undefined) return { is: "alive", why: activity.busy };
   if (activity.booting) return { is: "alive", why: `it is booting: ${activity.raw}` };
   return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
 }

@@ -1,4 +1,5 @@
 import type { PlannedRun } from "#adapters/operator/port.ts";
+import { wayText } from "#adapters/operator/way.ts";
 import {
   approvalDecided,
   attestationEnded,
@@ -90,12 +91,13 @@ export function showPlan(
   shell.show(answer, () =>
     answer.plan.length === 0
       ? [atOnce ? "It would take effect at once; no function listens to it" : "No function listens to this: nothing would follow"]
-      : answer.plan.flatMap(({ function: name, machine, steps, stops }) => [
+      : answer.plan.flatMap(({ function: name, machine, steps, stops, ways = [] }) => [
           paint("bold", `${machine === undefined ? "" : `${machine}: `}${name} would:`),
           ...steps.flatMap(({ step, what, verdicts = [] }, index) => [
             `  ${index + 1}. ${step}: ${what}`,
             ...verdicts.map((verdict) => `       ${verdictText(verdict)}`),
           ]),
+          ...ways.map((way) => `  By ${way.name}: ${wayText(way)}`),
           stops === undefined ? paint("green", "  It would complete.") : paint("yellow", `  It would stop: ${stops}`),
         ]),
   );

@@ -1,4 +1,5 @@
 import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts";
+import { type Way, wayText } from "#adapters/operator/way.ts";
 import { humanDuration } from "#events";
 import { paint, table, wrapped } from "./text.ts";
 
@@ -13,7 +14,7 @@ interface Showing {
 /** The machines as a table, followed by the objections to acting on them. */
 export function rackLines(machines: readonly MachineRow[], { columns = Number.POSITIVE_INFINITY, wide = false }: Showing = {}): string[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
-  return [...rackTable(machines, wide), ...against(machines, columns)];
+  return [...rackTable(machines, wide), ...wayLines(machines, wide, columns), ...against(machines, columns)];
 }
 
 function rackTable(machines: readonly MachineRow[], wide: boolean): string[] {
@@ -63,7 +64,8 @@ const readiness = ({ asleep, left, powerState, ready }: MachineRow): string => {
   return left.some((mark) => mark.startsWith("cordon")) ? `${word}, cordoned` : word;
 };
 
-const powerText = ({ power, powerState }: MachineRow): string => (powerState === "unknown" ? power : powerState);
+const powerText = ({ power, powerState }: MachineRow): string =>
+  powerState === "unknown" ? power.replace(/^unknown \(.*/, "unknown") : powerState;
 
 const marks = { agrees: "✔", contradicts: "✘", "cannot-tell": "?" } as const;
 const identityText = ({ agree, identity }: MachineRow): string => `${marks[identity]} ${agree.length}/3`;
@@ -79,6 +81,23 @@ const trustText = ({ trust, trustInForce }: MachineRow): string => (trust === tr
 /** Guards whose verdicts have a column, or a line of their own above the table. */
 const shownElsewhere = ["trust", "freeze"];
 const mostNames = 6;
+
+function some(names: readonly string[]): string {
+  const more = names.length - mostNames;
+  return more > 1 ? `${names.slice(0, mostNames).join(", ")} and ${more} more` : names.join(", ");
+}
+
+/** Says once for all machines that are alike what their ways can do and prove. A full BMC gets a line only in the wide table. */
+function wayLines(machines: readonly MachineRow[], wide: boolean, columns: number): string[] {
+  const isShown = ({ key, limits, proves }: Way) => wide || key === "mains" || (limits.length > 0 && proves.length > 0);
+  const all = machines.flatMap(({ name, ways }) =>
+    ways.filter(isShown).map((way) => ({ name, text: `${way.key === "bmc" ? way.name : "mains"} ${wayText(way)}` })),
+  );
+  const lines = [...Map.groupBy(all, ({ text }) => text)].flatMap(([text, alike]) =>
+    wrapped(`  ${some(alike.map(({ name }) => name))}: ${text}`, { columns, indent: 4 }),
+  );
+  return lines.length === 0 ? [] : ["", paint("bold", "How they are switched:"), ...lines];
+}
 
 /** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's name or its BMC's address count as the same. */
 function against(machines: readonly MachineRow[], columns: number): string[] {
@@ -96,11 +115,9 @@ function against(machines: readonly MachineRow[], columns: number): string[] {
     }
   }
   if (groups.size === 0) return [];
-  const lines = [...groups].flatMap(([pattern, { first, names }]) => {
-    const more = names.length - mostNames;
-    const who = more > 1 ? `${names.slice(0, mostNames).join(", ")} and ${more} more` : names.join(", ");
-    return wrapped(`  ${who}: ${names.length === 1 ? first : pattern}`, { columns, indent: 4 });
-  });
+  const lines = [...groups].flatMap(([pattern, { first, names }]) =>
+    wrapped(`  ${some(names)}: ${names.length === 1 ? first : pattern}`, { columns, indent: 4 }),
+  );
   return ["", paint("bold", "Reasons not to act on them now:"), ...lines];
 }
 

@@ -1,5 +1,6 @@
 import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
 import type { RefusedBoot } from "./netboot.ts";
+import type { Way } from "./way.ts";
 
 export interface InventoryEntry {
   readonly name: string;
@@ -49,6 +50,7 @@ export interface MachineRow extends Trusted {
   /** The identifier that each of the three reports, as `uuid …` or `serial …`; absent if it reports none. */
   readonly witnesses: { readonly inventory?: string; readonly bmc?: string; readonly node?: string };
   readonly canProveOff: boolean;
+  readonly ways: readonly Way[];
   /** SHA-256 of the BMC's certificate, if that was trusted on first use. */
   readonly pinned?: string;
   /** The last drill that the machine passed. */
@@ -127,6 +129,7 @@ export interface Why extends Trusted {
   /** What needs a person's attention about this machine, urgent entries first. */
   readonly attention: readonly AttentionEntry[];
   readonly ledger: LedgerEntry;
+  readonly ways: readonly Way[];
   readonly incident?: Incident;
   readonly holds: readonly string[];
   readonly frozen?: string;

@@ -4,6 +4,7 @@ import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { Figures, Summary } from "./figures.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
+import type { Way } from "./way.ts";
 
 export type * from "./audit.ts";
 export type * from "./capacity.ts";
@@ -11,6 +12,7 @@ export type * from "./figures.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";
+export type { Way } from "./way.ts";
 
 /** What the HTTP API, and the CLI on top of it, can read and request. The composition root builds it from the worker and the ports. */
 export interface OperatorApi {
@@ -226,6 +228,8 @@ export interface TestMessage {
 export interface PlannedRun {
   readonly function: string;
   readonly steps: readonly { readonly step: string; readonly what: string; readonly verdicts?: readonly Verdict[] }[];
+  /** Present if the function switches the power of one machine. */
+  readonly ways?: readonly Way[];
   /** Where and why the run would stop; absent if it would complete. */
   readonly stops?: string;
 }

@@ -13,20 +13,26 @@ export interface AttestedOptions {
 }
 
 /**
- * Uses a person's attestation where the BMC has no answer. A machine whose BMC is missing or does not respond reads off while a person
- * attests that it is off and nothing on the machine responds. A BMC that responds always takes precedence, and any sign of life ends the
- * attestation. Attestations do not switch power: the person who attested turns the machine on again.
+ * Uses a person's attestation where the BMC has no answer. A machine whose BMC is missing, does not respond or cannot prove off reads off
+ * while a person attests that it is off and nothing on the machine responds. A BMC that knows always takes precedence, and any sign of life
+ * ends the attestation. Attestations do not switch power.
  */
 export function attestedPowers({ powers, attestation, life, end }: AttestedOptions): Powers {
-  /** Describes the attestation that replaces the BMC's answer. Rethrows the BMC's error if no attestation applies. */
-  const attestedOff = async (machine: string, bmcError: unknown, signal: AbortSignal | undefined): Promise<string> => {
-    if (!(bmcError instanceof DeviceError || bmcError instanceof UnsupportedError)) throw bmcError;
+  /** Describes the attestation that applies now, if one does. */
+  const attestedOff = async (machine: string, signal: AbortSignal | undefined): Promise<string | undefined> => {
     const given = await attestation(machine);
-    if (!given) throw bmcError;
+    if (!given) return undefined;
     const sign = await life(machine, signal);
     if (sign === undefined) return `off, attested by ${given.by} until ${given.until}: ${given.reason}`;
     await end(machine, `something on it responds: ${sign}`);
-    throw bmcError;
+    return undefined;
+  };
+
+  /** Describes the attestation that replaces the BMC's answer. Rethrows the BMC's error if no attestation applies. */
+  const insteadOf = async (bmcError: unknown, machine: string, signal: AbortSignal | undefined): Promise<string> => {
+    const raw = bmcError instanceof DeviceError || bmcError instanceof UnsupportedError ? await attestedOff(machine, signal) : undefined;
+    if (raw === undefined) throw bmcError;
+    return raw;
   };
 
   const attestedReads = (machine: string, real: () => Power): Pick<Power, "state" | "activity"> => ({
@@ -34,16 +40,18 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
       try {
         const status = await real().state(signal);
         if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reads ${status.raw}`);
-        return status;
+        if (!status.seems) return status;
+        const raw = await attestedOff(machine, signal);
+        return raw === undefined ? status : { state: "off", raw };
       } catch (error) {
-        return { state: "off", raw: await attestedOff(machine, error, signal) };
+        return { state: "off", raw: await insteadOf(error, machine, signal) };
       }
     },
     async activity(signal) {
       try {
         return await real().activity(signal);
       } catch (error) {
-        return { firmwareUpdate: false, booting: false, raw: await attestedOff(machine, error, signal) };
+        return { firmwareUpdate: false, booting: false, raw: await insteadOf(error, machine, signal) };
       }
     },
   });

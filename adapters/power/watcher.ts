@@ -91,15 +91,19 @@ export function watchPower(options: {
 
   const recordState = async (
     machine: string,
-    { raw, state }: PowerStatus,
+    { raw, seems, state: proven }: PowerStatus,
     { revision = 0, value: before }: Stored,
     identifies: boolean,
     signal: AbortSignal,
   ) => {
     if (silent.delete(machine)) log.note("info", `the BMC of ${machine} answers again`);
+    const state = seems ?? proven;
+    const isDoubtNew = state !== "unknown" && (seems !== undefined) !== (before?.unproven === true);
     // Almost every reading shows what is already stored.
-    if (before?.state === state && !before.silent && !before.untold && (!identifies || isKnown(before))) return;
-    const { silent: silence, ...known } = before ?? { machine };
+    if (before?.state === state && !isDoubtNew && !before.silent && !before.untold && (!identifies || isKnown(before))) return;
+    const { silent: silence, ...stored } = before ?? { machine };
+    const { unproven: _, ...sure } = stored;
+    const known: PowerSeen = isDoubtNew ? { ...sure, raw, ...(seems && { unproven: true }) } : stored;
     const changed = state !== "unknown" && state !== known.state;
     // Nobody knows when the power changed while the BMC did not answer. A run may have cut it just before.
     const since = silence?.since ?? new Date(clock.now()).toISOString();
@@ -109,7 +113,7 @@ export function watchPower(options: {
       ? { ...known, state, raw, since, ...(known.state && { was: known.state }), ...(isNews && { untold: true }) }
       : known;
     const { untold: isUntold, ...told } = now;
-    let written = changed || silence ? await write(now, revision) : revision;
+    let written = changed || silence || isDoubtNew ? await write(now, revision) : revision;
     if (written !== undefined && isUntold) {
       await publishChange(now);
       written = await write(told, written);
@@ -137,11 +141,11 @@ export function watchPower(options: {
   };
 
   /** If a worker dies before it publishes a change, another worker publishes it, with the same event id. */
-  const publishChange = async ({ machine, raw = "", since = "", state, was }: PowerSeen) => {
+  const publishChange = async ({ machine, raw = "", since = "", state, unproven, was }: PowerSeen) => {
     if (state === undefined) return;
     const id = stableId("power", machine, state, since);
     if (was !== undefined) await bus.publish(powerChanged, { machine, state, raw }, { id, source });
-    if (state === "on" || (await isOurs(machine, Date.parse(since)))) return;
+    if (state === "on" || unproven || (await isOurs(machine, Date.parse(since)))) return;
     await bus.publish(machineFoundOff, { machine, evidence: `power ${raw}` }, { id: `${id}-off`, source });
     log.note("warn", `${machine} is off, and nobody requested it: somebody may be working on it`);
   };

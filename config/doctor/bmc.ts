@@ -1,7 +1,9 @@
-import { drivers } from "#adapters/power/drivers.ts";
+import { wayText } from "#adapters/operator/way.ts";
+import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { BmcAbout, BmcIdentity, Capability } from "#adapters/power/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
 import { judgeIdentity } from "#functions/guards/mod.ts";
+import { waysOf } from "#functions/rules/ways.ts";
 import type { MachineConfig } from "../schema.ts";
 import type { SubscriptionCheck } from "./bmc-events.ts";
 import { type BmcScene, checkCertificate, unanswered } from "./certificate.ts";
@@ -21,9 +23,9 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEve
 
   const state = await tryWithin(withinMs, (signal) => powers.of(name).state(signal));
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
-  const { raw, state: power } = state.found;
-  scene.states.set(name, power);
-  const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "answers";
+  const { raw, state: proven, seems: power = proven } = state.found;
+  scene.states.set(name, proven);
+  const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "cannot be asked";
   const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [
     power === "unknown"
@@ -47,7 +49,7 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEve
   await read(
     "abilities",
     (signal) => powers.of(name).capabilities(signal),
-    (has) => [checkAbilities(has)],
+    (has) => [checkAbilities(bmc, has)],
   );
   await read(
     "account",
@@ -58,7 +60,12 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEve
 }
 
 function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
-  const { firmware, manufacturer, model, serial, uuids } = identity;
+  const { configured, firmware, manufacturer, model, serial, uuids } = identity;
+  if (configured !== undefined) {
+    const seen = `the device cannot tell which machine ${configured} is: only a drill shows that it is ${machine.name}`;
+    if (machine.uuid !== undefined) return ok("identity", seen);
+    return warning("identity", `${seen}. Without a uuid its Node cannot be matched, so acts on it ask first`, "Write its uuid");
+  }
   const uuid = uuids.find((one) => !isPlaceholderUuid(one));
   const usable = serial !== undefined && !isPlaceholderSerial(serial) ? serial : undefined;
   const box = `${[manufacturer, model].filter(Boolean).join(" ") || "a machine"}${firmware === undefined ? "" : `, firmware ${firmware}`}`;
@@ -79,14 +86,12 @@ function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
     : failure("identity", seen, "Correct the BMC's address, or uuid and serial of this machine");
 }
 
-function checkAbilities(has: ReadonlySet<Capability>): Finding {
-  const needed: readonly Capability[] = ["on", "off", "prove-off"];
-  const lacks = needed.filter((one) => !has.has(one));
-  const also = ["graceful-off", "boot-once", "event-log"] as const;
-  const without = also.filter((one) => !has.has(one));
-  if (lacks.length > 0)
-    return warning("abilities", `missing: ${lacks.join(", ")}`, "Update the BMC's firmware; without these Lightsout asks a person");
-  return ok("abilities", `on, off, can prove off${without.length === 0 ? "" : `; without ${without.join(", ")}`}`);
+function checkAbilities({ address, kind }: AnyBmc, has: ReadonlySet<Capability>): Finding {
+  const seen = waysOf({ bmc: { kind, address } }, { can: has }).map(wayText).join();
+  // What a whole kind of device lacks is no fault.
+  const lacks = (["on", "off"] as const).filter((one) => !has.has(one) && drivers[kind].can.includes(one));
+  if (lacks.length === 0) return ok("abilities", seen);
+  return warning("abilities", `missing: ${lacks.join(", ")}; ${seen}`, "Update the BMC's firmware; without these Lightsout asks a person");
 }
 
 function checkAbout(user: string | undefined, { account, checks = [], clock }: BmcAbout, now: number): readonly Finding[] {

@@ -202,10 +202,10 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
       `lightsout show ${run.run}`,
     ],
   }));
-  const theirs = byPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine }, who, ...found }) => ({
+  const theirs = byPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
     ...found,
     severity: severityOf(found.machines, site),
-    what: `${who} off, but nobody requested it: somebody may be working there`,
+    what: `${who} ${unproven ? "silent or off" : "off"}, but nobody requested it: somebody may be working there`,
     commands: [`lightsout power on ${machine}`, `lightsout power off ${machine}`],
   }));
   return [...ours, ...theirs];

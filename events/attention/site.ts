@@ -20,7 +20,7 @@ export interface Place {
   /** Failure domains, such as `switch:a` and `pdu:3`. */
   readonly domains: readonly string[];
   /** Absent if the machine has no BMC. */
-  readonly bmc?: object;
+  readonly bmc?: { readonly can?: readonly string[] };
 }
 
 /** The records of a site in the store at one moment. */
@@ -53,8 +53,11 @@ export const patienceMs = 5 * 60_000;
 const isLost = (machine: string, { incidents }: SiteRecords): boolean => incidents.get(machine)?.state === "open";
 
 /** Whether the machine is off according to its BMC. The last known state does not count if the BMC has not answered for `patienceMs`. */
-export function isOff(machine: string, { now, power }: SiteRecords): boolean {
-  const { silent, state } = power.get(machine) ?? {};
+export function isOff(machine: string, site: SiteRecords): boolean {
+  const { now, power } = site;
+  const { silent, state, unproven } = power.get(machine) ?? {};
+  // A lost machine seems off, too, to a way that cannot prove it.
+  if (unproven && isLost(machine, site)) return false;
   return state === "off" && (silent === undefined || now - Date.parse(silent.since) < patienceMs);
 }
 

@@ -182,8 +182,8 @@ export async function finishSleep(machine: string, ports: Sleeping, signal: Abor
   const member = (await ports.capacity.fleet()).members.get(machine);
   if (!member || !isSleepUnfinished(member)) return;
   const node = await ports.scheduling.saveNode(machine, signal);
-  const { raw, state } = await ports.power.of(machine).state(signal);
-  if (state !== "off")
+  const { raw, state, seems = state } = await ports.power.of(machine).state(signal);
+  if (seems !== "off")
     throw new RefusedError(`${machine} is meant to sleep, but its power is ${raw}`, { hint: `lightsout wake ${machine}` });
   await ports.capacity.noteOff(machine, null);
   if (node && member.scale?.node === "delete") await ports.scheduling.deleteNode(machine, node, signal);

@@ -1,5 +1,7 @@
 import { type Act, type ActOutcome, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { bootPatience } from "../lost.ts";
+import { wakesOnly } from "../rules/ways.ts";
 
 type Power = Pick<Ports, "power">;
 
@@ -11,19 +13,23 @@ const latency: Duration = "60s";
 const settle: Duration = "90s";
 
 async function seen(machine: string, want: "on" | "off", ports: Power, signal: AbortSignal): Promise<Observation> {
-  const { raw, state, suspended } = await ports.power.of(machine).state(signal);
-  const is = state === "unknown" ? "cannot-tell" : state === want && !suspended ? "done" : "not-done";
+  const { raw, state, seems = state, suspended } = await ports.power.of(machine).state(signal);
+  const is = seems === "unknown" ? "cannot-tell" : seems === want && !suspended ? "done" : "not-done";
   return { is, seen: `power ${raw}` };
 }
 
+/** A machine that shows its power only by signs of life is on when it has booted. */
+const settleOn = (machine: string, { inventory }: Partial<Pick<Ports, "inventory">>): Duration =>
+  inventory && wakesOnly(inventory.machine(machine)) ? bootPatience(machine, { inventory }) : settle;
+
 /** Switches a machine on. */
-export const powerOn = (machine: string, ports: Power): Act => ({
+export const powerOn = (machine: string, ports: Power & Partial<Pick<Ports, "inventory">>): Act => ({
   machine,
   verb: "power-on",
   observe: (signal) => seen(machine, "on", ports, signal),
   perform: async (permit) => (await ports.power.of(machine).on(permit)).answer,
   latency,
-  settle,
+  settle: settleOn(machine, ports),
   undo: `lightsout power off ${machine} --hard`,
 });
 

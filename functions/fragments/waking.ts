@@ -14,6 +14,7 @@ import {
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
+import { wakesOnly } from "../rules/ways.ts";
 import { turnStep } from "../scaling/planner.ts";
 import type { Sleep } from "../scaling/records.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
@@ -171,8 +172,12 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
   await proveAwake(machine, sleep, result === "done", step, ports);
   await step.run("it is awake", () => {
     const tookMs = history.now() - on;
-    // Any other time includes an outage of the API or of Lightsout, or comes from a wrong clock.
-    const isBoot = result === "done" && tookMs > 0 && tookMs <= 2 * milliseconds(bootPatience(machine, ports));
+    // A machine that only wakes had booted when it was seen on. Any other time includes an outage of the API or of Lightsout, or comes from a wrong clock.
+    const isBoot =
+      result === "done" &&
+      !wakesOnly(ports.inventory.machine(machine)) &&
+      tookMs > 0 &&
+      tookMs <= 2 * milliseconds(bootPatience(machine, ports));
     return capacity.wakeUp(machine, { run, why, by, bootMs: isBoot ? tookMs : undefined });
   });
 }

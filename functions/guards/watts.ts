@@ -78,7 +78,9 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
     if (share.returns && (await ledger.of(share.machine)).want !== "off") return false;
     if (seen.state === "on") return clock.now() - Date.parse(seen.since ?? "") > knownMs && !(await isInUse(share));
     // The picture may be older than the act. So the BMC is asked, after the run has ended.
-    return !(await isInUse(share)) && (await power.of(share.machine).state(AbortSignal.timeout(askMs))).state === "off";
+    if (await isInUse(share)) return false;
+    const { state, seems = state } = await power.of(share.machine).state(AbortSignal.timeout(askMs));
+    return seems === "off";
   };
   const dropNeedless = cached(
     clock,

@@ -186,12 +186,13 @@ function asSeen(power: Power, seen: PowerSeen | undefined, isAttested: () => Pro
       withoutStack(() => new DeviceError("LO_BMC_UNREACHABLE", { target: power.machine, operation, effect: "none" }, why)),
     );
   };
-  const { bmc, raw = "", state } = seen ?? {};
+  const { bmc, raw = "", state, unproven } = seen ?? {};
+  const status = state && (unproven ? ({ state: "unknown", seems: "off", raw } as const) : { state, raw });
   return {
     ...power,
     async state(signal) {
       if (seen?.silent && (await isAttested())) return power.state(signal);
-      return told("read power state", state && !seen?.silent ? { state, raw } : undefined);
+      return told("read power state", seen?.silent ? undefined : status);
     },
     identity: once(() => told("read identity", bmc?.identity)),
     capabilities: () => told("read capabilities", bmc && new Set(bmc.can as readonly Capability[])),

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { DrillRow, Held, MachineFilter, MachineList, MachineRow, Trusted } from "#adapters/operator/port.ts";
+import type { DrillRow, Held, MachineFilter, MachineList, MachineRow, Trusted, Way } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import {
   type Claim,
@@ -26,6 +26,7 @@ import {
   witnessesThatAgree,
 } from "../guards/mod.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
+import { waysOf } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 
 /** How many machines are judged at the same time. */
@@ -83,7 +84,7 @@ async function rowOf(
   const { nodes, runtime } = look;
   const { bmc, gpus, name, node: nodeName, pool, role } = machine;
   const node = nodes?.get(name);
-  const [ledger, holder, incident, trusted, { seen, isRead }, drill, holds, against] = await Promise.all([
+  const [ledger, holder, incident, trusted, { seen, isRead, seemsOff }, drill, holds, against, ways] = await Promise.all([
     runtime.ledger.of(name),
     runtime.claims.holder(name),
     runtime.incidents.of(name),
@@ -92,6 +93,7 @@ async function rowOf(
     drillOf(machine, look),
     holdsOn(machine, look, nodes ? node : "silent"),
     objections(name),
+    waysNow(machine, look),
   ]);
   const pinned = await pinOf(name);
   return {
@@ -103,6 +105,9 @@ async function rowOf(
     ready: nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
     bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",
     ...seen,
+    // Silence is all that a machine can show for a shutdown that was asked of it.
+    ...(seemsOff && ledger.want === "off" && { powerState: "off" }),
+    ways,
     ...trusted,
     ...(drill && { drill }),
     gpus: gpus === 0 ? "" : `${node?.gpus.allocatable ?? "?"}/${gpus}`,
@@ -144,7 +149,7 @@ async function askBmc(
   machine: Machine,
   node: NodeView | undefined,
   { ports, silent }: FleetView,
-): Promise<{ seen: Seen; isRead: boolean }> {
+): Promise<{ seen: Seen; isRead: boolean; seemsOff: boolean }> {
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
@@ -165,7 +170,7 @@ async function askBmc(
     witnesses: witnessesOf(machine, told, node),
     canProveOff: isRead && capabilities.value.has("prove-off"),
   };
-  return { seen, isRead };
+  return { seen, isRead, seemsOff: state.status === "fulfilled" && state.value.seems === "off" };
 }
 
 type Identity = Pick<MachineRow, "identity" | "identityDetail">;
@@ -193,6 +198,12 @@ function witnessesOf(machine: Machine, told: BmcIdentity | undefined, view: Node
 function identifiers(uuid: string | undefined, serial: string | undefined): string | undefined {
   if (!uuid) return serial && `serial ${serial}`;
   return serial ? `uuid ${uuid}, serial ${serial}` : `uuid ${uuid}`;
+}
+
+/** What each way to switch the machine can do and prove, as far as it has been read. */
+export async function waysNow(machine: Machine, { ports }: FleetSources): Promise<Way[]> {
+  const read = async () => ports.power.of(machine.name).capabilities();
+  return waysOf(machine, { can: machine.bmc && (await read().catch(() => undefined)) });
 }
 
 /** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */

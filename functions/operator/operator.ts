@@ -25,8 +25,9 @@ import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
 import { createDeadLetters } from "./dead-letters.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
+import { viewFleet } from "./fleet-view.ts";
 import { readLosses } from "./losses.ts";
-import { heldByStore, listMachines, type MachineListOptions } from "./machines.ts";
+import { heldByStore, listMachines, type MachineListOptions, waysNow } from "./machines.ts";
 import { scorecard } from "./shadow.ts";
 import type { Tally } from "./tally.ts";
 import { explainMachine } from "./why.ts";
@@ -129,7 +130,13 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     const parsed = definition.schema.safeParse(incoming.data);
     if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
     if (definition.intends) ports.inventory.machine(definition.key(parsed.data));
-    return planEvent(runtime, incoming);
+    const plans = await planEvent(runtime, incoming);
+    const key = definition.key(parsed.data);
+    const switches = ({ function: id }: PlannedRun) =>
+      runtime.specs.some((spec) => spec.id === id && spec.acts.some((verb) => verb.startsWith("power-")));
+    if (!ports.inventory.has(key) || !plans.some(switches)) return plans;
+    const ways = await waysNow(ports.inventory.machine(key), await viewFleet({ runtime, ports, runs }, [key]));
+    return plans.map((plan) => (switches(plan) ? { ...plan, ways } : plan));
   }
 
   async function health(): Promise<Health> {

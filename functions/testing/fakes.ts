@@ -32,7 +32,7 @@ import type { FakeMachine } from "./machine.ts";
 import { createFakeMains } from "./mains.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
-import { createFakePower } from "./power.ts";
+import { createFakePower, lesserWays } from "./power.ts";
 import { createFakeScheduling } from "./scheduling.ts";
 import { createFakeTalos } from "./talos.ts";
 import { createTalosScene } from "./talos-scene.ts";
@@ -75,6 +75,8 @@ export type FakeMachineOptions = Partial<Machine> & {
   readonly talos?: string;
   /** The machine has no BMC, so only a person can switch its power. */
   readonly withoutBmc?: boolean;
+  /** Its `bmc` is Wake-on-LAN, or a KVM that is wired to its buttons and its power LED. */
+  readonly switchedBy?: "wol" | "kvm";
   /** How many outlets feed it. Default 0. */
   readonly outlets?: number;
 };
@@ -103,9 +105,12 @@ export interface FakeWorldOptions {
 export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWorld {
   const { site = "test", patience = "30s" } = options;
   const given = options.machines.map((one) => (typeof one === "string" ? { name: one } : one) as FakeMachineOptions);
-  const all = given.map(({ off: _off, blank: _blank, talos: _talos, withoutBmc, outlets, ...machine }, index) => {
+  const all = given.map(({ off: _off, blank: _blank, talos: _talos, withoutBmc, switchedBy, outlets, ...machine }, index) => {
     const mains = Array.from({ length: outlets ?? 0 }, (_, pdu) => ({ kind: "apc", name: `apc 10.0.3.${pdu + 1} outlet ${index + 1}` }));
-    const { bmc, ...facts } = factsOf({ ...(mains.length > 0 && { mains }), ...machine }, index + 1);
+    const { bmc, ...facts } = factsOf(
+      { ...(switchedBy && lesserWays[switchedBy]), ...(mains.length > 0 && { mains }), ...machine },
+      index + 1,
+    );
     return withoutBmc || !bmc ? facts : { ...facts, bmc };
   });
   const timeline = createTimeline(clock);

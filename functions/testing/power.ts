@@ -1,5 +1,6 @@
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { Capability, Power, PowerStatus, Receipt } from "#adapters/power/port.ts";
-import { type ActVerb, admit, type Clock, DeviceError, type Permit } from "#events";
+import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
 import type { Surroundings } from "./boot.ts";
 import type { FakeMachine } from "./machine.ts";
 
@@ -18,6 +19,12 @@ const everything: readonly Capability[] = [
   "reset-controller",
   "boot-progress",
 ];
+
+/** What the inventory has for ways that cannot prove off. */
+export const lesserWays = {
+  wol: { bmc: { kind: "wol", address: "10.0.20.255", can: ["on"] }, offFor: "1m" },
+  kvm: { bmc: { kind: "redfish", address: "10.0.10.9", can: ["on", "off", "graceful-off", "reset"] } },
+} as const satisfies Record<string, Partial<Machine>>;
 
 /**
  * The power port of one simulated machine. Like the real ones, it requires a permit, checks the identity of the BMC, and passes the gate
@@ -82,7 +89,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     if (bmc.answerMs > 0) await clock.sleep(bmc.answerMs, signal);
   };
 
-  return {
+  const power: Power = {
     machine: name,
     async capabilities() {
       answered("capabilities");
@@ -157,5 +164,35 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
       return bmc.activity;
     },
     async close() {},
+  };
+  const can = facts.bmc?.can ?? everything;
+  if (can.includes("prove-off")) return power;
+  const lacks = (capability: Capability) => () => Promise.reject(new UnsupportedError(name, capability, "its device cannot do this"));
+  const lesser: Power = {
+    ...{ ...power, bootOnce: lacks("boot-once"), eventLog: lacks("event-log"), powerReading: lacks("power-reading") },
+    capabilities: async () => new Set(can),
+    identity: async () => ({ uuids: [], configured: can.includes("off") ? "system 0" : `MAC ${facts.macs[0]}` }),
+    async state(signal) {
+      const { state } = await power.state(signal);
+      return state === "on" ? { state, raw: "On" } : { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
+    },
+  };
+  if (can.includes("off")) return lesser;
+  const lives = () => machine.up() || host.kubeletAnswers || (machine.answers() !== undefined && !machine.system.faults.silent);
+  return {
+    ...{ ...lesser, off: lacks("off"), reset: lacks("reset") },
+    state: async () =>
+      lives() ? { state: "on", raw: "on (talos answers)" } : { state: "unknown", seems: "off", raw: "unknown (no sign of life)" },
+    activity: async () => ({ firmwareUpdate: false, raw: "not known" }),
+    async on(permit) {
+      admit(permit, name, "power-on");
+      if (lives()) return { did: "already", answer: "it answers" };
+      await permit.gate();
+      reached({ machine: name, verb: "power-on", run: permit.run });
+      machine.take("power-on", permit.run);
+      // A packet is never refused: a card that is deaf, or whose machine runs, ignores it.
+      if (!isSilent() && bmc.ignores-- <= 0 && machine.power() === "off") machine.press("on", bmc.latencyMs, true);
+      return { did: "sent", answer: "magic packets" };
+    },
   };
 }

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
+import { wayText } from "#adapters/operator/way.ts";
 import { humanDuration, listed } from "#events";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
@@ -46,7 +47,7 @@ async function explainPod(shell: Shell, word: string, name: string, namespace: s
 }
 
 function lines(why: Why, { columns, now }: { readonly columns: number; readonly now: number }): string[] {
-  const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, refusedBoots, runs, silent, ...trusted } = why;
+  const { answer, attention, attested, drill, ledger, incident, holds, frozen, left, refusedBoots, runs, silent, ways, ...trusted } = why;
   const wanted =
     ledger.want === undefined
       ? "not set"
@@ -57,6 +58,7 @@ function lines(why: Why, { columns, now }: { readonly columns: number; readonly 
     ...(attention.length === 0 ? [paint("bold", answer)] : attention.flatMap((entry) => attentionLines(entry, { now, columns }))),
     ...silent.map((whom) => `  no answer    ${whom}; this report may be incomplete`),
     `  meant to be  ${wanted}`,
+    ...ways.map((way) => `  ${way.key.padEnd(13)}${way.name}: ${wayText(way)}`),
     `  trust        ${trustLine(trusted)}`,
     `  drill        ${drillLine(drill)}`,
     ...(frozen === undefined ? [] : [`  frozen       ${frozen}`]),

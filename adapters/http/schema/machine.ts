@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { Way } from "#adapters/operator/way.ts";
 import type { Incident, LedgerEntry } from "#events";
 import type { DrillRow, InventoryEntry, MachineRow, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
@@ -40,6 +41,19 @@ const objection = component<Objection>()(
     .describe("a guard's objection to an act that nobody has asked for yet"),
 );
 
+const way = component<Way>()(
+  "Way",
+  z
+    .strictObject({
+      key: z.enum(["bmc", "mains"]),
+      name: z.string().describe("the kind of the bmc, or the outlets"),
+      can: z.array(z.string()),
+      proves: z.array(z.string()),
+      limits: z.array(z.string()),
+    })
+    .describe("one way to switch a machine, and what it can do and prove, in words for people"),
+);
+
 export const inventoryEntry = component<InventoryEntry>()(
   "InventoryEntry",
   z.strictObject({ name: z.string(), pool: z.string(), rack: text }).describe("a machine of the inventory"),
@@ -65,6 +79,7 @@ export const machineRow = component<MachineRow>()(
         .strictObject({ inventory: text, bmc: text, node: text })
         .describe("what each of them says, as uuid … or serial …; absent if it reports nothing"),
       canProveOff: z.boolean(),
+      ways: z.array(way),
       pinned: text.describe("SHA-256 of its BMC's certificate, if that was trusted on first use"),
       ...trusted,
       drill: drill.exactOptional(),
@@ -167,6 +182,7 @@ export const why = component<Why>()(
       now: moment.describe("when this was seen, by the server's clock"),
       attention: z.array(attentionEntry).describe("what needs a person on this machine"),
       ledger: ledgerEntry,
+      ways: z.array(way),
       incident: incident.exactOptional(),
       ...trusted,
       holds: z.array(z.string()),
@@ -197,6 +213,7 @@ export const plannedRun = component<PlannedRun>()(
     .strictObject({
       function: z.string(),
       steps: z.array(z.strictObject({ step: z.string(), what: z.string(), verdicts: z.array(verdict).exactOptional() })),
+      ways: z.array(way).exactOptional(),
       stops: text.describe("where it would stop, and why; absent if it would complete"),
     })
     .describe("what a function would do for this event now"),

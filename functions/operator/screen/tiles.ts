@@ -101,7 +101,7 @@ const serves = ({ node }: MachineFacts) => node?.ready === "true";
 /** A BMC is read only every minute or so. A Node that has become Ready since it read off knows better. */
 function isOff(facts: MachineFacts): boolean {
   const { power } = facts.member;
-  if (power?.state !== "off" || power.silent) return false;
+  if (power?.state !== "off" || power.silent || (power.unproven && facts.member.entry.want !== "off")) return false;
   return !(serves(facts) && (timeOf(facts.node?.readySince) ?? 0) > (timeOf(power.since) ?? 0));
 }
 

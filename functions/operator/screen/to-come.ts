@@ -2,6 +2,7 @@ import type { StepToCome } from "#adapters/operator/port.ts";
 import { type ActVerb, type Entry, type FunctionSpec, hasActed, isAsleep, type RuntimeContext, tookAway } from "#events";
 import type { Ports } from "../../define.ts";
 import { isOfWake } from "../../fragments/wake-first.ts";
+import { wakesOnly } from "../../rules/ways.ts";
 import type { Member } from "../../scaling/fleet.ts";
 
 /** What each act does, in the order in which runbooks do them. */
@@ -96,6 +97,7 @@ function lastSteps({ member, spec }: Run): StepToCome[] {
 function needlessActs({ member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   if (member && !member.machine.bmc) needless.push(...throughBmc);
+  if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
   if (order.hard === true) needless.push("os-shutdown", "power-off");
   if (order.hard === false) needless.push("force-off");
   const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(spec.id);

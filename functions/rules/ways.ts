@@ -1,0 +1,63 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Way } from "#adapters/operator/port.ts";
+import type { Capability } from "#adapters/power/port.ts";
+
+/** Whether the machine's `bmc` can switch it on, but neither cut nor read its power. */
+export const wakesOnly = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can !== undefined && !bmc.can.includes("off");
+
+/** What is known of a machine's ways beyond its configuration. */
+export interface WayFacts {
+  /** What its `bmc` has said that it can do; `undefined` if it has not been read. */
+  readonly can: Iterable<string> | undefined;
+  /** Whether a drill has shown that these outlets feed it. */
+  readonly outletsProven?: boolean;
+  /** Whether it started at that drill when its mains returned. */
+  readonly startsWithMains?: boolean;
+}
+
+/** What each way to switch a machine can do and prove, and where it ends. Empty if only a person can switch the machine. */
+export function waysOf({ bmc, mains }: Pick<Machine, "bmc" | "mains">, facts: WayFacts): Way[] {
+  const ofBmc = bmc ? [bmcWay(bmc, facts.can)] : [];
+  return mains ? [...ofBmc, mainsWay(mains, facts)] : ofBmc;
+}
+
+const acts: readonly (readonly [Capability, string])[] = [
+  ["on", "switch on"],
+  ["graceful-off", "shut down"],
+  ["off", "cut power"],
+  ["boot-once", "netboot once"],
+];
+
+const those = (...texts: readonly (string | false | undefined)[]): string[] => texts.filter((text) => typeof text === "string");
+
+function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: WayFacts["can"]): Way {
+  const has = new Set(told ?? atMost);
+  const can = acts.flatMap(([capability, text]) => (has.has(capability) ? text : []));
+  const [cuts, provesOff, identifies] = [has.has("off"), has.has("prove-off"), has.has("identity")];
+  // Devices of one kind differ, so one that has not answered is not believed to prove anything.
+  if (told === undefined && cuts) return { key: "bmc", name: kind, can, proves: [], limits: ["it has not been read yet"] };
+  return {
+    key: "bmc",
+    name: kind,
+    can,
+    proves: those(cuts ? "on" : "on (by signs of life)", provesOff && "off", identifies && "identity"),
+    limits: those(
+      !cuts && "only Talos can shut the machine down",
+      !provesOff && `${cuts ? "its reading" : "silence"} does not prove off, so it frees no storage`,
+      !identifies && "only the configuration and a drill tie it to the machine",
+    ),
+  };
+}
+
+function mainsWay(mains: NonNullable<Machine["mains"]>, { outletsProven, startsWithMains }: WayFacts): Way {
+  return {
+    key: "mains",
+    name: mains.map(({ name }) => name).join(" and "),
+    can: those(outletsProven && startsWithMains && "switch on", "cut power"),
+    proves: those(outletsProven && "off"),
+    limits: those(
+      !outletsProven && "no drill has shown that it feeds the machine, so a cut asks first",
+      outletsProven && !startsWithMains && "the machine does not start when mains return",
+    ),
+  };
+}
