@@ -24,6 +24,7 @@ import powerOn from "#functions/power-on.ts";
 import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
 import recoverEach from "#functions/recover-each.ts";
+import revive from "#functions/revive.ts";
 import rollout from "#functions/rollout.ts";
 import scaleUp from "#functions/scale-up.ts";
 import sleep from "#functions/sleep.ts";
@@ -39,6 +40,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   powerOff,
   powerCycle,
   drill,
+  revive,
   coldStart,
   batteryOff,
   batteryBack,

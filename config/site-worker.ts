@@ -1,5 +1,6 @@
 import { nearest } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type Clock,
   createRuns,
@@ -66,7 +67,14 @@ export function createSiteWorker(
   const ports: Ports = {
     ...world,
     inventory,
-    power: withAttestations({ powers: world.power, os: world.os, settings, clock, site, accept: (incoming) => worker.accept(incoming) }),
+    power: withAttestations({
+      powers: withOutlets(world.power, { mains: world.mains, inventory, clock }),
+      os: world.os,
+      settings,
+      clock,
+      site,
+      accept: (incoming) => worker.accept(incoming),
+    }),
     childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: workerOn(functions), now: () => clock.now() }),
     shed: createShed(store, () => clock.now()),
     drills: createDrills(settings, clock),

@@ -98,7 +98,7 @@ async function startClusterWatchers(config: Config, { lookMs, ports, started, wo
 
 /** Watches the power of the machines, and their Talos. */
 function startMachineWatchers(config: Config, { lookMs, ports, started, watchesTalos, worker: { runtime } }: WatcherOptions): PowerWatcher {
-  const machines = () => config.machines.filter((machine) => machine.bmc).map((machine) => machine.name);
+  const machines = () => config.machines.filter(({ bmc, mains }) => bmc ?? mains).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
   const powerWatcher = watchPower({
     power: ports.power,

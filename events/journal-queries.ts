@@ -1,5 +1,5 @@
 import type { Entry, Fact, Obligation } from "./journal.ts";
-import type { ActVerb } from "./runtime/permit.ts";
+import { type ActVerb, cutsPower, switchesOff } from "./runtime/permit.ts";
 
 type Intended = Extract<Entry, { is: "intent" }>;
 
@@ -62,6 +62,28 @@ export function unresolvedIntent(entries: readonly Entry[]): Extract<Fact, { is:
     if (entry.is === "outcome" && entry.result !== "cannot-tell") open.delete(entry.step);
   }
   return [...open.values()].at(-1);
+}
+
+/** Whether the run has cut its machine's power, or may have. */
+export const hasCut = (entries: readonly Entry[]): boolean => lastAct(entries, cutsPower) !== undefined;
+
+/** The way that each order about power takes to its machine. */
+const ways: Partial<Record<ActVerb, string>> = {
+  ...{ "power-on": "BMC", "power-off": "BMC", "force-off": "BMC", reset: "BMC" },
+  ...{ "os-shutdown": "Talos", "os-reboot": "Talos", "mains-off": "outlets", "mains-on": "outlets" },
+};
+
+/**
+ * The order that forbids this one: the run's last order about power, if it took another way and nobody knows what became of it. It may still
+ * be carried out, so another way may only be told "off". Off twice is off, but an "on" or a restart beside it could cycle the machine twice.
+ */
+export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Intended | undefined {
+  if (ways[verb] === undefined || switchesOff(verb)) return undefined;
+  const last = lastAct(entries, (one) => ways[one] !== undefined);
+  if (!last || ways[last.verb] === ways[verb]) return undefined;
+  // A person's decision is recorded under the same step.
+  const outcome = entries.findLast((entry) => entry.is === "outcome" && entry.step === last.step);
+  return outcome?.is === "outcome" && outcome.result !== "cannot-tell" ? undefined : last;
 }
 
 /** Acts during which a machine keeps running as it is. */

@@ -1,4 +1,5 @@
 import type { Obligation, RunStatus } from "./journal.ts";
+import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
 import type { ActVerb } from "./runtime/permit.ts";
 import { type EventStore, encodeToken } from "./store.ts";
@@ -13,6 +14,8 @@ export interface LedgerEntry extends DesiredPower {
    * would start a second cluster. So it is kept off until it is installed anew, or a person has started it and it is a member of etcd.
    */
   readonly oldEtcd?: { readonly snapshot: string };
+  /** The run that cut the mains of the machine while its BMC was silent, and when. Removed if that run sees the BMC answer. */
+  readonly revival?: { readonly run: string; readonly at: string };
   /** The run that claimed the machine last and has not finished there. Only this run may record what it left; delayed workers cannot. */
   readonly turn?: string;
   /** The marks that a run left, for the next run on the machine. */
@@ -46,6 +49,10 @@ export interface Ledger {
 /** Why a machine with `oldEtcd` is kept off. */
 export const oldEtcdText = ({ snapshot }: NonNullable<LedgerEntry["oldEtcd"]>): string =>
   `it was off during the restore of ${snapshot}, and its etcd data could start a second cluster`;
+
+/** The revival since which the machine's BMC has not answered. A BMC is asked for its identity whenever it ends a silence. */
+export const revivalInVain = (entry: LedgerEntry | undefined, seen: PowerSeen | undefined): LedgerEntry["revival"] =>
+  entry?.revival && entry.revival.at > (seen?.bmc?.at ?? "") ? entry.revival : undefined;
 
 /** Power is read every few minutes, so it can take this long until a power-off by a run is seen. */
 const seenLateMs = 10 * 60_000;

@@ -52,13 +52,23 @@ export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
 export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
-export { hasActed, lastAct, openObligations, outcomeOf, tookAway, waitsFor } from "./journal-queries.ts";
+export { hasActed, hasCut, lastAct, openObligations, outcomeOf, tookAway, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isSameJson } from "./json.ts";
 export { isLeader, whileLeading } from "./leading.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
-export { createLedger, endAsleep, endShed, isAsleep, oldEtcdText, replaceDesired, setShed, switchedOffBy } from "./ledger.ts";
+export {
+  createLedger,
+  endAsleep,
+  endShed,
+  isAsleep,
+  oldEtcdText,
+  replaceDesired,
+  revivalInVain,
+  setShed,
+  switchedOffBy,
+} from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
 export { createMemoryStore } from "./memory.ts";
 export {
@@ -87,6 +97,7 @@ export type {
   Act,
   ActIntent,
   ActOutcome,
+  Approval,
   ApprovalKind,
   Approvals,
   Contender,
@@ -99,7 +110,7 @@ export type {
   Step,
 } from "./runtime/function.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
-export { admit } from "./runtime/permit.ts";
+export { admit, cutsPower, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
 export { createControl } from "./runtime/run/control.ts";

@@ -55,6 +55,10 @@ export interface Drill {
   readonly withoutCluster?: true;
   /** The drill counts only while these stay the same: the machine's identity, and its BMC's firmware and address. */
   readonly hardware: Readonly<Record<string, string>>;
+  /** The outlets that were shown to feed the machine alone, each with the id of its plug or PDU if that reports one. */
+  readonly outlets?: Readonly<Record<string, string | null>>;
+  /** Set if the machine started by itself when they came on. */
+  readonly startsWithMains?: true;
 }
 
 /** The `by` of a freeze that a run has set because it found something wrong. */

@@ -2,16 +2,18 @@ import { batteryBackRequested, nodeReady, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { bootsUnseen, lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
-import { powerOn, stayOffSince, switchOn } from "./fragments/power.ts";
+import { restoreMains } from "./fragments/mains.ts";
+import { stayOffSince } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { switchOn } from "./fragments/switch-on.ts";
 
 /** Switch a machine on that was shut down because of a battery, and check that it serves. Until then it does not count as lost. */
 export default defineFunction(
   {
     id: "battery-back",
     on: batteryBackRequested,
-    uses: ["inventory", "power", "cluster", "os", "netboot", "history", "shed"],
-    acts: ["power-on", "boot-once"],
+    uses: ["inventory", "power", "cluster", "os", "netboot", "history", "shed", "mains", "drills"],
+    acts: ["power-on", "mains-on", "boot-once"],
     overtakenBy: nodeReady,
     timeout: "3h",
   },
@@ -25,10 +27,8 @@ export default defineFunction(
     if (!(await step.read("see whether it has started by itself", answers))) {
       await stayOffSince(machine, step, ports);
       // After a blackout the BMC has to start too.
-      if (ports.inventory.machine(machine).bmc)
-        isStarted = (await step.act("power on", { ...powerOn(machine, ports), patient: true })).result === "done";
-      else await switchOn(machine, step, ports);
-    }
+      isStarted = (await switchOn(machine, step, ports, (act) => ({ ...act, patient: true }))) === "done";
+    } else if (step.self.marks.includes("no-mains")) await restoreMains(machine, step, ports);
     // The next machines start when this run ends, and they may need this one.
     if (bootsUnseen(machine, ports)) await step.sleep("give it time to boot", ports.inventory.machine(machine).bootTime);
     let proof: string | undefined;

@@ -1,10 +1,13 @@
-import { type Act, batteryOffRequested, type Observation, RefusedError } from "#events";
+import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { noteWakeUndone } from "./fragments/falling-asleep.ts";
+import { switchOutletsOff } from "./fragments/mains.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
-import { channelOf } from "./fragments/switch-off.ts";
+import { channelOf, haltOs, haltTakes } from "./fragments/switch-off.ts";
 import { shutdownOs } from "./fragments/talos.ts";
+import { unprovenNow } from "./mains.ts";
+import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
 
 /**
  * Shut a machine down before its battery is empty: through Talos, else with the power button, else by cutting its power. Nothing is drained
@@ -14,33 +17,45 @@ export default defineFunction(
   {
     id: "battery-off",
     on: batteryOffRequested,
-    uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy"],
-    acts: ["os-shutdown", "power-off", "force-off"],
+    uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy", "mains", "drills"],
+    acts: ["os-shutdown", "power-off", "force-off", "mains-off"],
     aim: "off",
+    keeps: ["no-mains"],
     timeout: "1h",
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
     const channel = await step.read("who can ask it to shut down", (signal) => channelOf(machine, ports, signal));
+    const facts = ports.inventory.machine(machine);
     const ways = {
-      ...(channel === "Talos" && { "shut down": throughTalos(machine, ports) }),
-      ...(ports.inventory.machine(machine).bmc && {
+      ...(channel === "Talos" && { "shut down": hasOnlyOutlets(facts) ? haltOs(machine, ports) : throughTalos(machine, ports) }),
+      ...(facts.bmc && {
         "press the power button": gracefulOff(machine, ports, "3m"),
         "cut the power": forceOff(machine, ports),
       }),
     };
+    // The ledger is written after the guards have agreed and before anything is sent, so the machine never counts as lost.
+    const shedding = (act: Act): Act => ({ ...act, perform: (permit) => ports.shed.begin(event.data).then(() => act.perform(permit)) });
+    let result: ActOutcome["result"] = "left-undone";
     for (const [name, act] of Object.entries(ways)) {
-      // The ledger is written after the guards have agreed and before anything is sent, so the machine never counts as lost.
-      const perform: Act["perform"] = (permit) => ports.shed.begin(event.data).then(() => act.perform(permit));
-      const { result } = await step.act(name, { ...act, perform, within: "20s" });
-      if (result === "left-undone") continue;
-      // The run that had the machine before may have switched it off, or have taken its own order out of the ledger only now.
-      return await step.run("note why it is off", async (signal) => {
-        if (result === "done" || (await ports.shed.wasLeftOff(machine))) await ports.shed.begin(event.data);
-        if (result === "done" && scales(machine, ports)) await noteWakeUndone(machine, ports, signal);
-      });
+      if (result === "left-undone") ({ result } = await step.act(name, { ...shedding(act), within: "20s" }));
     }
-    throw new RefusedError(`${machine} could not be switched off through Talos or a BMC`, { hint: "Shut it down by hand" });
+    // Nobody can be asked about outlets that no drill has proven, so they stay on.
+    if (
+      isCutByOutlets(facts) &&
+      (await step.read("see that its outlets are proven", async (signal) => !(await unprovenNow(machine, ports, signal))))
+    ) {
+      if (result === "done") await step.sleep("let it finish its shutdown", haltTakes);
+      const cut = await switchOutletsOff(machine, step, ports, shedding);
+      if (result !== "done") result = cut.result;
+    }
+    if (result === "left-undone")
+      throw new RefusedError(`${machine} could not be switched off through Talos or a BMC`, { hint: "Shut it down by hand" });
+    // The run that had the machine before may have switched it off, or have taken its own order out of the ledger only now.
+    await step.run("note why it is off", async (signal) => {
+      if (result === "done" || (await ports.shed.wasLeftOff(machine))) await ports.shed.begin(event.data);
+      if (result === "done" && scales(machine, ports)) await noteWakeUndone(machine, ports, signal);
+    });
   },
 );
 

@@ -4,36 +4,26 @@ import { hardwareOf } from "./drills.ts";
 import { demandSign, lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
-import { powerOn, stayOff } from "./fragments/power.ts";
+import { agreeToDrill, proveOutlets, switchOffForDrill } from "./fragments/drilled-outlets.ts";
+import { stayOff } from "./fragments/power.ts";
 import { empty, noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
-import { switchOff } from "./fragments/switch-off.ts";
+import { switchOn } from "./fragments/switch-on.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
 
 /**
  * After a person has agreed, drain a machine, switch it off and on, and measure how long that takes. This shows that the machine can be
- * fenced and comes back.
+ * fenced and comes back. Its outlets are switched off and on too, which shows that they feed it.
  */
 export default defineFunction(
   {
     id: "drill",
     on: drillRequested,
     uses: [
-      "inventory",
-      "power",
-      "cluster",
-      "os",
-      "storage",
-      "talos",
-      "netboot",
-      "drills",
-      "scheduling",
-      "capacity",
-      "history",
-      "configs",
-      "policy",
+      ...(["inventory", "power", "mains", "cluster", "os", "storage", "talos", "netboot", "drills", "restrictions"] as const),
+      ...(["scheduling", "capacity", "history", "configs", "policy"] as const),
     ],
-    acts: ["cordon", "os-shutdown", "power-off", "boot-once", "power-on"],
+    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "boot-once", "power-on"],
     aim: "on",
     question: (machine) => `May Lightsout switch ${machine} off and on, as a drill?`,
     timeout: "3h",
@@ -43,7 +33,7 @@ export default defineFunction(
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     await demandSign(machine, first, ports);
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
-    await first.approve("agree", { ask, plan: { machine, hardware }, within: "24h" });
+    const outlets = await agreeToDrill(machine, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
     const sleep = await noteSleep(machine, first, ports);
     const step = await wakeFirst(event, sleep, first, ports);
 
@@ -54,20 +44,22 @@ export default defineFunction(
     await detachedOrAgreed(machine, step, ports);
     const before = await noteBefore(machine, step, ports);
     const asked = await step.run("note when it is asked to go off", () => ports.drills.now());
-    await switchOff(machine, false, step, ports);
+    const cut = await switchOffForDrill(machine, step, ports);
     const off = await step.run("note when it was off", () => ports.drills.now());
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
     const whileOff = await lookWhileOff(machine, step, ports);
-    await step.act("power on", powerOn(machine, ports));
+    const shown = outlets ? await proveOutlets(machine, outlets, cut, step, ports) : {};
+    await switchOn(machine, step, ports);
     if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
     else await proveReturned(machine, step, ports, before.bootId, before.system);
     const back = await step.run("note when it was back", () => ports.drills.now());
     await uncordon(machine, step, ports);
+    if (shown instanceof TerminalError) throw shown;
 
     const { gpus } = ports.inventory.machine(machine);
     const measured = { offMs: off - asked, bootMs: back - off, gpus };
-    const passed = { run: step.self.run, hardware, ...measured, ...(ports.cluster.absent && { withoutCluster: true as const }) };
+    const passed = { run: step.self.run, hardware, ...measured, ...shown, ...(ports.cluster.absent && { withoutCluster: true as const }) };
     await step.run("keep what was measured", () => ports.drills.pass(machine, passed));
     await step.emit("tell that it passed", drillPassed, { machine, ...measured });
   },

@@ -7,11 +7,23 @@ export interface Drills {
   /** Milliseconds since the epoch. */
   now(): number;
   pass(machine: string, drill: Omit<Drill, "at">): Promise<void>;
+  /** The last drill that the machine has passed. */
+  of(machine: string): Promise<Omit<Drill, "at"> | undefined>;
+  /** Ends the proof of the machine's outlets, because something has contradicted it. */
+  forgetOutlets(machine: string): Promise<void>;
 }
+
+/** A drill without its proof of the outlets. */
+export const withoutOutlets = <Passed extends Partial<Drill>>({ outlets: _, startsWithMains: __, ...rest }: Passed) => rest;
 
 export const createDrills = (settings: Settings, clock: Clock): Drills => ({
   now: () => clock.now(),
   pass: (machine, drill) => settings.setDrill(machine, { ...drill, at: new Date(clock.now()).toISOString() }),
+  of: (machine) => settings.drill(machine),
+  async forgetOutlets(machine) {
+    const drill = await settings.drill(machine);
+    if (drill?.outlets) await settings.setDrill(machine, withoutOutlets(drill));
+  },
 });
 
 /** The hardware that a drill is valid for: the identity that the BMC reports, the BMC's firmware version, and the BMC's address. */

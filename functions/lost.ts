@@ -33,9 +33,9 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   }
   const gone = node ? "Node Unknown" : "its Node was deleted";
   const activity = await ofBmc(() => ports.power.of(machine).activity(signal));
-  // A machine without a BMC cannot be asked later either.
-  if (typeof activity === "string" && !ports.inventory.machine(machine).bmc)
-    return { is: "lost", why: `${gone}; kubelet and Talos silent, and it has no BMC` };
+  // A machine without a BMC or outlets cannot be asked later either.
+  const { bmc, mains } = ports.inventory.machine(machine);
+  if (typeof activity === "string" && !bmc && !mains) return { is: "lost", why: `${gone}; kubelet and Talos silent, and it has no BMC` };
   if (typeof activity === "string") return { is: "silent", why: activity };
   if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
   if (activity.busy !== undefined) return { is: "alive", why: activity.busy };

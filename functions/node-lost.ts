@@ -3,21 +3,22 @@ import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { fence } from "./fragments/fence.ts";
 import { askIfFoundOff, collectEvidence, verifyLoss } from "./fragments/lost.ts";
-import { stayOff, switchOn } from "./fragments/power.ts";
+import { stayOff } from "./fragments/power.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
+import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 
 /**
- * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC, bring it back and check it. If that is not
+ * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it. If that is not
  * safe, ask a person.
  */
 export default defineFunction(
   {
     id: "node-lost",
     on: nodeLost,
-    uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity"],
-    acts: ["cordon", "force-off", "taint-out-of-service", "boot-once", "power-on"],
-    // Only a person can restart a machine without a BMC, so it is not cordoned for a recovery that cannot happen.
+    uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity", "mains", "drills"],
+    acts: ["cordon", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],
+    // Only a person can restart a machine without a BMC or outlets, so it is not cordoned for a recovery that cannot happen.
     certain: ["force-off"],
     aim: "on",
     recovery: true,
@@ -37,7 +38,7 @@ export default defineFunction(
 
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);
-    await fence(machine, step, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
+    const { isRevival } = await fence(machine, step, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
     await switchOn(machine, step, ports);
@@ -46,5 +47,6 @@ export default defineFunction(
 
     const message = `fenced, brought back and proven by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
+    if (isRevival) await untilBmcAnswers(machine, step, ports);
   },
 );

@@ -3,10 +3,12 @@ import { defineFunction, type Ports } from "./define.ts";
 import { lookWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
-import { powerOn, stayOff } from "./fragments/power.ts";
+import type { Cutting } from "./fragments/mains.ts";
+import { stayOff } from "./fragments/power.ts";
 import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
+import { switchOn } from "./fragments/switch-on.ts";
 import { restoreIfAsleep } from "./fragments/waking.ts";
 
 /**
@@ -17,8 +19,23 @@ export default defineFunction(
   {
     id: "power-cycle",
     on: powerCycle,
-    uses: ["inventory", "power", "cluster", "os", "storage", "talos", "netboot", "history", "policy", "capacity", "scheduling"],
-    acts: ["cordon", "os-shutdown", "power-off", "force-off", "boot-once", "power-on"],
+    uses: [
+      "inventory",
+      "power",
+      "cluster",
+      "os",
+      "storage",
+      "talos",
+      "netboot",
+      "history",
+      "policy",
+      "capacity",
+      "scheduling",
+      "mains",
+      "drills",
+      "restrictions",
+    ],
+    acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],
     aim: "on",
     question: (machine) => `May Lightsout switch ${machine} off and on?`,
     timeout: "2h",
@@ -41,7 +58,8 @@ export default defineFunction(
 type Switching = Pick<
   Ports,
   "inventory" | "power" | "cluster" | "os" | "storage" | "talos" | "netboot" | "policy" | "capacity" | "scheduling"
->;
+> &
+  Cutting;
 
 interface Cycled {
   /** For the person who gave the order: what could not be done, or who restarted the machine while a guard or a drain delayed this run. */
@@ -64,6 +82,6 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   await clearNextStart(machine, step, ports);
   await stayOff(machine, step, ports);
   const whileOff = await lookWhileOff(machine, step, ports);
-  await step.act("power on", powerOn(machine, ports));
+  await switchOn(machine, step, ports);
   return { message: undone, whileOff };
 }

@@ -12,10 +12,10 @@ export default defineFunction(
   {
     id: "power-off",
     on: powerOffRequested,
-    uses: ["inventory", "power", "cluster", "os", "storage", "talos"],
-    acts: ["cordon", "os-shutdown", "power-off", "force-off"],
+    uses: ["inventory", "power", "cluster", "os", "storage", "talos", "mains", "drills", "restrictions"],
+    acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on"],
     aim: "off",
-    keeps: ["cordon"],
+    keeps: ["cordon", "no-mains"],
     question: (machine) => `May Lightsout switch ${machine} off?`,
     timeout: "1h",
   },

@@ -3,8 +3,9 @@ import { defineFunction } from "./define.ts";
 import { lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { memberHealthy } from "./fragments/joined.ts";
-import { stayOffSince, switchOn } from "./fragments/power.ts";
+import { stayOffSince } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { switchOn } from "./fragments/switch-on.ts";
 import { restoreIfAsleep } from "./fragments/waking.ts";
 
 /** Switch a machine on and bring it back into service, and check that it serves. */
@@ -12,8 +13,22 @@ export default defineFunction(
   {
     id: "power-on",
     on: powerOnRequested,
-    uses: ["inventory", "power", "cluster", "os", "talos", "netboot", "history", "restrictions", "policy", "capacity", "scheduling"],
-    acts: ["power-on", "boot-once"],
+    uses: [
+      "inventory",
+      "power",
+      "cluster",
+      "os",
+      "talos",
+      "netboot",
+      "history",
+      "restrictions",
+      "policy",
+      "capacity",
+      "scheduling",
+      "mains",
+      "drills",
+    ],
+    acts: ["power-on", "mains-on", "boot-once"],
     aim: "on",
     timeout: "3h",
   },

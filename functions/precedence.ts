@@ -1,4 +1,4 @@
-import { type Contender, type Entry, hasActed, openObligations, type Precedence, tookAway, waitsFor } from "#events";
+import { type Contender, type Entry, hasActed, hasCut, openObligations, type Precedence, tookAway, waitsFor } from "#events";
 import { incidentOf, isPlanned } from "./rules/acts.ts";
 import { keepsQuiet } from "./rules/quiet.ts";
 
@@ -23,6 +23,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
+  revive: clusterOnly,
   wake: clusterOnly,
   sleep: clusterOnly,
   "etcd-bootstrap": ["power-on", ...clusterOnly],
@@ -32,7 +33,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
 /** Which runs an operator's power order may end while they wait for an answer: the order answers the question, or makes it pointless. */
 const answered: Readonly<Record<string, readonly string[]>> = {
   "power-off": [],
-  "power-on": ["power-cycle", "drill"],
+  "power-on": ["power-cycle", "drill", "revive"],
   "power-cycle": ["node-lost", "recover", "drill"],
 };
 
@@ -45,7 +46,7 @@ const recoveries = ["node-lost", "recover"];
  */
 export const precedence: Precedence = (by, holder) => {
   if (by.function === "battery-off") return yieldsToBattery(holder);
-  if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap"].includes(by.function);
+  if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap", "revive"].includes(by.function);
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
@@ -55,6 +56,8 @@ export const precedence: Precedence = (by, holder) => {
   // The approval of a cold start answers what the planner's wake asks.
   if (holder.function === "wake" && by.function === "wake")
     return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
+  // What waits for a silent BMC gets no further without its revival.
+  if (by.function === "revive") return holder.function !== by.function && waitsForBmc(holder);
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
@@ -65,7 +68,7 @@ export const precedence: Precedence = (by, holder) => {
   const waits = waitsFor(holder.entries) !== undefined;
   if (strength(by) === 0) return waits && (answered[by.function]?.includes(holder.function) ?? false);
   if (waits) return true;
-  if (recoveries.includes(holder.function)) return !hasActed(holder.entries, "force-off");
+  if (recoveries.includes(holder.function)) return !hasCut(holder.entries);
   return holder.function in answered && strength(by) > strength(holder);
 };
 
@@ -82,7 +85,7 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
   // No machine can be seen to return before etcd runs.
   if (holder.function === "etcd-bootstrap") return false;
   if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && tookAway(holder.entries) === undefined;
-  return by.function === "recover" && holder.function === "node-lost" && !hasActed(holder.entries, "force-off");
+  return by.function === "recover" && holder.function === "node-lost" && !hasCut(holder.entries);
 }
 
 /**
@@ -90,6 +93,12 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
  * hint, and the machine may be well.
  */
 const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
+
+/** Whether the run only switches power, and is held up or has not cut it yet. An installation or an upgrade keeps its machine. */
+function waitsForBmc({ entries, function: name }: Contender): boolean {
+  if (recoveries.includes(name)) return !hasCut(entries) || isHeldUp(entries);
+  return (name in answered || ["drill", "wake", "sleep"].includes(name)) && isHeldUp(entries);
+}
 
 /** A battery takes a machine from every run, except from an installation that is making progress: the machine could not start again. */
 function yieldsToBattery({ entries, function: name }: Contender): boolean {

@@ -8,7 +8,10 @@ import {
   type LedgerEntry,
   offSince,
   oldEtcdText,
+  type PowerSeen,
+  powerKey,
   readJournal,
+  revivalInVain,
   switchedOffBy,
   tookAway,
 } from "#events";
@@ -18,6 +21,8 @@ import { annotationText, holdText } from "./rules/holds.ts";
 export interface MachineRestrictions {
   /** Why a machine must be left as it is: held, quarantined, or meant to be off. `undefined` if it is free, or only sleeps. */
   against(machine: string): Promise<string | undefined>;
+  /** Whether the machine is meant to be off or asleep. */
+  isMeantToBeOff(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
   isMeantToBeGone(machine: string): Promise<boolean>;
   /** The finished run that switched the machine off, if the machine has been off ever since. */
@@ -26,6 +31,10 @@ export interface MachineRestrictions {
   hasOldEtcd(machine: string): Promise<boolean>;
   /** Keeps the machine off for that reason. `undefined` ends it. */
   setOldEtcd(machine: string, oldEtcd: LedgerEntry["oldEtcd"]): Promise<void>;
+  /** The run that cut the machine's mains to revive its BMC, if the BMC has not been seen to answer since. */
+  revivedInVain(machine: string): Promise<{ readonly run: string } | undefined>;
+  /** Notes that this run has cut the mains of a machine whose BMC was silent. `undefined`: the BMC answers again. */
+  setRevival(machine: string, run: string | undefined): Promise<void>;
 }
 
 /** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */
@@ -63,6 +72,15 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
     async setOldEtcd(machine, oldEtcd) {
       await ledger.change(machine, ({ oldEtcd: _, ...rest }) => ({ ...rest, ...(oldEtcd && { oldEtcd }) }));
     },
+    async revivedInVain(machine) {
+      const [entry, seen] = await Promise.all([ledger.of(machine), store.kv.get("seen", powerKey(machine))]);
+      return revivalInVain(entry, seen?.value as PowerSeen | undefined);
+    },
+    async setRevival(machine, run) {
+      const revival = run === undefined ? {} : { revival: { run, at: new Date(now()).toISOString() } };
+      await ledger.change(machine, ({ revival: _, ...rest }) => ({ ...rest, ...revival }));
+    },
+    isMeantToBeOff: async (machine) => (await ledger.of(machine)).want === "off",
     async isMeantToBeGone(machine) {
       if ((await ledger.of(machine)).want === "off") return true;
       const holder = await claims.holder(machine);

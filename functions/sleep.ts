@@ -13,20 +13,37 @@ import {
   shutDown,
   staysAwake,
 } from "./fragments/falling-asleep.ts";
+import { cutMains } from "./fragments/mains.ts";
 import { cordon } from "./fragments/service.ts";
+import { haltTakes } from "./fragments/switch-off.ts";
+import { hasOnlyOutlets } from "./rules/mains.ts";
 
 /**
  * Put a machine to sleep that nobody needs: cordon it, wait until its storage is detached, shut it down, and delete its Node. A pod or a
- * cause that comes before the shutdown ends it, and the machine serves again. Its power is never cut.
+ * cause that comes before the shutdown ends it, and the machine serves again. Its power is never cut while it runs.
  */
 export default defineFunction(
   {
     id: "sleep",
     on: sleepRequested,
-    uses: ["inventory", "power", "cluster", "scheduling", "talos", "storage", "policy", "history", "capacity"],
-    acts: ["cordon", "os-shutdown", "power-off"],
+    uses: [
+      "inventory",
+      "power",
+      "cluster",
+      "scheduling",
+      "talos",
+      "storage",
+      "policy",
+      "history",
+      "capacity",
+      "os",
+      "mains",
+      "drills",
+      "restrictions",
+    ],
+    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on"],
     aim: "off",
-    keeps: ["cordon"],
+    keeps: ["cordon", "no-mains"],
     timeout: "2h",
   },
   async ({ event, step, ports }) => {
@@ -50,6 +67,10 @@ export default defineFunction(
       return node;
     });
 
+    if (hasOnlyOutlets(ports.inventory.machine(machine))) {
+      await step.sleep("let it finish its shutdown", haltTakes);
+      await cutMains(machine, step, ports, { isDown: true });
+    }
     await step.run("note that it is off", (signal) => noteOff(machine, ports, signal));
     if (ports.policy.scale.get(ports.inventory.machine(machine).pool)?.node === "keep") return undefined;
     await step.run("delete its Node", (signal) => ports.scheduling.deleteNode(machine, node, signal), { attempts: untilItAnswers });

@@ -61,6 +61,7 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
   return {
     of(machine, why) {
       const real = () => powers.of(machine, why);
+      if (why === "bmc-only") return real();
       try {
         const power = real();
         const wrapper = wrappers.get(power) ?? { ...power, ...attestedReads(machine, real) };

@@ -182,7 +182,7 @@ export interface SelfDescribing {
 export interface Powers {
   /**
    * @param why `to-show`: the result is only displayed. Simultaneous reads of the same value share one response, and all other requests go
-   * first.
+   * first. `bmc-only`: neither outlets nor an attestation stand in for a BMC that does not answer.
    */
-  of(machine: string, why?: "to-show"): Power;
+  of(machine: string, why?: "to-show" | "bmc-only"): Power;
 }

@@ -2,8 +2,8 @@ import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
-import { covers } from "../settings.ts";
-import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords } from "./site.ts";
+import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
+import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 /** Machines that are down and that no run takes care of, machines that wait for a person's decision, and BMCs that do not answer. */
 export function entriesOfMachines(site: SiteRecords): Found[] {
@@ -125,6 +125,7 @@ const markTexts: Readonly<Record<Obligation["kind"], string>> = {
   arm: "armed for an installation",
   "half-installed": "half installed",
   "pending-upgrade": "set to start another version of Talos at its next boot",
+  "no-mains": "switched off at its outlets",
 };
 
 /**
@@ -133,19 +134,22 @@ const markTexts: Readonly<Record<Obligation["kind"], string>> = {
  */
 const marked = (site: SiteRecords): Found[] =>
   [...site.ledger.values()].flatMap(({ left, machine, quarantine, want }) => {
-    if (!left || quarantine || want === "off" || !site.placeOf(machine)) return [];
+    if (!left || quarantine || !site.placeOf(machine)) return [];
     const { obligations, run } = left;
+    // A BMC needs mains even while its machine is meant to be off.
+    const starves = obligations.some(({ kind }) => kind === "no-mains") && hasBmcAndOutlets(machine, site);
+    if (want === "off" && !starves) return [];
     const half = obligations.find(({ kind }) => kind === "half-installed");
     // Only a restart shows which version the machine starts.
     const restart = site.placeOf(machine)?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`;
     const remedy = obligations.some(({ kind }) => kind === "pending-upgrade") ? restart : `lightsout power on ${machine}`;
     return {
       id: `left/${machine}`,
-      severity: half ? "urgent" : "normal",
+      severity: half || (starves && want !== "off") ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} left it like this`,
       machines: [machine],
-      commands: [...(half ? [half.undo] : [remedy, ...obligations.map(({ undo }) => undo)]), `lightsout show ${run}`],
+      commands: [...(half ? [half.undo] : new Set([remedy, ...obligations.map(({ undo }) => undo)])), `lightsout show ${run}`],
     };
   });
 
@@ -167,18 +171,9 @@ const halfInstalled = (site: SiteRecords): Found[] =>
     };
   });
 
-/** Not urgent if each machine is covered by others, or held: whoever set the hold is working on it and knows its state. */
-const severityOf = (machines: readonly string[], site: SiteRecords): "normal" | "urgent" =>
-  machines.every((machine) => site.covered?.has(machine) || isHeld(machine, site)) ? "normal" : "urgent";
-
 /** Whether there is a hold on exactly this machine. A hold on its pool or its rack covers other machines too. */
 const isHeldAlone = (machine: string, { holds }: SiteRecords): boolean =>
   holds.some(({ name, scope }) => scope === "machine" && name === machine);
-
-function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
-  const place = placeOf(machine);
-  return place !== undefined && holds.some((hold) => covers(hold, { name: machine, ...place }));
-}
 
 function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): Found[] {
   const off = site.offOrSilent
@@ -191,7 +186,7 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
   const byOthers = off.filter(({ run }) => !run);
   const ours = byPlace("cut", "pdu:", byOurs, site.placeOf).map(({ first: { machine, run }, who, ...found }) => ({
     ...found,
-    severity: severityOf(found.machines, site),
+    severity: severityOfDown(found.machines, site),
     what: `${who} off: a Lightsout run switched ${found.machines.length === 1 ? "it" : "them"} off and has ended`,
     why: `${machine}: ${run.function} (run ${run.run})`,
     commands: [
@@ -204,7 +199,7 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
   }));
   const theirs = byPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
     ...found,
-    severity: severityOf(found.machines, site),
+    severity: severityOfDown(found.machines, site),
     what: `${who} ${unproven ? "silent or off" : "off"}, but nobody requested it: somebody may be working there`,
     commands: [`lightsout power on ${machine}`, `lightsout power off ${machine}`],
   }));
@@ -218,7 +213,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
     .map(({ last, machine, openedAt, reason }) => ({ machine, last, reason, since: new Date(openedAt).toISOString() }));
   return byPlace("lost", "switch:", gone, site.placeOf).map(({ first: { last, machine, reason }, who, ...found }) => ({
     ...found,
-    severity: severityOf(found.machines, site),
+    severity: severityOfDown(found.machines, site),
     what: `${who} lost, and nothing is being done about it`,
     why: last ? `${machine}: ${last.why}` : reason,
     commands: [`lightsout why ${machine}`, recoveryCommand(machine, site)],
@@ -230,7 +225,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
 export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): Found[] {
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(event.type) && site.placeOf(key)?.role === "control-plane");
   return recoveries.flatMap(({ key: machine, run }) => {
-    const severity = severityOf([machine], site);
+    const severity = severityOfDown([machine], site);
     const saysSo = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
     if (!site.incidents.has(machine) || [...others, ...site.told].some(saysSo)) return [];
     return {
@@ -247,36 +242,8 @@ export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): 
 /** The command that leads to the recovery of a lost machine. */
 function recoveryCommand(machine: string, site: SiteRecords): string {
   if (isHeldAlone(machine, site)) return `lightsout release ${machine}`;
-  // Without a BMC, a person has to cut the power and attest that the machine is off.
-  if (!site.placeOf(machine)?.bmc) return `lightsout attest ${machine} off --reason "its cord is pulled"`;
+  // Without a BMC or outlets, a person has to cut the power and attest that the machine is off.
+  const { bmc, mains } = site.placeOf(machine) ?? {};
+  if (!bmc && !mains) return `lightsout attest ${machine} off --reason "its cord is pulled"`;
   return `lightsout recover ${machine}`;
-}
-
-function silentBmcs(site: SiteRecords): Found[] {
-  const silent = site.offOrSilent.flatMap(({ machine, silent }) => (silent && site.placeOf(machine)?.bmc ? [{ machine, ...silent }] : []));
-  // Without its BMC, a lost machine stays lost, and one that a recovery has just switched off stays off.
-  const stuck = silent.filter(({ machine }) => isDown(machine, site));
-  const others = silent.filter(({ machine }) => !isDown(machine, site));
-  const recoveryOf = (machines: readonly string[]) => site.runs.find(({ event, key }) => isRecovery(event.type) && machines.includes(key));
-  return [
-    ...byPlace("bmc-lost", "switch:", stuck, site.placeOf).map(({ first: { why }, who, ...found }) => {
-      const run = recoveryOf(found.machines);
-      return {
-        ...found,
-        severity: severityOf(found.machines, site),
-        what: `${who} down and cannot be brought back: no answer from ${found.machines.length === 1 ? "its BMC" : "their BMCs"}`,
-        why: run ? `${why}. ${run.function} of ${run.key} (run ${run.run}) waits for it` : why,
-        commands: [`lightsout why ${found.machines[0]}`, "lightsout doctor"],
-        afterMs: patienceMs,
-      };
-    }),
-    ...byPlace("bmc", "switch:", others, site.placeOf).map(({ first: { why }, who, ...found }) => ({
-      ...found,
-      severity: "normal" as const,
-      what: `${who} out of reach: no answer from ${found.machines.length === 1 ? "its BMC" : "their BMCs"}`,
-      why,
-      commands: ["lightsout doctor"],
-      afterMs: patienceMs,
-    })),
-  ];
 }

@@ -3,7 +3,7 @@ import type { LedgerEntry } from "../ledger.ts";
 import type { PowerSeen } from "../power-seen.ts";
 import type { RunSummary } from "../runs.ts";
 import type { FunctionSpec } from "../runtime/function.ts";
-import type { Hold } from "../settings.ts";
+import { covers, type Hold } from "../settings.ts";
 import type { AttentionEntry, NewEntry } from "./list.ts";
 
 /** Something that needs a person after it has lasted for a while. */
@@ -21,6 +21,8 @@ export interface Place {
   readonly domains: readonly string[];
   /** Absent if the machine has no BMC. */
   readonly bmc?: { readonly can?: readonly string[] };
+  /** Absent if no outlets feed it that Lightsout can switch. */
+  readonly mains?: object;
 }
 
 /** The records of a site in the store at one moment. */
@@ -67,6 +69,15 @@ export const isDown = (machine: string, site: SiteRecords): boolean =>
 
 /** Whether the machine is down and no others do its work. That cannot wait for the morning. */
 export const isMissed = (machine: string, site: SiteRecords): boolean => isDown(machine, site) && !site.covered?.has(machine);
+
+/** Not urgent if each machine is covered by others, or held: whoever set the hold is working on it and knows its state. */
+export const severityOfDown = (machines: readonly string[], site: SiteRecords): "normal" | "urgent" =>
+  machines.every((machine) => site.covered?.has(machine) || isHeld(machine, site)) ? "normal" : "urgent";
+
+function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
+  const place = placeOf(machine);
+  return place !== undefined && holds.some((hold) => covers(hold, { name: machine, ...place }));
+}
 
 const mostNamed = 5;
 /** The first names in alphabetical order, and how many more there are. */

@@ -54,6 +54,7 @@ export {
   powerCycle,
   powerOffRequested,
   powerOnRequested,
+  reviveRequested,
 } from "./power.ts";
 export { machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
 export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";

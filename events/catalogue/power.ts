@@ -43,6 +43,13 @@ export const drillRequested = defineEvent("drill-requested", {
   intends: "on",
 });
 
+/** Revive a silent BMC by cutting the mains of its machine. `hard` is for a machine that hangs while the cluster does not answer. */
+export const reviveRequested = defineEvent("revive-requested", {
+  origin: "operator",
+  schema: request.extend({ hard: z.boolean().default(false) }),
+  key: (data) => data.machine,
+});
+
 /** A machine has passed its drill. */
 export const drillPassed = defineEvent("drill-passed", {
   schema: z.strictObject({ machine: z.string(), offMs: z.number(), bootMs: z.number(), gpus: z.number() }),

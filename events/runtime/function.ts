@@ -10,6 +10,8 @@ export interface Observation {
   readonly is: "done" | "not-done" | "cannot-tell";
   /** What was seen, for the journal and for people. */
   readonly seen: string;
+  /** Before `mains-off`: the machine was shut down, so guards need not treat the cut as an interruption. */
+  readonly isDown?: true;
 }
 
 /** An action that must never be repeated without first checking whether it happened. */
@@ -94,6 +96,8 @@ export interface Approval {
   readonly kinds?: readonly ApprovalKind[];
   /** If true, the `overtakenBy` event proves that the person has done what was asked. By default that event ends the run. */
   readonly doneWhenOvertaken?: boolean;
+  /** Is called every 15 seconds while the question is open. A true result ends the question as the `overtakenBy` event does. */
+  readonly needless?: (signal: AbortSignal) => Promise<unknown>;
   /** If false, nobody is asked unless the site requires a second person for one of the `kinds`. Default true. */
   readonly needed?: boolean;
 }
@@ -109,6 +113,8 @@ export interface Step {
     /** Whether this is only a plan (`--plan`), which skips every step that changes something. */
     readonly isPlan: boolean;
   };
+  /** The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so decide by it only in a step. */
+  left(kind: Obligation["kind"]): Obligation | undefined;
   /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` is given. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   read<Result extends StepResult | void>(

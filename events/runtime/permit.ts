@@ -28,6 +28,13 @@ export type ActVerb =
   | "approve-serving"
   | "settle-node";
 
+/** Whether the act cuts a machine's power, through its BMC or at an outlet. */
+export const cutsPower = (verb: ActVerb): boolean => verb === "force-off" || verb === "mains-off";
+/** Whether the act switches a machine off in any way. */
+export const switchesOff = (verb: ActVerb): boolean => cutsPower(verb) || verb === "power-off" || verb === "os-shutdown";
+/** Whether the act switches a machine on. A machine may start as soon as it has mains. */
+export const switchesOn = (verb: ActVerb): boolean => verb === "power-on" || verb === "mains-on";
+
 /**
  * Permission to perform one act once. Only `step.act` creates permits, after all guards have agreed. Actuating ports require one (`admit`).
  */

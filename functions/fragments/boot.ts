@@ -58,9 +58,16 @@ export function bootOnce(machine: string, { target, uri, used }: NextBoot, ports
  * Clears what an earlier run has set for the machine's next start. Otherwise the machine would be reinstalled when it is switched on, or
  * boot something else.
  */
-export async function clearNextStart(machine: string, step: Step, ports: Power & Pick<Ports, "netboot">): Promise<void> {
+export async function clearNextStart(machine: string, step: Step, ports: Power & Pick<Ports, "inventory" | "netboot">): Promise<void> {
   await disarmEarlier(machine, step, ports);
-  if (step.self.marks.includes("boot-override")) await clearOverride(machine, step, ports);
+  if (!step.self.marks.includes("boot-override")) return;
+  // A BMC without mains cannot be asked. The mark stays, and people are told of it.
+  if (
+    ports.inventory.machine(machine).mains &&
+    (await step.read("see whether its mains are cut", () => step.left("no-mains") !== undefined))
+  )
+    return;
+  await clearOverride(machine, step, ports);
 }
 
 /** Clears an override that is still set after the start it was for. Some BMCs leave it set. */

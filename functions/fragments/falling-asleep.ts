@@ -2,17 +2,22 @@ import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { whyNot } from "../rules/fit.ts";
+import { hasOnlyOutlets } from "../rules/mains.ts";
 import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
 import { openRequests } from "../scaling/records.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import type { Condition } from "./agreed.ts";
 import { stillAttached } from "./detached.ts";
+import { demandOutlets } from "./mains.ts";
 import { isServing, uncordon } from "./service.ts";
 import { channelOf, shutDownIf } from "./switch-off.ts";
 import { runningNow } from "./talos.ts";
 import { disturbancesOf, lineOf } from "./waking.ts";
 
-type Sleeping = Pick<Ports, "inventory" | "power" | "cluster" | "scheduling" | "talos" | "storage" | "policy" | "history" | "capacity">;
+type Sleeping = Pick<
+  Ports,
+  "inventory" | "power" | "cluster" | "scheduling" | "talos" | "storage" | "policy" | "history" | "capacity" | "os" | "mains"
+>;
 
 /** `planned`: the scaler has asked for it, not a person. */
 type Order = { readonly machine: string; readonly drain: boolean; readonly planned?: true | undefined };
@@ -32,7 +37,7 @@ export async function demandMaySleep(
 ): Promise<Began> {
   const { machine, drain, planned } = order;
   const facts = ports.inventory.machine(machine);
-  const mark = marks.find((kind) => kind !== "cordon");
+  const mark = marks.find((kind) => kind !== "cordon" && kind !== "no-mains");
   const why =
     neverSleeps(facts, ports.policy.scale.get(facts.pool)) ??
     (mark && `an earlier run has left it with the mark ${mark}`) ??
@@ -166,6 +171,10 @@ export async function save(
     demandAnswers(machine, ports, signal),
   ]);
   if (!node) throw staysAwake(machine, "somebody has deleted its Node");
+  if (hasOnlyOutlets(ports.inventory.machine(machine))) {
+    if (channel !== "Talos") throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
+    await demandOutlets(machine, ports, signal);
+  }
   const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
   if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
   const system = running ? { version: running.version, schematic: running.schematic } : null;

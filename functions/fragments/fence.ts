@@ -1,18 +1,33 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
-import { DeniedError, type Duration, explain, freezeRequested, RefusedError, type Step, TerminalError } from "#events";
+import {
+  type Act,
+  type ActOutcome,
+  DeniedError,
+  type Duration,
+  explain,
+  isDecidedByPerson,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
 import type { Ports } from "../define.ts";
+import { ofBmc } from "../lost.ts";
+import { askBmc, bmcAnswers, hasNoMains, unprovenNow } from "../mains.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
 import { untilItAnswers } from "./arm.ts";
+import { agreeToCut, type Cut, type Cutting, cutMains, demandOutlets } from "./mains.ts";
 import { mustBeOff } from "./off.ts";
+import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
+import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";
 
-type Fencing = Pick<Ports, "inventory" | "power" | "cluster" | "os" | "restrictions">;
+type Fencing = Cutting;
+
+/** How long a BMC has to cut the power before a person is asked for the outlets. A BMC that restarts is back sooner. */
+const bmcPatience: Duration = "3m";
 
 /** How long a machine stays off after its power was cut while the cluster does not answer. */
 const patience: Duration = "5m";
-
-/** A node renews its lease every ten seconds. If it has not done so after this many looks, two seconds apart, it counts as silent. */
-const looksToRenew = 10;
 
 /**
  * Fences a lost machine so that its storage may move to other nodes: cordon it, switch it off, read Off twice with a pause between, read
@@ -22,16 +37,36 @@ const looksToRenew = 10;
  *
  * A machine whose power was cut must not stay off because the cluster does not answer. If the API does not answer in time, the machine ends
  * off and untainted. It may then be switched on, since its storage has not moved.
+ *
+ * Its outlets cut a machine without a BMC, and after a person's yes one whose BMC fails: then `isRevival` is true. Outlets that no drill has
+ * proven may feed another machine, so this one ends untainted too.
  */
-export async function fence(machine: string, step: Step, ports: Fencing, foundOff: () => Promise<void>): Promise<void> {
+export async function fence(
+  machine: string,
+  step: Step,
+  ports: Fencing,
+  foundOff: () => Promise<void>,
+): Promise<{ readonly isRevival: boolean }> {
   await cordon(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
     attempts: untilItAnswers,
   });
   const cut = await cutPower(machine, step, ports, foundOff);
+  const byOutlets = cut !== undefined && "isProof" in cut;
+  if (byOutlets ? cut.isProof : await staysOff(machine, cut && (cut.serving ?? others), step, ports))
+    await releaseStorage(machine, step, ports);
+  return { isRevival: byOutlets && !isCutByOutlets(ports.inventory.machine(machine)) };
+}
+
+/**
+ * Reads Off a second time, and returns whether that is proof enough for the taint.
+ *
+ * @param others the nodes that served before the BMC cut the power; `undefined` if the machine was already off
+ */
+async function staysOff(machine: string, others: readonly string[] | undefined, step: Step, ports: Fencing): Promise<boolean> {
   const renewals =
-    cut &&
-    (await step.until("note their leases", (signal) => leasesOf(cut.serving ?? others, ports, signal), {
+    others &&
+    (await step.until("note their leases", (signal) => leasesOf(others, ports, signal), {
       every: "5s",
       within: patience,
       countsOutages: true,
@@ -43,7 +78,14 @@ export async function fence(machine: string, step: Step, ports: Fencing, foundOf
     // This is not marked as a read: a plan switches nothing off, so it must not run this step.
     attempts: untilItAnswers,
   });
-  if (cut && !(renewals && (await onlyItWentSilent(machine, renewals, step, ports)))) return;
+  if (others && !(renewals && (await onlyItWentSilent(machine, renewals, step, ports)))) return false;
+  if (!ports.inventory.machine(machine).mains) return true;
+  const isProven = async (signal: AbortSignal) =>
+    !(await hasNoMains(machine, ports, signal)) || (await unprovenNow(machine, ports, signal)) === undefined;
+  return await step.read("see that no unproven outlets say so", isProven);
+}
+
+async function releaseStorage(machine: string, step: Step, ports: Fencing): Promise<void> {
   const { result } = await step.act("taint it out of service", outOfService(machine, ports));
   if (result === "left-undone") return;
   const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
@@ -55,7 +97,7 @@ export async function fence(machine: string, step: Step, ports: Fencing, foundOf
 }
 
 /**
- * Returns the nodes that served immediately before the power was cut, as far as this worker knows them. `undefined` if the machine was
+ * Returns what a cut of the outlets has shown, or the nodes that served immediately before the power was cut, as far as this worker knows them. `undefined` if the machine was
  * already off: then no wrong machine was cut, and nodes that fell silent while a person was asked prove nothing.
  */
 async function cutPower(
@@ -63,19 +105,25 @@ async function cutPower(
   step: Step,
   ports: Fencing,
   foundOff: () => Promise<void>,
-): Promise<{ readonly serving: readonly string[] | undefined } | undefined> {
+): Promise<{ readonly serving: readonly string[] | undefined } | Cut | undefined> {
   let serving: string[] | undefined;
   const off = forceOff(machine, ports);
+  const byBmc: Act = {
+    ...off,
+    async before(signal) {
+      // A guard may have delayed the act for hours, so look again: nodes that were lost in that time were not lost because of the cut.
+      serving = await servingNodes(machine, ports, signal).catch(() => serving);
+      return off.observe(signal);
+    },
+  };
+  const facts = ports.inventory.machine(machine);
   try {
-    const { result } = await step.act("power off", {
-      ...off,
-      async before(signal) {
-        // A guard may have delayed the act for hours, so look again: nodes that were lost in that time were not lost because of the cut.
-        serving = await servingNodes(machine, ports, signal).catch(() => serving);
-        return off.observe(signal);
-      },
-    });
-    if (result !== "already") return { serving };
+    let cut: ActOutcome | Cut;
+    if (isCutByOutlets(facts)) cut = await cutMains(machine, step, ports);
+    else cut = await step.act("power off", facts.mains ? { ...byBmc, within: bmcPatience } : byBmc);
+    if (cut.result === "left-undone")
+      cut = (await mayCutMains(machine, step, ports)) ? await cutMains(machine, step, ports) : await step.act("power off again", byBmc);
+    if (cut.result !== "already") return "isProof" in cut ? cut : { serving };
     await foundOff();
     return undefined;
   } catch (error) {
@@ -86,33 +134,23 @@ async function cutPower(
 }
 
 /**
- * Checks that no other node fell silent when the power was cut. If one did, the wrong machine may have been cut: nothing is tainted and
- * everything is frozen. Nodes that are meant to be away do not count. Returns false if the cluster does not answer, because then nobody can
- * tell.
+ * Asks a person for the outlets of a lost machine whose BMC has failed. Returns false instead if they cannot be used, or if the BMC answers
+ * again before somebody does.
  */
-async function onlyItWentSilent(machine: string, renewals: Renewals, step: Step, ports: Fencing): Promise<boolean> {
-  const renewed = (name: string) => {
-    let looks = 0;
-    const look = async (signal: AbortSignal) => {
-      const silent = await silentNodes(renewals, ports, signal);
-      looks += 1;
-      return silent.length === 0 || (looks >= looksToRenew && (await areMeantToBeGone(silent, ports))) || undefined;
-    };
-    return step.until(name, look, { every: "2s", within: "60s", countsOutages: true });
-  };
-  if (await renewed("every other node still renews its lease")) return true;
-  // Nodes renew their leases through the API. While the API is away no node can, so stale leases prove nothing. Once it answers, the nodes
-  // get time to renew them.
-  const answers = async (signal: AbortSignal) => (await leasesOf([], ports, signal)) !== undefined;
-  // A minute of the patience has passed already.
-  if (!(await step.until("see that the cluster's API answers", answers, { every: "5s", within: "4m", countsOutages: true }))) return false;
-  if (await renewed("every other node renews its lease again")) return true;
-  if (!(await step.read("see whether it answers still", (signal) => answers(signal).catch(() => false)))) return false;
-  const reason = `${machine} reads Off, but another node stopped renewing its lease at the same time: the wrong machine may have lost its power`;
-  await step.emit("freeze everything", freezeRequested, { reason });
-  throw new TerminalError(reason, {
-    hint: "Everything is frozen. Compare the BMC addresses and serials with the rack, then `lightsout unfreeze`",
+async function mayCutMains(machine: string, step: Step, ports: Fencing): Promise<boolean> {
+  const found = await step.read("see whether its outlets can cut it", async (signal) => {
+    const [bmc, outlets] = await Promise.all([askBmc(machine, ports, signal), ofBmc(() => demandOutlets(machine, ports, signal))]);
+    const isSilent = typeof bmc === "string";
+    return typeof outlets === "string" || (isSilent && (await ports.restrictions.revivedInVain(machine))) ? null : { isSilent };
   });
+  if (!found) return false;
+  const isBack = async (signal: AbortSignal) => (await nodeIfReachable(machine, ports, signal))?.ready === "true";
+  const needless = async (signal: AbortSignal) => (await isBack(signal)) || (found.isSilent && bmcAnswers(machine, ports, signal));
+  const fails = found.isSilent ? "does not answer" : "does not switch it off";
+  const ask = `${machine} is lost, and its BMC ${fails}. Cut its mains once, to recover the machine and revive the BMC?`;
+  const { by } = await agreeToCut(machine, ask, step, ports, { needless, doneWhenOvertaken: true });
+  if (await step.read("see whether it is back", isBack)) throw new RefusedError(`${machine} is Ready: there is nothing to recover`);
+  return isDecidedByPerson({ who: by });
 }
 
 /**
@@ -158,30 +196,6 @@ const outOfService = (machine: string, ports: Fencing) => ({
     undo: `kubectl taint node ${ports.inventory.machine(machine).node} node.kubernetes.io/out-of-service-`,
   },
 });
-
-type Renewals = Readonly<Record<string, string>>;
-
-async function servingNodes(machine: string, ports: Fencing, signal: AbortSignal): Promise<string[]> {
-  const own = ports.inventory.machine(machine).node;
-  const nodes = await ports.cluster.nodes(signal);
-  return nodes.filter((node) => node.name !== own && node.ready === "true" && node.leaseRenewed !== undefined).map((node) => node.name);
-}
-
-async function leasesOf(names: readonly string[], ports: Fencing, signal: AbortSignal): Promise<Renewals> {
-  const nodes = await ports.cluster.nodes(signal);
-  return Object.fromEntries(nodes.filter((node) => names.includes(node.name)).map((node) => [node.name, node.leaseRenewed ?? ""]));
-}
-
-/** The nodes that have not renewed their lease since. A Node that was deleted in the meantime says nothing about power. */
-async function silentNodes(before: Renewals, ports: Fencing, signal: AbortSignal): Promise<NodeView[]> {
-  const nodes = await ports.cluster.nodes(signal);
-  return nodes.filter(({ leaseRenewed, name }) => before[name] !== undefined && before[name] === (leaseRenewed ?? ""));
-}
-
-async function areMeantToBeGone(nodes: readonly NodeView[], { restrictions }: Fencing): Promise<boolean> {
-  const meant = await Promise.all(nodes.map(async ({ machine }) => machine !== undefined && (await restrictions.isMeantToBeGone(machine))));
-  return !meant.includes(false);
-}
 
 /** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
 async function detached(machine: string, ports: Fencing, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {

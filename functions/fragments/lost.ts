@@ -16,11 +16,15 @@ export async function verifyLoss(
   ports: ProbePorts,
 ): Promise<"lost" | "returned"> {
   const look = (signal: AbortSignal) => confirmLost(machine, ports, signal, incident !== undefined);
+  const { bmc, mains } = ports.inventory.machine(machine);
+  const hasBmcAndOutlets = bmc !== undefined && mains !== undefined;
   const sure = await step.until(
     "nothing on it answers",
     async (signal) => {
       const finding = await look(signal);
       if (finding.is === "lost" || finding.is === "returned") return finding;
+      // Its outlets can cut a machine whose BMC is silent.
+      if (finding.is === "silent" && hasBmcAndOutlets) return finding;
       // The message is shown as the reason in lists.
       throw new Error(finding.why);
     },

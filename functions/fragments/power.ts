@@ -1,4 +1,4 @@
-import { type Act, type ActOutcome, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
+import { type Act, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
 import { wakesOnly } from "../rules/ways.ts";
@@ -32,16 +32,6 @@ export const powerOn = (machine: string, ports: Power & Partial<Pick<Ports, "inv
   settle: settleOn(machine, ports),
   undo: `lightsout power off ${machine} --hard`,
 });
-
-/**
- * Switches a machine on over its BMC, or asks a person to do it if it has none. Returns `already` if the machine may have been on before.
- */
-export async function switchOn(machine: string, step: Step, ports: Power & Pick<Ports, "inventory">): Promise<ActOutcome["result"]> {
-  if (ports.inventory.machine(machine).bmc) return (await step.act("power on", powerOn(machine, ports))).result;
-  const ask = `${machine} has no BMC: switch it on by hand. Is it on now?`;
-  await step.approve("switch it on by hand", { ask, plan: { machine }, within: "24h", doneWhenOvertaken: true });
-  return "already";
-}
 
 /** Waits until a machine has been off for long enough, counted from the outcome of the act that switched it off. */
 export const stayOff = (machine: string, step: Step, { inventory }: Pick<Ports, "inventory">, act = "power off"): Promise<void> =>

@@ -1,33 +1,89 @@
-import { type Act, type ActOutcome, LightsoutError, type Step } from "#events";
+import { type Act, type ActOutcome, type Duration, LightsoutError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { hasNoMains, lifeOf } from "../mains.ts";
+import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
 import { forfeitLeadership } from "./leadership.ts";
+import { type Adapt, type Cutting, cutMains, demandOutlets, type HowToCut } from "./mains.ts";
 import { forceOff, gracefulOff } from "./power.ts";
-import type { StartedSince } from "./restarted.ts";
+import { isFulfilled, type StartedSince } from "./restarted.ts";
+import { orBackInService } from "./service.ts";
 import { shutdownOs } from "./talos.ts";
 
-type Switching = Pick<Ports, "inventory" | "power" | "talos">;
+type Asking = Pick<Ports, "inventory" | "power" | "talos">;
+type Switching = Asking & Cutting;
+
+/** Talos closes its port before it has unmounted its disks, and without a BMC nothing shows when that is over. */
+export const haltTakes: Duration = "1m";
 
 /**
  * Switches off a machine that was taken out of service. With `hard` its power is cut. Otherwise its operating system is asked to shut down:
- * over the Talos API if that answers as a member of our cluster, else over the BMC.
+ * over the Talos API if that answers as a member of our cluster, else over the BMC. A machine that has only outlets then loses its mains.
  *
  * @param since checked again immediately before a machine that is on is switched off: if it was restarted in the meantime, it is left on,
  * and the outcome says by whom
  */
 export async function switchOff(machine: string, hard: boolean, step: Step, ports: Switching, since?: StartedSince): Promise<ActOutcome> {
+  const facts = ports.inventory.machine(machine);
+  const first: Adapt = (act) => (since ? unlessStarted(act, since) : act);
+  if (!hard && hasOnlyOutlets(facts)) {
+    const { fulfilled, ...how } = await halt(machine, step, ports, first);
+    return fulfilled ?? (await cutMains(machine, step, ports, how));
+  }
   await forfeitLeadership(machine, step, ports);
-  const off = (act: Act) => step.act("power off", since ? unlessStarted(act, since) : act);
-  if (hard) return await off(forceOff(machine, ports));
-  return await off(await shutdown(machine, step, ports));
+  if (hard && isCutByOutlets(facts)) return await cutMains(machine, step, ports, { first });
+  return await step.act("power off", first(hard ? forceOff(machine, ports) : await shutdown(machine, step, ports)));
+}
+
+/**
+ * Shuts a machine down through Talos alone, before its mains are cut. If Talos cannot be asked, a person decides whether they are cut
+ * anyway. Returns how to cut them, or the outcome of an order that a restart has fulfilled.
+ */
+export async function halt(
+  machine: string,
+  step: Step,
+  ports: Switching,
+  first: Adapt = (act) => act,
+): Promise<HowToCut & { readonly fulfilled?: ActOutcome }> {
+  const found = await step.read("see whether Talos can shut it down", async (signal) => {
+    await demandOutlets(machine, ports, signal);
+    return (await hasNoMains(machine, ports, signal)) ? "no mains" : await channelOf(machine, ports, signal);
+  });
+  if (found === "BMC") {
+    const ask = `Neither Talos nor a BMC can shut ${machine} down. Cut its mains anyway? Shut it down by hand first, if you can`;
+    await orBackInService(machine, step, ports, () => step.approve("cut it without a shutdown", { ask, plan: { machine }, within: "4h" }));
+  }
+  if (found !== "Talos") return { first };
+  await forfeitLeadership(machine, step, ports);
+  const outcome = await step.act("power off", first(haltOs(machine, ports)));
+  if (isFulfilled(outcome.seen)) return { fulfilled: outcome };
+  await step.sleep("let it finish its shutdown", haltTakes);
+  return { isDown: true };
+}
+
+/** A shutdown through Talos that no BMC confirms. It counts as done when nothing on the machine answers any more. */
+export function haltOs(machine: string, ports: Asking & Pick<Ports, "os">): Act {
+  const look =
+    (still: "not-done" | "cannot-tell"): Act["observe"] =>
+    async (signal) => {
+      const life = await lifeOf(machine, ports, signal);
+      return life === undefined ? { is: "done", seen: "nothing on it answers" } : { is: still, seen: `its ${life} answers` };
+    };
+  return { ...shutdownOs(machine, ports), before: look("not-done"), observe: look("cannot-tell") };
 }
 
 /** Asks the operating system of a worker to shut down, if the condition still holds at that moment. Gives up if that cannot be read. */
-export async function shutDownIf(machine: string, step: Step, ports: Switching, condition: Condition): Promise<ActOutcome> {
-  return await step.act("power off", { ...onlyIf(condition, await shutdown(machine, step, ports)), patient: true, giveUpAfter: "2m" });
+export async function shutDownIf(
+  machine: string,
+  step: Step,
+  ports: Asking & Pick<Ports, "os">,
+  condition: Condition,
+): Promise<ActOutcome> {
+  const act = hasOnlyOutlets(ports.inventory.machine(machine)) ? haltOs(machine, ports) : await shutdown(machine, step, ports);
+  return await step.act("power off", { ...onlyIf(condition, act), patient: true, giveUpAfter: "2m" });
 }
 
-async function shutdown(machine: string, step: Step, ports: Switching): Promise<Act> {
+async function shutdown(machine: string, step: Step, ports: Asking): Promise<Act> {
   const asked = await step.read("who can ask it to shut down", (signal) => channelOf(machine, ports, signal));
   return asked === "Talos" ? shutdownOs(machine, ports) : gracefulOff(machine, ports);
 }
@@ -45,7 +101,7 @@ const unlessStarted = (act: Act, since: StartedSince): Act => ({
 const roles = ["os:admin", "os:operator"];
 
 /** Whether Talos answers and would obey a request to shut down. */
-export async function channelOf(machine: string, { talos }: Switching, signal: AbortSignal): Promise<"Talos" | "BMC"> {
+export async function channelOf(machine: string, { talos }: Asking, signal: AbortSignal): Promise<"Talos" | "BMC"> {
   try {
     if (!talos.credential().roles.some((role) => roles.includes(role))) return "BMC";
     return (await talos.of(machine).presence(signal)).is === "ours" ? "Talos" : "BMC";

@@ -20,7 +20,7 @@ export async function wakeFirst(
 ): Promise<Step> {
   if (!sleep) return step;
   const { machine } = event.data;
-  const waking = prefixed(step);
+  const waking = prefixed(step, prefix);
   await wakeSleeper({ machine }, { sleep, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
   await uncordon(machine, waking, ports);
   // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.
@@ -32,12 +32,13 @@ export async function wakeFirst(
   return { ...step, self: { ...step.self, marks: step.self.marks.filter((kind) => kind !== "cordon") } };
 }
 
-/** A run may use a step's name only once, and it may switch the machine on and uncordon it again later. */
-const prefixed = (step: Step): Step => ({
+/** The same steps under other names. A run may use a name only once, and it may switch its machine more than once. */
+export const prefixed = (step: Step, prefix: string): Step => ({
   ...step,
   read: (name, ...rest) => step.read(prefix + name, ...rest),
   run: (name, ...rest) => step.run(prefix + name, ...rest),
   act: (name, ...rest) => step.act(prefix + name, ...rest),
   until: (name, ...rest) => step.until(prefix + name, ...rest),
+  approve: (name, ...rest) => step.approve(prefix + name, ...rest),
   sleep: (name, ...rest) => step.sleep(prefix + name, ...rest),
 });

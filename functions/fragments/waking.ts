@@ -20,16 +20,18 @@ import type { Sleep } from "../scaling/records.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
 import { clearNextStart } from "./boot.ts";
 import { approveServing } from "./kubelet-certificates.ts";
-import { powerOn, stayOffSince } from "./power.ts";
+import { stayOffSince } from "./power.ts";
 import { isServing } from "./service.ts";
 import { savedOf, scales } from "./sleeper.ts";
+import { type Starting, switchOn } from "./switch-on.ts";
 import { runningNow } from "./talos.ts";
 
 /** The ports that a wake uses. */
 export type Waking = Pick<
   Ports,
   "inventory" | "power" | "cluster" | "scheduling" | "talos" | "capacity" | "history" | "netboot" | "configs" | "policy"
->;
+> &
+  Starting;
 
 /** What was saved when the machine fell asleep; `null` if it is awake. Refuses a machine that is away for another reason. */
 export async function sleepOf(machine: string, ports: Waking, signal: AbortSignal): Promise<Sleep | null> {
@@ -165,7 +167,7 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
   const { run } = step.self;
   await clearNextStart(machine, step, ports);
   await stayOffSince(machine, step, ports);
-  const { result } = await step.act("power on", { ...onlyIf(untouched, powerOn(machine, ports)), within: "2m" });
+  const result = await switchOn(machine, step, ports, (act) => ({ ...onlyIf(untouched, act), within: "2m" }));
   if (result === "left-undone")
     throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
   const on = await step.run("note when it was on", () => history.now());

@@ -58,7 +58,7 @@ export const reports = (node: NodeView | undefined): boolean => node?.ready === 
 /** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
 export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<Found> {
   // If the BMC does not answer, the machine could be taken down but not brought back.
-  await ports.power.of(machine).state(signal);
+  await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
   const disks = await (agreed ? demandAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
   const node = await ports.cluster.node(machine, signal);
   const saved = await savedOf(machine, ports);

@@ -1,5 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
+  cutsPower,
   type Entry,
   type EventStore,
   type Guard,
@@ -12,6 +13,7 @@ import {
   type Runs,
   readJournal,
   recoveryRequested,
+  switchesOn,
 } from "#events";
 import { bootPatience } from "../lost.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
@@ -33,7 +35,7 @@ export function againGuard(options: {
     name: "again",
     async check(intent) {
       const { machine, run, event } = intent;
-      if (!recovers(intent) || !["cordon", "force-off"].includes(intent.verb)) return allow("no new recovery");
+      if (!recovers(intent) || !(intent.verb === "cordon" || cutsPower(intent.verb))) return allow("no new recovery");
       const now = await options.incident(machine);
       const open = now?.state === "open" ? now : undefined;
       const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
@@ -56,8 +58,7 @@ export function againGuard(options: {
           if (Date.parse((await options.runs.get(run, machine))?.startedAt ?? "") > at) continue;
         }
         const when = new Date(at).toISOString();
-        const isCut = lastAct(entries, (verb) => verb === "force-off" || verb === "power-on")?.verb === "force-off";
-        return isCut
+        return cutsPower(lastSwitch(entries)?.verb ?? "power-on")
           ? ask(
               `Run ${other.run} cut its power for this incident at ${when}, and ended before it switched the power on again. Switch it on?`,
             )
@@ -72,8 +73,10 @@ function workedOn(entries: readonly Entry[], incidents: readonly string[]): bool
   return entries.some((entry) => entry.is === "started" && incidents.includes(incidentOf(entry.event) ?? ""));
 }
 
+const lastSwitch = (entries: readonly Entry[]) => lastAct(entries, (verb) => cutsPower(verb) || switchesOn(verb));
+
 /** When the run last switched the power of its machine, or may have: an act without an outcome, or with an unknown outcome, counts too. */
 function switchedAt(entries: readonly Entry[]): number | undefined {
-  const act = lastAct(entries, (verb) => verb === "force-off" || verb === "power-on");
+  const act = lastSwitch(entries);
   return act && (outcomeOf(entries, act) ?? act).at;
 }

@@ -1,5 +1,5 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type ActIntent, batteryBackRequested, type Guard, type GuardSources } from "#events";
+import { type ActIntent, batteryBackRequested, type Guard, type GuardSources, switchesOn } from "#events";
 import { isNamedAgain, isShedding } from "../rules/acts.ts";
 import { dueSince, supplyOf } from "../rules/battery.ts";
 import { keepsQuiet } from "../rules/quiet.ts";
@@ -20,7 +20,7 @@ export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, 
 
   const ofOthers = async (intent: ActIntent): Promise<Answer> => {
     const { first, function: spec, machine, verb } = intent;
-    if (verb !== "power-on" && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
+    if (!switchesOn(verb) && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
     const reason = (await onBattery(feeding(machine), store))(machine);
     if (reason === undefined) return allow("not on battery");
     if (isNamedAgain(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);

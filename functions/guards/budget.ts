@@ -1,5 +1,5 @@
-import { type ActIntent, type Guard, hasActed, nodeLost, parseRate, type Rate, type Reservations, type Use } from "#events";
-import { mayStopWork } from "../rules/acts.ts";
+import { type ActIntent, cutsPower, type Guard, hasCut, nodeLost, parseRate, type Rate, type Reservations, type Use } from "#events";
+import { isNamedAgain, mayStopWork, revives } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "./verdict.ts";
 
 /**
@@ -34,7 +34,8 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     { key: "fleet", whose: "the fleet's budget", rates: limit.fleet === undefined ? [] : [limit.fleet] },
   ];
   // The out-of-service taint does not count: the machine is already off.
-  const counts = (intent: ActIntent) => intent.function.limit !== undefined && mayStopWork(intent);
+  const counts = (intent: ActIntent) =>
+    intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && isNamedAgain(intent));
   const preview = async (intent: ActIntent): Promise<Answer> => {
     if (!counts(intent)) return allow("it uses no budget");
     return (await spent(intent)) ?? allow("within budget");
@@ -52,7 +53,11 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (!last) return undefined;
     const { free, whose } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
-    const sooner = spec.on.type === nodeLost.type ? `lightsout recover ${machine}` : `lightsout power cycle ${machine}`;
+    const sooner = revives(intent)
+      ? `lightsout revive ${machine} --confirm ${machine}`
+      : spec.on.type === nodeLost.type
+        ? `lightsout recover ${machine}`
+        : `lightsout power cycle ${machine}`;
     return wait(
       `${whose} is used up (${free.rate}, by runs ${by}); free again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
     );
@@ -68,10 +73,10 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     has: async ({ machine, run }) => (await reservations.uses(`machine/${machine}`)).some((use) => use.run === run),
     giveBack,
     // The machine came back before its power was cut, or the cut was refused.
-    ended: async (run, entries) => (hasActed(entries, "force-off") ? undefined : giveBack(run)),
+    ended: async (run, entries) => (hasCut(entries) ? undefined : giveBack(run)),
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.
-      if (intent.verb === "force-off" && intent.observed.is === "done") return allow("it is already off, so it uses no budget");
+      if (cutsPower(intent.verb) && intent.observed.is === "done") return allow("it is already off, so it uses no budget");
       if (!counts(intent) || intent.verb === "cordon") return preview(intent);
       const reserved: string[] = [];
       for (const budget of budgets(intent)) {

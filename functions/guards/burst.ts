@@ -1,14 +1,16 @@
 import {
   type ActIntent,
   type Clock,
+  cutsPower,
   type EventStore,
   type Guard,
-  hasActed,
   type Incident,
+  lastAct,
   type Reservations,
   type Runs,
   readJournal,
   recoveryRequested,
+  switchesOn,
   type Use,
 } from "#events";
 import { incidentOf, mayStopWork } from "../rules/acts.ts";
@@ -71,7 +73,7 @@ export function burstGuard(options: {
     if (end?.is !== "finished") return undefined;
     // A machine that came back by itself does not show whether a power cycle helps the others. Nor does one that came back long before.
     const isRecent = end.at > startedAt - windowMs;
-    if (end.status === "ok" && isRecent && (hasActed(entries, "force-off") || hasActed(entries, "power-on")))
+    if (end.status === "ok" && isRecent && lastAct(entries, (verb) => cutsPower(verb) || switchesOn(verb)))
       return { lostTogether, is: "proven" };
     if (end.status !== "failed" || other.state !== "open") return undefined;
     return { lostTogether, is: "failed", why: `${about} did not come back (run ${run})` };

@@ -3,6 +3,7 @@ import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
 import { describeHardware } from "../drills.ts";
+import { isCutByOutlets, whyUnproven } from "../rules/mains.ts";
 
 /** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
 export async function drillLapsed(
@@ -20,15 +21,18 @@ export async function drillLapsed(
  * @param identity `undefined` if the BMC does not answer. That proves no change: other guards decide what may be done without a BMC
  */
 export function whyLapsed(
-  { bmc, gpus, name }: Machine,
+  machine: Machine,
   drill: Drill | undefined,
   identity: BmcIdentity | undefined,
   hasCluster = true,
 ): string | undefined {
-  if (!drill) return bmc ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
+  const { bmc, gpus, mains, name } = machine;
+  if (!drill) return bmc || mains ? `it has not passed a drill: lightsout drill ${name}` : "it has no BMC, so it can pass no drill";
   if (drill.withoutCluster && hasCluster)
     return `it passed its drill without a cluster, so no Node was seen to return: lightsout drill ${name}`;
   if (drill.gpus !== gpus) return `it had ${drill.gpus} GPUs at its drill, but the inventory now says ${gpus}: lightsout drill ${name}`;
+  const unproven = isCutByOutlets(machine) ? whyUnproven(machine, drill) : undefined;
+  if (unproven !== undefined) return `${unproven}: lightsout drill ${name}`;
   if (!identity) return undefined;
   const now = describeHardware(identity, bmc);
   const changed = Object.keys({ ...drill.hardware, ...now }).find((key) => drill.hardware[key] !== now[key]);

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
+import { type ActIntent, type Guard, type LedgerEntry, type Settings, switchesOn } from "#events";
 import { disrupts, isHardOrder, sleeps, wakes, wakesFirst } from "../rules/acts.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 import { allow, held, refuse, wait } from "./verdict.ts";
@@ -77,7 +77,8 @@ export function judgeLedger(
   }
   if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
   if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
-  if (wakesFirst(intent) && intent.verb === "power-on" && want === "off") return refuse(`${by} wants it off (${why})`);
+  if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
+    return refuse(`${by} wants it off (${why})`);
   if (entry.asleep && want === "off" && intent.function.aim === "on")
     return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`);
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {

@@ -10,10 +10,12 @@ import {
   isPlaceholderUuid,
   sameSerial,
   sameUuid,
+  switchesOff,
   UnsupportedError,
   uuidByteOrders,
 } from "#events";
 import { disrupts, isHardOrder, isNonDisruptive, isShedding } from "../rules/acts.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -81,6 +83,15 @@ export function witnessesThatAgree(
  */
 const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgrade", "os-reboot"];
 
+/** More such acts, for a machine whose outlets show that it is off. */
+const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service"];
+
+/** Whether the act leaves the BMC alone, which may have no mains or be the reason for the act. */
+function needsNoBmc(machine: Machine, { observed, verb }: ActIntent): boolean {
+  if (isCutByOutlets(machine)) return !["os-reset", "etcd-remove-member", "boot-once"].includes(verb);
+  return machine.mains !== undefined && (verb.startsWith("mains-") || (switchesOff(verb) && observed.is === "done"));
+}
+
 /**
  * The identity that the BMC reports. `undefined` if the BMC does not answer and need not: the act does not use the BMC, or a person has
  * attested that the machine is off.
@@ -88,12 +99,14 @@ const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgr
 async function bmcIdentity(
   power: Powers,
   intent: ActIntent,
+  hasOutlets: boolean,
   attested: (machine: string) => Promise<boolean>,
 ): Promise<BmcIdentity | undefined> {
   try {
     return await power.of(intent.machine).identity();
   } catch (error) {
     const silent = error instanceof DeviceError || error instanceof UnsupportedError;
+    if (silent && hasOutlets && besideBmcWithOutlets.includes(intent.verb)) return undefined;
     if (silent && isShedding(intent) && intent.verb === "os-shutdown") return undefined;
     if (silent && (besideBmc.includes(intent.verb) || isNonDisruptive(intent) || (await attested(intent.machine)))) return undefined;
     throw error;
@@ -127,7 +140,9 @@ export function identityGuard(options: {
       const machine = options.inventory.machine(intent.machine);
       const twin = twinsIn(options.inventory.machines()).get(machine.name);
       if (twin !== undefined) return refuse(`${twin} has the same uuid in the inventory, so the two machines cannot be told apart`);
-      const bmc = await bmcIdentity(options.power, intent, options.attested);
+      const bmc = needsNoBmc(machine, intent)
+        ? undefined
+        : await bmcIdentity(options.power, intent, machine.mains !== undefined, options.attested);
       // Powering on, and a power cut that a person requests, must work while the cluster is down. Then the BMC and the inventory are
       // enough.
       const node = await options.node(intent.machine).catch((error: unknown) => {
@@ -136,7 +151,8 @@ export function identityGuard(options: {
       });
       // No kubelet has reported to the restored Node of a sleeper yet, so there is nothing to compare.
       const isBlank = node?.bootID === "" && node.systemUUID === "";
-      return settled(bmc ? judgeIdentity(machine, bmc, isBlank ? undefined : node) : judgeNode(machine, node), intent);
+      const reported = isBlank ? undefined : node;
+      return settled(bmc ? judgeIdentity(machine, bmc, reported) : judgeNode(machine, reported), intent);
     },
   };
 }

@@ -1,4 +1,4 @@
-import { type ActIntent, type Guard, type Incident, recoveryRequested } from "#events";
+import { type ActIntent, cutsPower, type Guard, type Incident, recoveryRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { confirmLost } from "../lost.ts";
 import { recovers } from "../rules/acts.ts";
@@ -12,6 +12,9 @@ const endedBy = (loss: Incident | undefined, { function: spec, machine }: Pick<A
   loss?.ended && spec.on.type !== recoveryRequested.type
     ? `a person has ended its recovery (${loss.ended.why}). To recover it: lightsout recover ${machine}`
     : undefined;
+
+const hasNoMains = ({ machine, observed }: ActIntent, { inventory }: Pick<Ports, "inventory">): boolean =>
+  observed.is === "done" && inventory.machine(machine).mains !== undefined;
 
 /** At the gate every guard must answer within a second. */
 const gateMs = 700;
@@ -28,7 +31,7 @@ export function lostGuard(
   return {
     name: "lost",
     async check(intent) {
-      if (!recovers(intent) || !["cordon", "force-off"].includes(intent.verb))
+      if (!recovers(intent) || !(intent.verb === "cordon" || cutsPower(intent.verb)))
         return allow("this act needs no proof that the machine is lost");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
@@ -36,8 +39,8 @@ export function lostGuard(
       if (is === "returned") return refuse(`${why}: there is nothing to recover`);
       const ended = endedBy(loss, intent);
       if (ended !== undefined) return refuse(ended);
-      // A cordon needs no BMC. The acts after it do, and they wait until the BMC answers.
-      if (is === "alive" || (is === "silent" && intent.verb !== "cordon")) return wait(why);
+      // A cut through the BMC waits until the BMC answers, unless the outlets show that the machine is off.
+      if (is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports))) return wait(why);
       // A person requested the recovery, so nobody needs to be asked whether the machine was powered off on purpose.
       if (intent.function.on.type === recoveryRequested.type) return allow(why);
       if (open && loss.doubt !== undefined) return { ...ask(`${why}, but ${loss.doubt}. Recover it?`), about: [loss.doubt] };
@@ -46,7 +49,7 @@ export function lostGuard(
     },
     /** Checks again whether the machine has come back: a slow BMC can delay the other guards by many seconds. */
     async atGate({ machine, verb, ...intent }) {
-      if (!recovers(intent) || verb !== "force-off") return allow("this act needs no proof that the machine is lost");
+      if (!recovers(intent) || !cutsPower(verb)) return allow("this act needs no proof that the machine is lost");
       const ended = endedBy(await incident(machine), { machine, ...intent });
       if (ended !== undefined) return wait(ended);
       const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);

@@ -12,6 +12,7 @@ import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
 import { petGuard, repeatGuard, selfProtectionGuard } from "./machine.ts";
+import { mainsGuard } from "./mains.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
@@ -84,6 +85,7 @@ export function createGuards(
       node,
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
+    ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
     lostGuard(ports, incident),
     againGuard({
       incident,

@@ -1,5 +1,5 @@
 import type { EtcdMember } from "#adapters/os/port.ts";
-import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs } from "#events";
+import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs, reviveRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, controlPlanesOf, type EtcdPicture, etcdOf, memberNameOf, pictureOf } from "../etcd-picture.ts";
 import { byOperator, isHardOrder, isNamedAgain, mayStopWork } from "../rules/acts.ts";
@@ -141,8 +141,8 @@ export function quorumGuard(options: QuorumOptions): Guard {
  * control plane back.
  */
 function hardPowerHint({ event, machine }: ActIntent): string {
-  const action = { [powerCycle.type]: "cycle", [powerOffRequested.type]: "off" }[event.type];
-  return action === undefined ? "" : `. To cut its power anyway: lightsout power ${action} ${machine} --hard --confirm ${machine}`;
+  const command = { [powerCycle.type]: "power cycle", [powerOffRequested.type]: "power off", [reviveRequested.type]: "revive" }[event.type];
+  return command === undefined ? "" : `. To cut its power anyway: lightsout ${command} ${machine} --hard --confirm ${machine}`;
 }
 
 /** Answers a person who wants to cut the power of one control plane while another run holds the slot. */

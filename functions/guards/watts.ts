@@ -8,6 +8,8 @@ import {
   lastAct,
   type PowerSeen,
   powerKey,
+  switchesOff,
+  switchesOn,
   type Watts,
   wattsKey,
 } from "#events";
@@ -30,7 +32,7 @@ const key = "watts-shares.now";
 const knownMs = 3_600_000;
 const askMs = 10_000;
 
-const cuts = (verb: ActVerb) => ["os-shutdown", "power-off", "force-off", "os-reset"].includes(verb);
+const cuts = (verb: ActVerb) => switchesOff(verb) || verb === "os-reset";
 const answer = (veto: string | undefined): Answer =>
   veto === undefined ? allow("within the limit of watts") : wait(`${veto}. Switch another machine off, or raise the limit`);
 
@@ -120,13 +122,13 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
     name: "watts",
     reserves: true,
     async preview({ function: spec, machine, observed, verb }) {
-      if (verb !== "power-on" || observed.is === "done" || spec.acts.some(cuts)) return allow("it needs no more watts");
+      if (!switchesOn(verb) || observed.is === "done" || spec.acts.some(cuts)) return allow("it needs no more watts");
       const shares = await filterAsync(await stored(), async (share) => share.returns ?? isInUse(share));
       return answer(shares.some((share) => share.machine === machine) ? undefined : (await judgeOf(machine))(shares));
     },
     async check(intent) {
       const { function: spec, machine, observed, run, verb } = intent;
-      if (verb === "power-on") {
+      if (switchesOn(verb)) {
         await dropNeedless();
         const veto = await reserve(intent);
         return veto !== undefined && (await isOn(machine)) ? allow("it is on already") : answer(veto);
@@ -136,9 +138,9 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
       return allow("it needs no more watts");
     },
     async ended({ run }, entries) {
-      const last = lastAct(entries, (verb) => cuts(verb) || verb === "power-on");
+      const last = lastAct(entries, (verb) => cuts(verb) || switchesOn(verb));
       // A run that has left the machine off leaves its share to the next run.
-      if (!last || last.verb === "power-on") await endReturn((share) => share.run === run);
+      if (!last || switchesOn(last.verb)) await endReturn((share) => share.run === run);
     },
   };
 }

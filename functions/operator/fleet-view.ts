@@ -59,8 +59,9 @@ export async function viewFleet(
   const seen = await picture.records<PowerSeen>("seen");
   const keep: typeof recent = live ? remembered : recent;
   const powerOf = keep((machine) => {
-    // What was read of a machine without a BMC is a person's word.
-    if (live || !ports.inventory.machine(machine).bmc) return askedOnce(ports.power.of(machine, "to-show"), silent);
+    const { bmc, mains } = ports.inventory.machine(machine);
+    // What was read of a machine without a BMC or outlets is a person's word.
+    if (live || !(bmc ?? mains)) return askedOnce(ports.power.of(machine, "to-show"), silent);
     const last = seen.get(powerKey(machine))?.value;
     if (last?.silent) silent.add(machine);
     // Only a silent BMC may be asked, for an attestation. The others need no reads of low priority, which take memory.

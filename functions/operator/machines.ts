@@ -26,6 +26,7 @@ import {
   witnessesThatAgree,
 } from "../guards/mod.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
+import { whyUnproven } from "../rules/mains.ts";
 import { waysOf } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 
@@ -121,14 +122,18 @@ async function rowOf(
     left: leftOn(node, ledger, holder, runtime.site),
     ...(holder && { run: holder.run }),
     ...(pinned && { pinned }),
-    objections: [...ofBmc(machine, isRead && !seen.canProveOff), ...(bmc ? against : against.filter(({ guard }) => guard !== "identity"))],
+    objections: [
+      ...ofBmc(machine, isRead && !seen.canProveOff),
+      ...(bmc || machine.mains ? against : against.filter(({ guard }) => guard !== "identity")),
+    ],
   };
 }
 
 type Seen = Pick<MachineRow, "powerState" | "power" | "identity" | "agree" | "identityDetail" | "witnesses" | "canProveOff">;
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
-function ofBmc({ bmc }: Machine, cannotProveOff: boolean): Objection[] {
+function ofBmc({ bmc, mains }: Machine, cannotProveOff: boolean): Objection[] {
+  if (mains) return [];
   if (!bmc) {
     const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", reason }];
@@ -153,7 +158,7 @@ async function askBmc(
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
-  const told = identity.status === "fulfilled" ? identity.value : undefined;
+  const told = identity.status === "fulfilled" && machine.bmc ? identity.value : undefined;
   const isRead = state.status === "fulfilled" && capabilities.status === "fulfilled";
   const seen: Seen = {
     powerState: state.status === "fulfilled" ? state.value.state : "unknown",
@@ -165,7 +170,7 @@ async function askBmc(
           : silent.has(machine.name)
             ? "no answer"
             : "not read yet",
-    ...(identity.status === "fulfilled" ? judged(machine, identity.value, node) : judgedWithoutBmc(machine, identity.reason, node)),
+    ...(told ? judged(machine, told, node) : judgedWithoutBmc(machine, identity.status === "rejected" && identity.reason, node)),
     agree: witnessesThatAgree(machine, told, node),
     witnesses: witnessesOf(machine, told, node),
     canProveOff: isRead && capabilities.value.has("prove-off"),
@@ -184,7 +189,10 @@ function judged(machine: Machine, bmc: BmcIdentity, node: NodeView | undefined):
 function judgedWithoutBmc(machine: Machine, silence: unknown, node: NodeView | undefined): Identity {
   const { reason, says } = judgeNode(machine, node);
   if (says === "refuse") return { identity: "contradicts", identityDetail: reason };
-  return { identity: "cannot-tell", identityDetail: silence instanceof UnsupportedError ? "no BMC to ask" : explain(silence) };
+  return {
+    identity: "cannot-tell",
+    identityDetail: !machine.bmc || silence instanceof UnsupportedError ? "no BMC to ask" : explain(silence),
+  };
 }
 
 /** The identifiers that each of the three sources reports for the machine. */
@@ -201,9 +209,11 @@ function identifiers(uuid: string | undefined, serial: string | undefined): stri
 }
 
 /** What each way to switch the machine can do and prove, as far as it has been read. */
-export async function waysNow(machine: Machine, { ports }: FleetSources): Promise<Way[]> {
+export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
   const read = async () => ports.power.of(machine.name).capabilities();
-  return waysOf(machine, { can: machine.bmc && (await read().catch(() => undefined)) });
+  const drill = machine.mains && (await runtime.settings.drill(machine.name));
+  const outlets = drill && { outletsProven: whyUnproven(machine, drill) === undefined, startsWithMains: drill.startsWithMains === true };
+  return waysOf(machine, { can: machine.bmc && (await read().catch(() => undefined)), ...outlets });
 }
 
 /** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */

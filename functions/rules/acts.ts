@@ -3,7 +3,9 @@ import {
   batteryOffRequested,
   componentUpgradeRequested,
   isRecovery,
+  reviveRequested,
   sleepRequested,
+  switchesOff,
   upgradeRequested,
   wakeRequested,
 } from "#events";
@@ -14,6 +16,9 @@ export const byOperator = (intent: Pick<ActIntent, "event" | "function">): strin
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
 export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isRecovery(on.type);
+
+/** Whether the function revives a silent BMC on a person's order. */
+export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === reviveRequested.type;
 
 /** Whether the function puts a machine to sleep, or wakes one. */
 export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === sleepRequested.type;
@@ -45,13 +50,14 @@ export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>
   ["approve-serving", "settle-node", "apply-config"].includes(intent.verb);
 
 /** Acts that start a machine, or set up a machine that is not in service. */
-const brings = (intent: Pick<ActIntent, "verb">): boolean => ["power-on", "boot-once", "configure", "bootstrap"].includes(intent.verb);
+const brings = (intent: Pick<ActIntent, "verb">): boolean =>
+  ["power-on", "mains-on", "boot-once", "configure", "bootstrap"].includes(intent.verb);
 
 type Observed = Pick<ActIntent, "verb"> & Partial<Pick<ActIntent, "observed">>;
 
-/** Switching off a machine that is off already. */
+/** Switching off a machine that is off already, or cutting the mains of one that was shut down. */
 const isOffAlready = ({ observed, verb }: Observed): boolean =>
-  observed?.is === "done" && ["os-shutdown", "power-off", "force-off"].includes(verb);
+  (observed?.is === "done" && switchesOff(verb)) || (observed?.isDown === true && verb === "mains-off");
 
 /**
  * Acts that interrupt the machine. Powering on is not one of them, so storms and quorum never block it. Nor does a machine that is already

@@ -92,12 +92,12 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
 }
 
 /** Why a machine never sleeps, by what is declared about it. */
-export function neverSleeps({ bmc, carriesLightsout, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
+export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
   if (!scale) return `its pool ${pool} has no scale: in lightsout.yaml`;
   if (role === "control-plane") return "it is a control plane";
   if (pet) return "it is a pet";
   if (carriesLightsout) return "it runs Lightsout";
-  return bmc ? undefined : "it has no BMC that could wake it";
+  return bmc || mains ? undefined : "it has no BMC that could wake it";
 }
 
 const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on orders" };

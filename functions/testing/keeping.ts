@@ -3,7 +3,7 @@ import type { SnapshotRecord, Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type Clock, createMemoryStore, DeviceError, type Drill, LightsoutError } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
-import type { Drills } from "../drills.ts";
+import { type Drills, withoutOutlets } from "../drills.ts";
 import type { Drift, History } from "../history.ts";
 import type { Policy } from "../policy.ts";
 import type { MachineRestrictions } from "../restrictions.ts";
@@ -143,6 +143,11 @@ export function createFakeDrills(clock: Clock): FakeDrills {
     async pass(machine, drill) {
       passed.set(machine, drill);
     },
+    of: async (machine) => passed.get(machine),
+    async forgetOutlets(machine) {
+      const drill = passed.get(machine);
+      if (drill) passed.set(machine, withoutOutlets(drill));
+    },
   };
 }
 
@@ -157,10 +162,14 @@ export function createFakeRestrictions(): FakeRestrictions {
   const said: FakeRestrictions["said"] = new Map();
   const gone: FakeRestrictions["gone"] = new Set();
   const old = new Map<string, unknown>();
+  const revivals = new Map<string, { run: string } | undefined>();
   return {
     ...{ said, gone },
     hasOldEtcd: async (machine) => old.get(machine) !== undefined,
     setOldEtcd: async (machine, oldEtcd) => void old.set(machine, oldEtcd),
+    revivedInVain: async (machine) => revivals.get(machine),
+    setRevival: async (machine, run) => void revivals.set(machine, run === undefined ? undefined : { run }),
+    isMeantToBeOff: async (machine) => gone.has(machine),
     isMeantToBeGone: async (machine) => gone.has(machine),
     switchedOffBy: async () => undefined,
     against: async (machine) => said.get(machine),

@@ -164,7 +164,7 @@ function guards(): string {
   const all = createGuards({
     runtime: { store: nothing, settings: nothing, incidents: nothing, reservations: nothing, clock: nothing },
     runs: nothing,
-    ports: { supplies: [nothing], policy: { hasQuiet: true, watts: { limit: 1 } } },
+    ports: { inventory: { machines: () => [{ mains: [] }] }, supplies: [nothing], policy: { hasQuiet: true, watts: { limit: 1 } } },
     stopFile: () => undefined,
     storm: {},
   } as never);

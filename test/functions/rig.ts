@@ -2,6 +2,7 @@ import { onTestFinished } from "vitest";
 import { findInCluster } from "#adapters/cluster/attention.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
+import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type Approvals,
   createMemoryStore,
@@ -119,6 +120,7 @@ export async function startRig(
   const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
   const ports: Ports = {
     ...world.ports,
+    power: withOutlets(world.ports.power, { ...world.ports, clock }),
     drills,
     restrictions,
     supplies: options.supplies ?? [],

@@ -76,7 +76,10 @@ export interface Host {
   /** Milliseconds the machine itself was busy (going off, booting), for the demo's figures. */
   busyMs(): number;
   onChange(listener: () => void): () => void;
+  /** Takes its mains away or gives them back. Their return revives a dead BMC. */
   mains(on: boolean): void;
+  /** Its firmware starts it when mains return. @default false */
+  startsWithMains: boolean;
 }
 
 /** The longest time that a kexec takes. */
@@ -214,6 +217,7 @@ export function createHost(options: {
     posting: () => posting,
     boot: { target: "none", once: false, mode: "UEFI" },
     bootOrder: "disk",
+    startsWithMains: false,
     medium: undefined,
     loader: undefined,
     kexec() {
@@ -266,7 +270,11 @@ export function createHost(options: {
         posting = false;
         note("ac-lost", "mains");
         nvidia.lost("mains");
-      } else note("ac-restored", "mains");
+      } else {
+        faults.bmcDead = false;
+        note("ac-restored", "mains");
+        if (host.startsWithMains && power === "off") start("mains");
+      }
       changed();
     },
   };

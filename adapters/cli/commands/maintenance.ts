@@ -4,7 +4,7 @@ import type { Shell } from "../shell.ts";
 
 type Given = Sending & Choosing & { readonly confirm?: string };
 
-/** Orders that take a machine out of service, for one machine or several: `rebuild`, `install`, `drill` and `retire`. */
+/** Orders that take a machine out of service, for one machine or several: `rebuild`, `install`, `drill`, `revive` and `retire`. */
 export function maintenanceCommands(program: Command, shell: Shell): void {
   const command = (name: string, description: string, needsConfirm: string) =>
     choosingOptions(
@@ -44,6 +44,14 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     .action(
       shell.action(async (names: readonly string[], { confirm, now, ...given }: Given & { readonly now?: boolean }) =>
         sendToEach(shell, names, { what: "drill", type: "drill-requested", data: { confirm, now } }, given),
+      ),
+    );
+
+  command("revive", "revive a silent BMC: cut the machine's mains once; one that runs is shut down first; asks first", "runs Lightsout")
+    .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
+    .action(
+      shell.action(async (names: readonly string[], { confirm, hard, ...given }: Given & { readonly hard?: boolean }) =>
+        sendToEach(shell, names, { what: "revive", type: "revive-requested", data: { confirm, hard } }, given),
       ),
     );
 

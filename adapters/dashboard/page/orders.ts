@@ -112,6 +112,7 @@ export const orders = {
   ),
   dim: order("Stop blinking", "Turns its locator light off.", [], (name) => ["POST", path`v1/machines/${name}/identify`, { off: true }]),
   drill: run("Drill", "Switches it off and on, and measures that.", "drill-requested", "off", atOnce, confirm),
+  revive: run("Revive its BMC", "Cuts its mains once. If it runs, it is shut down first.", "revive-requested", "off", confirm),
   upgrade: run(
     "Upgrade",
     "Installs another Talos.",

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type ActVerb, type Entry, lastAct, type RunSummary, runCancelRequested, runResumeRequested } from "#events";
+import { type Entry, lastAct, type RunSummary, runCancelRequested, runResumeRequested, switchesOff, switchesOn } from "#events";
 import { findParked, findRun } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
 import { type Ask, answer, type Route, route } from "../route.ts";
@@ -102,12 +102,10 @@ export const runRoutes: readonly Route[] = [
   }),
 ];
 
-const switching: readonly ActVerb[] = ["force-off", "power-off", "os-shutdown", "power-on"];
-
 /** The machine that a run has switched off and not on again. */
 function leftOff(journal: readonly Entry[]): string | undefined {
-  const last = lastAct(journal, (verb) => switching.includes(verb));
-  return last?.verb === "power-on" ? undefined : last?.machine;
+  const last = lastAct(journal, (verb) => switchesOff(verb) || switchesOn(verb));
+  return last && switchesOn(last.verb) ? undefined : last?.machine;
 }
 
 /** Lists runs, newest first; `prefix` finds runs by the beginning of their id. */

@@ -131,6 +131,10 @@ const ledgerEntry = component<LedgerEntry>()(
         .strictObject({ snapshot: z.string() })
         .exactOptional()
         .describe("it was off when etcd was restored from this snapshot, and is kept off"),
+      revival: z
+        .strictObject({ run: z.string(), at: z.string() })
+        .exactOptional()
+        .describe("the run that cut its mains while its BMC was silent"),
       turn: text,
       left: z
         .strictObject({ run: z.string(), obligations: z.array(obligation) })

@@ -26,8 +26,9 @@ export const obligation = component<Obligation>()(
   "Obligation",
   z
     .strictObject({
-      kind: z.enum(["cordon", "out-of-service-taint", "boot-override", "arm", "half-installed", "pending-upgrade"]),
+      kind: z.enum(["cordon", "out-of-service-taint", "boot-override", "arm", "half-installed", "pending-upgrade", "no-mains"]),
       machine: z.string(),
+      outlets: z.array(z.string()).readonly().exactOptional().describe("for no-mains: the outlets that were switched off"),
       undo: z.string().describe("the command that undoes it by hand"),
       run: z.string().exactOptional().describe("the run that set it, if another run has since taken it over"),
     })

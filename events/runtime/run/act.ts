@@ -1,7 +1,7 @@
 import { humanDuration, milliseconds } from "../../duration.ts";
-import { explain, LightsoutError } from "../../errors.ts";
+import { explain, LightsoutError, TerminalError } from "../../errors.ts";
 import type { Fact, Verdict } from "../../journal.ts";
-import { openObligations } from "../../journal-queries.ts";
+import { openObligations, unansweredBefore } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
 import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, undisturbed, undisturbedPosition } from "./act-journal.ts";
@@ -130,6 +130,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   const before = await observeUntilKnown(context, step, act, times);
   context.control.boundary();
   if (!before) return "no view";
+  if (before.is === "not-done") demandAnswered(context, act);
   const verdicts = await judge(context, step, act, before);
   if (!verdicts) return undefined;
   if (before.is === "done") {
@@ -149,6 +150,15 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   });
   if (sent) await conclude(context, step, act, times, sent);
   return undefined;
+}
+
+/** Ends the run if an order that took another way to the machine got no answer. */
+function demandAnswered({ journal }: RunContext, { machine, verb }: Act): void {
+  const open = unansweredBefore(journal.entries, verb);
+  if (!open) return;
+  throw new TerminalError(`${verb} was not sent to ${machine}: ${open.verb} got no answer before, and may still be carried out`, {
+    hint: "After an order without an answer, another way may only be told to switch off. Look at the machine",
+  });
 }
 
 /** The machine's state before the act, and the guards' verdicts on the act. */

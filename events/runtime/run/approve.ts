@@ -8,7 +8,7 @@ import { canonical, type Json } from "../../json.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
 import type { StepMemory } from "./memory.ts";
-import { retryStore } from "./waits.ts";
+import { probeOnce, retryStore } from "./waits.ts";
 
 /** The digest of a plan. It binds a decision to exactly the plan that was shown. */
 const planDigest = (plan: Json): string => createHash("sha256").update(canonical(plan)).digest("hex").slice(0, 16);
@@ -21,6 +21,9 @@ export const overtaken = "nobody: the question no longer matters";
 /** Whether a person has answered, as opposed to a question that has ended by itself. */
 export const isDecidedByPerson = ({ who }: { readonly who: string }): boolean => who !== noAnswer && who !== overtaken;
 
+/** How often `needless` is called, and how long it may take. */
+const needlessMs = 15_000;
+
 interface Question {
   readonly ask: string;
   readonly plan: Json;
@@ -29,6 +32,7 @@ interface Question {
   readonly except?: string | undefined;
   readonly wipes: boolean;
   readonly withinMs: number;
+  readonly needless?: Approval["needless"];
 }
 
 /**
@@ -60,10 +64,13 @@ export async function approveStep(pass: StepMemory, step: string, approval: Appr
     await pass.record(step, nobody);
     return nobody;
   }
-  const { ask, kinds = [], plan, within } = approval;
-  const decided = await decide(context, step, { ask, plan, ...asked, wipes: kinds.includes("wipes"), withinMs: milliseconds(within) });
+  const { ask, kinds = [], needless, plan, within } = approval;
+  const wipes = kinds.includes("wipes");
+  const decided = await decide(context, step, { ask, plan, ...asked, wipes, needless, withinMs: milliseconds(within) });
   if (decided.who === overtaken && !approval.doneWhenOvertaken)
-    throw new RefusedError(`${step}: ${context.spec.overtakenBy?.type} arrived before somebody answered`);
+    throw new RefusedError(
+      `${step}: ${needless ? "the question ended" : `${context.spec.overtakenBy?.type} arrived`} before somebody answered`,
+    );
   if (!decided.approved && decided.who !== overtaken)
     throw new DeniedError(`${step}: refused by ${decided.who}${decided.note ? `: ${decided.note}` : ""}`);
   await pass.record(step, { by: decided.who });
@@ -98,7 +105,7 @@ export async function decide(context: RunContext, step: string, question: Questi
     ),
   );
   context.show({ status: "asking", reason: asked.ask, step, nextWake: until });
-  const decided = await answer(context, asked, question.withinMs);
+  const decided = await answer(context, asked, question);
   await journal.append(decided);
   return decided;
 }
@@ -123,7 +130,7 @@ async function ask(context: RunContext, step: string, digest: string, question: 
 }
 
 /** Returns the first decision on exactly this question. No answer by the deadline is a refusal, and every worker ignores later answers. */
-async function answer(context: RunContext, asked: Asked, withinMs: number): Promise<Decided> {
+async function answer(context: RunContext, asked: Asked, { needless, withinMs }: Question): Promise<Decided> {
   const { bus, clock } = context.runtime;
   const { step, nonce, digest, until, except } = asked;
   const end = clock.mono() + Math.min(Math.max(0, until - clock.now()), withinMs);
@@ -144,9 +151,11 @@ async function answer(context: RunContext, asked: Asked, withinMs: number): Prom
       const { approve, note } = mine.event.data;
       return { is: "decided", step, digest, approved: approve, ...senderOf(mine.event), ...(note === undefined ? {} : { note }) };
     }
-    if (await isOvertaken(context, asked)) return { is: "decided", step, digest, approved: false, who: overtaken };
+    const looked = needless && (await probeOnce(context, needless, needlessMs));
+    if ((looked && "found" in looked && looked.found) || (await isOvertaken(context, asked)))
+      return { is: "decided", step, digest, approved: false, who: overtaken };
     if (clock.mono() >= end) return { is: "decided", step, digest, approved: false, who: noAnswer };
-    await context.control.wait(end - clock.mono());
+    await context.control.wait(Math.min(end - clock.mono(), needless ? needlessMs : withinMs));
     context.control.boundary();
   }
 }

@@ -2,6 +2,7 @@ import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } 
 import type { Entry, Verdict } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
+import { switchesOn } from "../permit.ts";
 import { decide, overtaken } from "./approve.ts";
 import { RunEnd } from "./control.ts";
 import { isOutage, pauseOf } from "./waits.ts";
@@ -111,7 +112,7 @@ export async function judge(
       ...(held.about && { about: held.about }),
     };
     // An approval of the cordon covers the acts after it, so the question says what the whole run does.
-    const hasBegun = act.verb === "power-on" || journal.entries.some((entry) => entry.is === "intent" && entry.verb !== "cordon");
+    const hasBegun = switchesOn(act.verb) || journal.entries.some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} wants to ${act.verb} ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, withinMs: askMs });

@@ -68,8 +68,8 @@ export async function sweepOrders(runtime: RuntimeContext): Promise<void> {
 }
 
 /** Acts that boot the machine again, and acts that switch it off. */
-const bootVerbs: readonly ActVerb[] = ["power-on", "reset", "os-reboot"];
-const offVerbs: readonly ActVerb[] = ["force-off", "power-off", "os-shutdown"];
+const bootVerbs: readonly ActVerb[] = ["power-on", "mains-on", "reset", "os-reboot"];
+const offVerbs: readonly ActVerb[] = ["force-off", "mains-off", "power-off", "os-shutdown"];
 
 /**
  * Records in the ledger what the run has done to its machine's power, and when. If the run restarted the machine, orders given before that

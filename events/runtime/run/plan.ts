@@ -1,8 +1,9 @@
 import type { Incoming } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
-import type { Verdict } from "../../journal.ts";
+import type { Obligation, Verdict } from "../../journal.ts";
 import { portsOf, type RuntimeContext } from "../context.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation, Step } from "../function.ts";
+import { switchesOn } from "../permit.ts";
 import { whomToAsk } from "./approve.ts";
 import { askGuards, previews } from "./ask-guards.ts";
 
@@ -48,6 +49,8 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   /** Machines that the plan would have switched on by now. In fact they are still off, and do not answer. */
   const stillOff = new Set<string>();
 
+  const left = new Map<Obligation["kind"], Obligation>();
+
   const plannedAct = async (name: string, act: Act) => {
     const observed = await (act.before ?? act.observe)(signal).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
     const intent: ActIntent = {
@@ -64,14 +67,16 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     };
     const verdicts = await askGuards(previews(runtime.guards), intent);
     steps.push({ step: name, what: `${act.verb} ${act.machine} (now: ${stillOff.has(act.machine) ? "off" : observed.seen})`, verdicts });
-    if (act.verb === "power-on" && observed.is === "not-done") stillOff.add(act.machine);
+    if (switchesOn(act.verb) && observed.is === "not-done") stillOff.add(act.machine);
     for (const { guard, says, reason } of verdicts) if (says !== "allow") held.push(`${name}: ${guard} says ${says}: ${reason}`);
+    if (act.leaves) left.set(act.leaves.kind, act.leaves);
     acted = true;
     return { result: "done" as const, seen: "planned" };
   };
 
   const step: Step = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
+    left: (kind) => left.get(kind),
     async read(name, work, { brief, planned } = {}) {
       if (planned !== undefined) {
         steps.push({ step: name, what: `assumes ${JSON.stringify(planned)}` });
@@ -83,6 +88,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     },
     async run(name, _, { clears, leaves, planned } = {}) {
       steps.push({ step: name, what: leaves ? `sets ${leaves.kind}` : clears ? `removes ${clears}` : "does" });
+      if (clears) left.delete(clears);
       return planned as never;
     },
     act: plannedAct,

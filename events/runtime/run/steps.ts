@@ -32,6 +32,7 @@ export function createStep(pass: StepMemory): Step {
       position: context.position,
       isPlan: false,
     },
+    left: (kind) => openObligations(journal.entries).find((open) => open.kind === kind),
     read: (name, work, options) => step.run(name, (signal) => work(signal), options),
 
     run: (name, work, options = {}) =>

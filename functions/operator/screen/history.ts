@@ -15,6 +15,8 @@ import {
   type RuntimeContext,
   type Stop,
   startPolling,
+  switchesOff,
+  switchesOn,
 } from "#events";
 import type { Ports } from "../../define.ts";
 import { dayMs } from "../../scaling/records.ts";
@@ -150,7 +152,7 @@ const merged = (...parts: Series[]): Series =>
 
 const switchesIn = (journal: readonly Entry[]): Series =>
   journal.flatMap((entry): Series => {
-    if (entry.is !== "intent" || !["power-on", "power-off", "force-off", "os-shutdown"].includes(entry.verb)) return [];
+    if (entry.is !== "intent" || !(switchesOn(entry.verb) || switchesOff(entry.verb))) return [];
     const outcome = outcomeOf(journal, entry);
-    return outcome?.result === "done" ? [[outcome.at, Number(entry.verb === "power-on")]] : [];
+    return outcome?.result === "done" ? [[outcome.at, Number(switchesOn(entry.verb))]] : [];
   });

@@ -24,7 +24,7 @@ export const timeOf = (iso: string | undefined): number | undefined => (iso ? Da
 /** A machine as lists and maps show it. It holds no age, so it changes only when the machine does. */
 export function tileOf(facts: MachineFacts): Tile {
   const { drilled, incident, load, member, node, run } = facts;
-  const { bmc, name, pool, rack } = member.machine;
+  const { bmc, mains, name, pool, rack } = member.machine;
   return {
     id: name,
     pool,
@@ -38,7 +38,7 @@ export function tileOf(facts: MachineFacts): Tile {
     bootMs: member.learned.bootMs,
     run: run?.run,
     lost: incident && true,
-    undrilled: bmc && !drilled ? true : undefined,
+    undrilled: (bmc ?? mains) && !drilled ? true : undefined,
     ...(handled(facts) ?? condition(facts)),
   };
 }
@@ -57,6 +57,7 @@ const doing: Readonly<Record<string, string>> = {
   rebuild: "Rebuilding",
   install: "Installing",
   drill: "In a drill",
+  revive: "Reviving its BMC",
 };
 
 /** The state of a machine that a run, a person or an incident has taken. */

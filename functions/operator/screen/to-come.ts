@@ -1,7 +1,9 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
 import { type ActVerb, type Entry, type FunctionSpec, hasActed, isAsleep, type RuntimeContext, tookAway } from "#events";
 import type { Ports } from "../../define.ts";
+import { cutQuestion } from "../../fragments/mains.ts";
 import { isOfWake } from "../../fragments/wake-first.ts";
+import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import type { Member } from "../../scaling/fleet.ts";
 
@@ -30,7 +32,7 @@ export const actWords: Readonly<Record<ActVerb, string>> = {
   "settle-node": "Set its declared labels and taints",
 };
 
-const switchesOff: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off"];
+const switchesOff: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off", "mains-off"];
 const optional: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "approve-serving"];
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "power-on"];
 /** The functions that wake a sleeper before their own work. */
@@ -78,10 +80,12 @@ function outOfService({ journal, order, spec }: Run): StepToCome[] {
 
 function actsOf(run: Run): StepToCome[] {
   const { order, spec } = run;
-  const leftOut = ["cordon", ...needlessActs(run), ...pastActs(run)];
+  const leftOut = ["cordon", ...needlessActs(run), ...needlessWays(run), ...pastActs(run)];
   const verbs = (Object.keys(actWords) as ActVerb[]).filter((verb) => spec.acts.includes(verb) && !leftOut.includes(verb));
+  // A machine may start by itself when its mains return.
+  const unsure = [...optional, ...(verbs.includes("mains-on") ? ["power-on"] : []), ...(spec.id === "revive" ? ["os-shutdown"] : [])];
   return verbs.flatMap((verb) => {
-    const isSure = !optional.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
+    const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
     const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`);
     return verb === "taint-out-of-service" ? [look("Read “off” twice"), step] : [step];
   });
@@ -90,7 +94,8 @@ function actsOf(run: Run): StepToCome[] {
 function lastSteps({ member, spec }: Run): StepToCome[] {
   if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete its Node, until it wakes")];
   const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
-  return spec.aim === "on" ? [look(`See it Ready${gpus}`), act("Put it back into scheduling")] : [];
+  const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim === "on";
+  return returns ? [look(`See it Ready${gpus}`), act("Put it back into scheduling")] : [];
 }
 
 /** The acts that this order and this machine rule out. */
@@ -105,13 +110,25 @@ function needlessActs({ member, order, spec }: Run): ActVerb[] {
   return needless;
 }
 
+/** The acts on outlets that the run will not do, and the acts of the BMC that the outlets replace. */
+function needlessWays({ journal, member, order, spec }: Run): ActVerb[] {
+  if (!member?.machine.mains) return ["mains-off", "mains-on"];
+  const { machine, power } = member;
+  const isAsked = journal.some((entry) => entry.is === "asked" && entry.step === cutQuestion);
+  const isHard = order.hard === true || spec.certain.includes("force-off");
+  const cuts = spec.acts.includes("mains-off") && (isAsked || hasOnlyOutlets(machine) || (isCutByOutlets(machine) && isHard));
+  const hasNoMains = power?.state === "off" && (isCutByOutlets(machine) || power.raw === "no mains");
+  if (!cuts) return spec.aim !== "off" && hasNoMains ? ["mains-off"] : ["mains-off", "mains-on"];
+  return ["force-off", ...(spec.id === "drill" ? [] : (["power-off"] as const)), ...(spec.aim === "off" ? (["mains-on"] as const) : [])];
+}
+
 /** The acts that the run has done or passed. */
 function pastActs({ journal, spec: { acts } }: Run): ActVerb[] {
   const past = acts.filter((verb) => hasActed(journal, verb));
   // An installation may start a machine to read its disks, and switch it again later.
   if (acts.includes("configure") && !past.includes("configure")) return [];
   const wentOff = (entry: Entry) => entry.is === "outcome" && entry.step === "power off" && ["already", "done"].includes(entry.result);
-  if (journal.some(wentOff) || past.includes("force-off")) past.push(...switchesOff);
-  if (past.includes("power-on")) past.push(...switchesOff, "taint-out-of-service", "boot-once", "os-reset");
+  if (journal.some(wentOff) || past.includes("force-off") || past.includes("mains-off")) past.push("os-shutdown", "power-off", "force-off");
+  if (past.includes("power-on") || past.includes("mains-on")) past.push(...switchesOff, "taint-out-of-service", "boot-once", "os-reset");
   return past;
 }

@@ -65,6 +65,7 @@ export function attentionLine(entry: AttentionEntry): Line {
   const { commands, id, machines, run, since, what, why } = entry;
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
   const to = run ? toRun(run) : toMachines;
+  const revives = commands.includes(`lightsout revive ${machines[0]}`);
   const below = html`${why}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {
     key: id,
@@ -73,7 +74,7 @@ export function attentionLine(entry: AttentionEntry): Line {
     what,
     to,
     below,
-    action: to && html`<a class="to small" href=${to}>Show</a>`,
+    action: revives ? orderButton(orders.revive, machines) : to && html`<a class="to small" href=${to}>Show</a>`,
   };
 }
 

@@ -1,0 +1,74 @@
+import { type Clock, DeviceError, UnsupportedError } from "#events";
+import type { Inventory } from "../../inventory/port.ts";
+import type { Capability, Power, PowerStatus, Powers } from "../port.ts";
+import { unsupportedPower } from "../unsupported.ts";
+import type { Mains, Outlet } from "./port.ts";
+
+/** A BMC without mains is silent, and its timeout is longer than the gate of an act allows. So the outlets are read after this long. */
+const bmcFirstMs = 1000;
+
+/**
+ * Reads the outlets where no BMC answers. A machine whose outlets are all off is off, and a machine that has only outlets is on while one
+ * of them is. This switches nothing: each outlet is an act of its own.
+ */
+export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: Inventory; clock: Clock }): Powers {
+  const { clock, inventory, mains } = sources;
+  return {
+    of(machine, why) {
+      const outlets = why === "bmc-only" ? [] : mains.outlets(machine);
+      if (outlets.length === 0) return powers.of(machine, why);
+      if (!inventory.machine(machine).bmc) return powerOfOutlets(machine, outlets);
+      const power = powers.of(machine, why);
+      return { ...power, state: (signal) => stateOfBoth(power, outlets, clock, signal) };
+    },
+  };
+}
+
+/** Throws if an outlet does not answer and no other is on. */
+async function stateOf(outlets: readonly Outlet[], signal: AbortSignal | undefined): Promise<PowerStatus> {
+  const answers = await Promise.allSettled(outlets.map((outlet) => outlet.state(signal)));
+  const states = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
+  if (states.some(({ state }) => state === "on")) return { state: "on", raw: "mains on" };
+  const failed = answers.find((answer) => answer.status === "rejected");
+  if (failed) throw failed.reason;
+  return states.find(({ state }) => state === "unknown") ?? { state: "off", raw: "no mains" };
+}
+
+async function stateOfBoth(power: Power, outlets: readonly Outlet[], clock: Clock, signal: AbortSignal | undefined): Promise<PowerStatus> {
+  const asked = power.state(signal);
+  const waited = new AbortController();
+  const early = await Promise.race([asked, clock.sleep(bmcFirstMs, waited.signal)])
+    .catch((error: unknown) => {
+      if (!(error instanceof DeviceError)) throw error;
+    })
+    .finally(() => waited.abort());
+  // Wake-on-LAN always answers, but cannot tell that a machine is off.
+  if (early && early.state !== "unknown") return early;
+  const noMains = stateOf(outlets, signal).then(
+    (status) => (status.state === "off" ? status : asked),
+    () => asked,
+  );
+  // Outlets that do not answer must not delay a BMC that is only slow.
+  const known = asked.then(
+    (status) => (status.state === "unknown" ? noMains : status),
+    () => noMains,
+  );
+  return await Promise.race([noMains, known]);
+}
+
+function powerOfOutlets(machine: string, outlets: readonly Outlet[]): Power {
+  const cannot = (capability: string) => new UnsupportedError(machine, capability, "it has only outlets, and no BMC");
+  const watts = async (signal: AbortSignal | undefined) => {
+    const readings = await Promise.all(outlets.map((outlet) => outlet.watts(signal)));
+    return readings.includes(undefined) ? undefined : readings.reduce((sum = 0, one = 0) => sum + one);
+  };
+  return {
+    ...unsupportedPower(machine, cannot),
+    state: (signal) => stateOf(outlets, signal),
+    activity: async (signal) => ({ firmwareUpdate: false, raw: (await stateOf(outlets, signal)).raw }),
+    identity: async () => ({ uuids: [] }),
+    capabilities: async (signal) =>
+      new Set<Capability>(["on", "off", "prove-off", ...((await watts(signal)) === undefined ? [] : (["power-reading"] as const))]),
+    powerReading: async (signal) => (await watts(signal)) ?? Promise.reject(cannot("power-reading")),
+  };
+}

@@ -1,0 +1,60 @@
+import { type Approval, type Drill, type Step, TerminalError } from "#events";
+import type { Ports } from "../define.ts";
+import { isCutByOutlets, type OutletIds } from "../rules/mains.ts";
+import { agreeToCut, type Cut, type Cutting, cutMains, demandOutlets, restoreMains } from "./mains.ts";
+import { halt, switchOff } from "./switch-off.ts";
+import { startsByItself, untilBmcAnswers } from "./switch-on.ts";
+
+/** What a drill has shown of a machine's outlets, or the error with which it ends once the machine serves again. */
+type Shown = Pick<Drill, "outlets" | "startsWithMains"> | TerminalError;
+
+/** Asks a person for a drill. Returns the outlets that they have agreed to, if the machine has any. */
+export async function agreeToDrill(machine: string, question: Approval, step: Step, ports: Cutting): Promise<OutletIds | undefined> {
+  if (!ports.inventory.machine(machine).mains) return void (await step.approve("agree", question));
+  await step.read("see that its outlets can be drilled", (signal) => demandOutlets(machine, ports, signal));
+  return (await agreeToCut(machine, question.ask, step, ports)).outlets;
+}
+
+/** Shuts a machine down, and cuts its mains if it has outlets. If that fails, the error is returned, because the machine must come back first. */
+export async function switchOffForDrill(
+  machine: string,
+  step: Step,
+  ports: Cutting & Pick<Ports, "talos">,
+): Promise<Cut | TerminalError | undefined> {
+  const facts = ports.inventory.machine(machine);
+  if (!isCutByOutlets(facts)) await switchOff(machine, false, step, ports);
+  if (!facts.mains) return undefined;
+  const how = isCutByOutlets(facts) ? await halt(machine, step, ports) : { isDown: true };
+  return await cutMains(machine, step, ports, how).catch((error: unknown) => {
+    if (error instanceof TerminalError) return error;
+    throw error;
+  });
+}
+
+/**
+ * Gives a machine that is off, and whose mains are cut, its mains back. The outlets are proven if the machine then starts by itself, or if
+ * its BMC was silent meanwhile and answers again. Neither happens if they feed another machine, or if this one has another supply.
+ */
+export async function proveOutlets(
+  machine: string,
+  outlets: OutletIds,
+  cut: Cut | TerminalError | undefined,
+  step: Step,
+  ports: Cutting,
+): Promise<Shown> {
+  if (cut === undefined || cut instanceof TerminalError) return cut ?? {};
+  await restoreMains(machine, step, ports, { as: "back on" });
+  const hasBmc = !isCutByOutlets(ports.inventory.machine(machine));
+  const failed = async (what: string, hint: string) => {
+    await step.run("forget what an earlier drill has shown", () => ports.drills.forgetOutlets(machine));
+    return new TerminalError(`The drill has not proven the outlets of ${machine}: ${what}`, { hint });
+  };
+  if (cut.result === "already") return failed("they were off before it went down", "Compare its cords with mains: in lightsout.yaml");
+  if (hasBmc && !(await untilBmcAnswers(machine, step, ports))) return failed("its BMC has not answered since", "Check its BMC");
+  if (await startsByItself(machine, hasBmc, step, ports)) return { outlets, startsWithMains: true };
+  if (hasBmc && !cut.bmcAnswers) return { outlets };
+  return failed(
+    `${hasBmc ? "its BMC kept answering without them, and " : ""}it did not start when they came on`,
+    "Check that all its cords are in these outlets, and set its firmware to power on when mains return",
+  );
+}

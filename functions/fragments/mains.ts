@@ -1,0 +1,234 @@
+import type { Outlet } from "#adapters/power/mains/port.ts";
+import {
+  type Act,
+  type ActOutcome,
+  type Approval,
+  DeniedError,
+  explain,
+  milliseconds,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { askBmc, lifeOf, outletIds, outletStates, unprovenNow } from "../mains.ts";
+import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
+import { onlyIf } from "./agreed.ts";
+import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
+import { isFulfilled } from "./restarted.ts";
+
+/** The ports that switching outlets off uses. */
+export type Cutting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
+type Feeding = Pick<Ports, "inventory" | "mains">;
+
+/** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
+const bmcDrainedMs = 30_000;
+/** The meter of an outlet that is off shows less than this. */
+const leakWatts = 1;
+
+/** The step in which `agreeToCut` asks. */
+export const cutQuestion = "agree to cut its mains";
+
+/**
+ * Asks a person whether the machine's outlets may be switched off. The question names them and what is not known of them, so the guard
+ * `mains` does not ask again. Returns the plugs and PDUs that were agreed to.
+ */
+export async function agreeToCut(machine: string, ask: string, step: Step, ports: Cutting, more: Partial<Approval> = {}) {
+  const { concerns, outlets, staysOff } = await step.read("what is known of its outlets", async (signal) => {
+    const [drill, outlets] = await Promise.all([ports.drills.of(machine), outletIds(machine, ports, signal)]);
+    const staysOff = drill?.outlets !== undefined && !drill.startsWithMains;
+    return { outlets, concerns: concernsOf(ports.inventory.machine(machine), drill, outlets), staysOff };
+  });
+  const notes = [...concerns, ...(staysOff ? ["it does not start by itself when mains return"] : [])];
+  const text = `${ask} This switches ${Object.keys(outlets).join(" and ")} off${notes.length === 0 ? "" : `. Note that ${notes.join("; ")}`}`;
+  const plan = { machine, outlets, settles: { mains: concerns } };
+  return { outlets, ...(await step.approve(cutQuestion, { ask: text, plan, within: "24h", ...more })) };
+}
+
+/** Switches one outlet. */
+function switchOutlet(machine: string, outlet: Outlet, to: "on" | "off"): Act {
+  return {
+    machine,
+    verb: `mains-${to}`,
+    async observe(signal) {
+      const { raw, state } = await outlet.state(signal);
+      return { is: state === "unknown" ? "cannot-tell" : state === to ? "done" : "not-done", seen: `${outlet.name} is ${raw}` };
+    },
+    perform: async (permit) => (await outlet[to](permit)).answer,
+    // A PDU may delay an outlet, to spread the inrush currents.
+    latency: "20s",
+    settle: "45s",
+    undo: to === "off" ? `lightsout power on ${machine}` : `lightsout power off ${machine} --hard`,
+  };
+}
+
+/** Changes an act before it is performed, for example with a condition. */
+export type Adapt = (act: Act) => Act;
+
+/**
+ * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
+ * off, so an outlet that somebody else had switched off stays off later.
+ *
+ * @param adapt `isFirst` is true until an outlet was switched off
+ */
+export async function switchOutletsOff(machine: string, step: Step, ports: Feeding, adapt: (act: Act, isFirst: boolean) => Act) {
+  let outcome: ActOutcome = { result: "already", seen: "no mains" };
+  for (const outlet of ports.mains.outlets(machine)) {
+    const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), outlet.name])];
+    const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
+    const act = adapt({ ...switchOutlet(machine, outlet, "off"), leaves, within: "1m" }, outcome.result === "already");
+    const { result, seen } = await step.act(`switch ${outlet.name} off`, act);
+    if (result === "left-undone") return { result, seen: `${outlet.name} could not be switched off` };
+    if (isFulfilled(seen)) return { result, seen };
+    if (result === "done") outcome = { result, seen: "no mains" };
+  }
+  return outcome;
+}
+
+/** How the machine is when its mains are cut. */
+export interface HowToCut {
+  /** It was shut down, so the cut interrupts nothing. If something on it answers by then, the run ends and cuts nothing. */
+  readonly isDown?: boolean;
+  /** Applies to the act that switches the first outlet off. */
+  readonly first?: Adapt;
+}
+
+/** What a cut has shown. */
+export interface Cut extends ActOutcome {
+  /** The machine's drill has proven the outlets, and nothing that was seen contradicts it. Only then may its storage be taken from it. */
+  readonly isProof: boolean;
+  /** Its BMC answers without mains: it has a supply of its own, or the machine has one more than is configured. */
+  readonly bmcAnswers?: boolean;
+}
+
+/**
+ * Cuts all outlets of a machine, waits until it has lost its charge, and checks that this machine, and no other, has lost its power. If an
+ * outlet fails, a guard refuses or a check does not hold, the outlets are switched on again and the run ends. Otherwise they stay off until
+ * `restoreMains`, and the mark `no-mains` says so.
+ */
+export async function cutMains(machine: string, step: Step, ports: Cutting, { first, isDown }: HowToCut = {}): Promise<Cut> {
+  const before = await lookBeforeCut(machine, step, ports);
+  const undo = () => restoreMains(machine, step, ports, { as: "back on" }).then(() => undefined);
+  const adapt = (act: Act, isFirst: boolean) => {
+    const cut = isDown ? whileDown(machine, act, ports) : act;
+    return first && isFirst ? first(cut) : cut;
+  };
+  const outcome = await switchOutletsOff(machine, step, ports, adapt).catch(async (error: unknown) => {
+    if (error instanceof RefusedError || error instanceof DeniedError) await undo();
+    throw error;
+  });
+  if (outcome.result === "already") return { ...outcome, isProof: before.isProven };
+  const hint = `What was switched off is on again. Compare its cords with mains: in lightsout.yaml, then: lightsout drill ${machine}`;
+  if (outcome.result === "left-undone") {
+    await undo();
+    throw new TerminalError(`${machine} has kept its mains: ${outcome.seen}`, { hint: "`lightsout doctor` checks its outlets" });
+  }
+
+  const leases = (signal: AbortSignal) => leasesOf(before.others, ports, signal).catch(() => null);
+  const renewals = before.others.length === 0 ? null : await step.read("note the leases of the others", leases);
+  const facts = ports.inventory.machine(machine);
+  await step.sleep("let it be without mains", `${Math.max(milliseconds(facts.offFor), isCutByOutlets(facts) ? 0 : bmcDrainedMs) / 1000}s`);
+  const look = (signal: AbortSignal) => lookWithoutMains(machine, ports, signal);
+  const { bmcAnswers, doubt } = await step.read("see that it has no power", look, { planned: { doubt: null, bmcAnswers: false } });
+  const disprove = async () => {
+    await step.run("forget what its drill has shown of its outlets", () => ports.drills.forgetOutlets(machine));
+    await undo();
+  };
+  if (doubt !== null) {
+    await disprove();
+    throw new TerminalError(`The outlets of ${machine} were switched off, but ${doubt}`, { hint });
+  }
+  const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));
+  if (before.isBmcSilent) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
+  return { ...outcome, bmcAnswers, isProof: before.isProven && before.draws && (isAlone || before.isOnlyNode) };
+}
+
+/** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
+export async function demandOutlets(machine: string, ports: Feeding, signal: AbortSignal): Promise<void> {
+  await Promise.all(ports.mains.outlets(machine).map((outlet) => outlet.state(signal)));
+}
+
+function lookBeforeCut(machine: string, step: Step, ports: Cutting) {
+  const look = async (signal: AbortSignal) => {
+    const [watts, unproven, others, bmc] = await Promise.all([
+      Promise.all(ports.mains.outlets(machine).map((outlet) => outlet.watts(signal))),
+      unprovenNow(machine, ports, signal),
+      servingNodes(machine, ports, signal).catch(() => undefined),
+      isCutByOutlets(ports.inventory.machine(machine)) ? undefined : askBmc(machine, ports, signal),
+      demandOutlets(machine, ports, signal),
+    ]);
+    // If every meter shows nothing, the machine's cord may be somewhere else by now.
+    const draws = watts.some((one) => one !== 0);
+    const isOnlyNode = others?.length === 0;
+    return { draws, isProven: unproven === undefined, others: others ?? [], isOnlyNode, isBmcSilent: typeof bmc === "string" };
+  };
+  return step.read("see that its outlets answer", look, { attempts: 8, timeout: "1m" });
+}
+
+function whileDown(machine: string, act: Act, ports: Cutting): Act {
+  const before: Act["observe"] = async (signal) => ({ ...(await act.observe(signal)), isDown: true });
+  return onlyIf((signal) => demandSilent(machine, ports, signal), { ...act, before });
+}
+
+/** Refuses a machine on which something answers. */
+export async function demandSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
+  const life = await lifeOf(machine, ports, signal);
+  if (life !== undefined) throw new RefusedError(`${machine} has started meanwhile (its ${life} answers), so it keeps its mains`);
+}
+
+/** `doubt` says what shows that the machine still has power. */
+async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSignal) {
+  const ofOutlet = async (outlet: Outlet) => {
+    const [{ raw, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
+    if (state !== "off") return `${outlet.name} is ${raw} again`;
+    return watts < leakWatts ? undefined : `${outlet.name} still delivers ${watts} W: its relay is stuck`;
+  };
+  const [life, bmc, ...outlets] = await Promise.all([
+    lifeOf(machine, ports, signal),
+    isCutByOutlets(ports.inventory.machine(machine)) ? "no BMC" : askBmc(machine, ports, signal),
+    ...ports.mains.outlets(machine).map((outlet) => ofOutlet(outlet).catch(explain)),
+  ]);
+  const elsewhere = "it has another power supply, or they feed another machine";
+  const doubts = [
+    ...outlets,
+    life && `its ${life} still answers: ${elsewhere}`,
+    typeof bmc !== "string" && bmc.state === "on" && `its BMC reads ${bmc.raw}: ${elsewhere}`,
+  ];
+  return { doubt: doubts.find((doubt) => typeof doubt === "string") ?? null, bmcAnswers: typeof bmc !== "string" };
+}
+
+/**
+ * Switches on the outlets that this run or an earlier one has switched off, or all of them if the machine has no mains at all. An outlet
+ * that fails does not keep the others off: it is tried again last, and then a person is asked. Returns whether any was to be switched on.
+ *
+ * @param how `as` names the steps; with `back on`, only what a run has switched off is switched on. `first` applies to the first act
+ */
+export async function restoreMains(
+  machine: string,
+  step: Step,
+  ports: Feeding,
+  how: { readonly as?: "on" | "back on"; readonly first?: Adapt } = {},
+): Promise<boolean> {
+  const { as = "on", first } = how;
+  const all = ports.mains.outlets(machine);
+  const names = await step.read(`which outlets to switch ${as}`, async (signal) => {
+    const ours = all.map(({ name }) => name).filter((name) => step.left("no-mains")?.outlets?.includes(name));
+    if (ours.length > 0 || as === "back on") return ours;
+    const states = await outletStates(machine, ports, signal);
+    // A BMC may be able to start its machine although the outlets do not answer.
+    const isCut = ports.inventory.machine(machine).bmc ? (state: string) => state === "off" : (state: string) => state !== "on";
+    return states.every(({ state }) => isCut(state)) ? states.map(({ name }) => name) : [];
+  });
+  const failed: Outlet[] = [];
+  let isSwitched = false;
+  for (const outlet of all.filter(({ name }) => names.includes(name))) {
+    const act = switchOutlet(machine, outlet, "on");
+    const adapted: Act = first && !isSwitched ? first(act) : act;
+    const { result } = await step.act(`switch ${outlet.name} ${as}`, { ...adapted, within: "2m" });
+    if (result === "left-undone") failed.push(outlet);
+    isSwitched ||= result !== "already";
+  }
+  for (const outlet of failed) await step.act(`switch ${outlet.name} ${as}, once more`, switchOutlet(machine, outlet, "on"));
+  await step.run(`its outlets are ${as}`, () => undefined, { clears: "no-mains" });
+  return isSwitched;
+}

@@ -1,0 +1,72 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { freezeRequested, type Step, TerminalError } from "#events";
+import type { Ports } from "../define.ts";
+
+type Watching = Pick<Ports, "inventory" | "cluster" | "restrictions">;
+type Renewals = Readonly<Record<string, string>>;
+
+/** A node renews its lease every ten seconds. If it has not done so after this many looks, two seconds apart, it counts as silent. */
+const looksToRenew = 10;
+
+/**
+ * Checks that no other node fell silent when the power was cut. If one did, the wrong machine may have been cut: nothing is tainted and
+ * everything is frozen. Nodes that are meant to be away do not count. Returns false if the cluster does not answer, because then nobody can
+ * tell.
+ *
+ * @param undo is called before the freeze, which would hold it back
+ */
+export async function onlyItWentSilent(
+  machine: string,
+  renewals: Renewals,
+  step: Step,
+  ports: Watching,
+  undo?: () => Promise<void>,
+): Promise<boolean> {
+  const renewed = (name: string) => {
+    let looks = 0;
+    const look = async (signal: AbortSignal) => {
+      const silent = await silentNodes(renewals, ports, signal);
+      looks += 1;
+      return silent.length === 0 || (looks >= looksToRenew && (await areMeantToBeGone(silent, ports))) || undefined;
+    };
+    return step.until(name, look, { every: "2s", within: "60s", countsOutages: true });
+  };
+  if (await renewed("every other node still renews its lease")) return true;
+  // Nodes renew their leases through the API. While the API is away no node can, so stale leases prove nothing. Once it answers, the nodes
+  // get time to renew them.
+  const answers = async (signal: AbortSignal) => (await leasesOf([], ports, signal)) !== undefined;
+  // A minute of the patience has passed already.
+  if (!(await step.until("see that the cluster's API answers", answers, { every: "5s", within: "4m", countsOutages: true }))) return false;
+  if (await renewed("every other node renews its lease again")) return true;
+  if (!(await step.read("see whether it answers still", (signal) => answers(signal).catch(() => false)))) return false;
+  const reason = `${machine} reads Off, but another node stopped renewing its lease at the same time: the wrong machine may have lost its power`;
+  await undo?.();
+  await step.emit("freeze everything", freezeRequested, { reason });
+  throw new TerminalError(reason, {
+    hint: "Everything is frozen. Compare the BMC addresses, serials and outlets with the rack, then `lightsout unfreeze`",
+  });
+}
+
+/** The other nodes that are Ready now. */
+export async function servingNodes(machine: string, ports: Watching, signal: AbortSignal): Promise<string[]> {
+  const own = ports.inventory.machine(machine).node;
+  const nodes = await ports.cluster.nodes(signal);
+  return nodes.filter((node) => node.name !== own && node.ready === "true" && node.leaseRenewed !== undefined).map((node) => node.name);
+}
+
+/** When each of these nodes last renewed its lease. */
+export async function leasesOf(names: readonly string[], ports: Watching, signal: AbortSignal): Promise<Renewals> {
+  const nodes = await ports.cluster.nodes(signal);
+  return Object.fromEntries(nodes.filter((node) => names.includes(node.name)).map((node) => [node.name, node.leaseRenewed ?? ""]));
+}
+
+/** The nodes that have not renewed their lease since. A Node that was deleted in the meantime says nothing about power. */
+async function silentNodes(before: Renewals, ports: Watching, signal: AbortSignal): Promise<NodeView[]> {
+  const nodes = await ports.cluster.nodes(signal);
+  return nodes.filter(({ leaseRenewed, name }) => before[name] !== undefined && before[name] === (leaseRenewed ?? ""));
+}
+
+async function areMeantToBeGone(nodes: readonly NodeView[], { restrictions }: Watching): Promise<boolean> {
+  const meant = await Promise.all(nodes.map(async ({ machine }) => machine !== undefined && (await restrictions.isMeantToBeGone(machine))));
+  return !meant.includes(false);
+}

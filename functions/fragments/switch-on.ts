@@ -1,0 +1,80 @@
+import type { ActOutcome, Duration, Step } from "#events";
+import type { Ports } from "../define.ts";
+import { bootPatience } from "../lost.ts";
+import { askBmc, bmcAnswers, lifeOf, unprovenNow } from "../mains.ts";
+import { type Adapt, restoreMains } from "./mains.ts";
+import { powerOn } from "./power.ts";
+
+/** The ports that switching a machine on uses. */
+export type Starting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os">;
+
+/** How long a BMC may take to answer after mains have returned. Large servers need several minutes. */
+const bmcStart: Duration = "10m";
+
+/**
+ * Switches a machine on: its outlets if they are off, then its BMC. If neither can start it, a person is asked to do it. Returns `already`
+ * if the machine may have been on before.
+ *
+ * @param adapt applies to the first act that may start the machine
+ */
+export async function switchOn(machine: string, step: Step, ports: Starting, adapt: Adapt = (act) => act): Promise<ActOutcome["result"]> {
+  const { bmc, mains } = ports.inventory.machine(machine);
+  if (mains && (await restoreMains(machine, step, ports, { first: adapt }))) {
+    await startWithMains(machine, step, ports);
+    return "done";
+  }
+  if (bmc) return (await step.act("power on", adapt(powerOn(machine, ports)))).result;
+  if (!mains) await byHand(machine, "has no BMC:", step, ports);
+  else if (!(await step.read("see whether it answers", async (signal) => (await lifeOf(machine, ports, signal)) ?? null)))
+    await byHand(machine, `has mains, but does not answer. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);
+  return "already";
+}
+
+/** Sees to it that a machine starts whose mains have just returned. Its outlets count for that only after a drill. */
+async function startWithMains(machine: string, step: Step, ports: Starting): Promise<void> {
+  const facts = ports.inventory.machine(machine);
+  if (!facts.bmc) {
+    const unproven = await step.read(
+      "see whether it starts with mains",
+      async (signal) => (await unprovenNow(machine, ports, signal)) ?? null,
+    );
+    if (unproven !== null) await byHand(machine, `has mains again, but ${unproven}. If it does not start,`, step, ports);
+    return;
+  }
+  const answering = async (signal: AbortSignal) => {
+    const [answers, life] = await Promise.all([bmcAnswers(machine, ports, signal), lifeOf(machine, ports, signal)]);
+    return answers ? "its BMC" : life;
+  };
+  let answered = await step.until("it or its BMC answers", answering, { every: "15s", within: bmcStart, planned: "its BMC" });
+  if (answered === undefined) {
+    await byHand(machine, "has mains again, but has not started, and its BMC does not answer:", step, ports, answering);
+    answered = await step.read("see what answers now", answering);
+  }
+  if (answered === "its BMC") await step.act("power on", powerOn(machine, ports));
+}
+
+/** Asks a person to switch the machine on. For a machine with outlets, the question ends by itself when the machine answers. */
+async function byHand(machine: string, why: string, step: Step, ports: Starting, answers?: (signal: AbortSignal) => Promise<unknown>) {
+  const needless = answers ?? ((signal: AbortSignal) => lifeOf(machine, ports, signal));
+  const ask = `${machine} ${why} switch it on by hand. Is it on now?`;
+  const question = { ask, plan: { machine }, within: "24h", doneWhenOvertaken: true } as const;
+  await step.approve("switch it on by hand", ports.inventory.machine(machine).mains ? { ...question, needless } : question);
+}
+
+/** Waits until the BMC answers after mains have returned. That ends its silence, so a later one may be revived again. */
+export async function untilBmcAnswers(machine: string, step: Step, ports: Pick<Ports, "power" | "restrictions">): Promise<boolean> {
+  const answers = (signal: AbortSignal) => bmcAnswers(machine, ports, signal);
+  if (!(await step.until("its BMC answers", answers, { every: "15s", within: bmcStart }))) return false;
+  await step.run("note that its BMC answers", () => ports.restrictions.setRevival(machine, undefined));
+  return true;
+}
+
+/** Whether a machine that was off starts by itself, now that its mains have returned. A BMC that answers tells that soon. */
+export async function startsByItself(machine: string, hasBmc: boolean, step: Step, ports: Starting): Promise<boolean> {
+  const runs = async (signal: AbortSignal) => {
+    const status = hasBmc ? await askBmc(machine, ports, signal) : "no BMC";
+    return typeof status === "string" ? (await lifeOf(machine, ports, signal)) !== undefined : status.state === "on";
+  };
+  const within = hasBmc ? "2m" : bootPatience(machine, ports);
+  return (await step.until("it starts by itself", runs, { every: hasBmc ? "15s" : "5s", within })) === true;
+}

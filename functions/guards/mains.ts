@@ -1,0 +1,38 @@
+import type { ActIntent, Guard } from "#events";
+import type { Ports } from "../define.ts";
+import { bmcAnswers, needsHands, outletIds } from "../mains.ts";
+import { sleeps } from "../rules/acts.ts";
+import { concernsOf, hasOnlyOutlets, isCutByOutlets, replacedDevice } from "../rules/mains.ts";
+import { type Answer, allow, ask, refuse } from "./verdict.ts";
+
+/**
+ * Only with `mains`. An outlet does not know which machine it feeds, so a person is asked before it is switched off, unless the machine's
+ * drill has proven it. The outlets of a machine with a BMC are switched off only after a person's yes, whatever the trust, and only once
+ * for one silence of that BMC.
+ */
+export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
+  const judgeCut = async (intent: ActIntent): Promise<Answer> => {
+    const machine = ports.inventory.machine(intent.machine);
+    const { name } = machine;
+    const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.revivedInVain(name);
+    if (tried && !(await bmcAnswers(name, ports))) return refuse(needsHands(name, tried.run).message);
+    const about = concernsOf(machine, await ports.drills.of(name), await outletIds(name, ports));
+    if (about.length === 0) return allow("its drill has proven its outlets");
+    // Nobody waits for a sleep, so it asks nobody.
+    if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
+    return { ...ask(`For ${name}, ${about.join("; ")}`), about };
+  };
+  return {
+    name: "mains",
+    async check(intent) {
+      const { first, function: spec, machine, observed, verb } = intent;
+      // The question comes before the machine is drained and shut down.
+      if (first && verb === "cordon" && spec.acts.includes("mains-off") && hasOnlyOutlets(ports.inventory.machine(machine)))
+        return judgeCut(intent);
+      if (!verb.startsWith("mains-") || observed.is === "done") return allow("no outlet is switched");
+      if (verb === "mains-off") return judgeCut(intent);
+      const replaced = replacedDevice(await ports.drills.of(machine), await outletIds(machine, ports));
+      return replaced === undefined ? allow("its outlets are switched on") : { ...ask(`For ${machine}, ${replaced}`), about: [replaced] };
+    },
+  };
+}

@@ -1,0 +1,70 @@
+import { RefusedError, reviveRequested, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
+import { onlyIf } from "./fragments/agreed.ts";
+import { disarmEarlier } from "./fragments/arm.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
+import { agreeToCut, cutMains, demandSilent, type HowToCut } from "./fragments/mains.ts";
+import { conditionOf, demandRevivable, restoreAndRest } from "./fragments/revival.ts";
+import { cordon, empty, noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { halt } from "./fragments/switch-off.ts";
+import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
+import { restoreIfAsleep } from "./fragments/waking.ts";
+import { needsHands } from "./mains.ts";
+
+/**
+ * After a person has agreed, revive a silent BMC: cut the machine's mains once, and give them back. A machine that runs is drained and shut
+ * down first. It ends as it is meant to be: in service, off or asleep.
+ */
+export default defineFunction(
+  {
+    id: "revive",
+    on: reviveRequested,
+    uses: [
+      ...(["inventory", "power", "mains", "drills", "cluster", "os", "talos", "storage", "netboot", "restrictions"] as const),
+      ...(["history", "capacity", "scheduling", "policy"] as const),
+    ],
+    acts: ["cordon", "os-shutdown", "power-off", "mains-off", "mains-on", "power-on"],
+    keeps: ["cordon"],
+    question: (machine) => `May Lightsout cut the mains of ${machine}, to revive its BMC?`,
+    timeout: "3h",
+    limit: { perMachine: ["2/6h", "3/24h", "5/7d"], fleet: "4/24h" },
+  },
+  async ({ event, step, ports }) => {
+    const { machine, hard } = event.data;
+    const revivable = (signal: AbortSignal) => demandRevivable(machine, ports, signal);
+    await step.read("see that its BMC is silent", revivable);
+    const ask = `The BMC of ${machine} does not answer. Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
+    await agreeToCut(machine, ask, step, ports);
+    await step.read("see that its BMC is still silent", revivable);
+
+    const before = await noteBefore(machine, step, ports, { unlessAway: true });
+    const condition = await step.read("see whether it runs", (signal) => conditionOf(machine, ports, signal));
+    let how: HowToCut = { isDown: true };
+    if (condition === "runs") {
+      if (hard) throw new RefusedError(`${machine} runs, so it must be drained and shut down first`, { hint: "Leave out --hard" });
+      if (before.bootId !== null) await empty(machine, step, ports);
+      await detachedOrAgreed(machine, step, ports);
+      how = await halt(machine, step, ports);
+    } else if (condition === "hangs") {
+      await cordon(machine, step, ports, { unlessAway: hard });
+      how = { first: (act) => onlyIf((signal) => demandSilent(machine, ports, signal), act) };
+    }
+    await restoreIfAsleep(machine, step, ports);
+    await disarmEarlier(machine, step, ports);
+    await cutMains(machine, step, ports, how);
+
+    let answers: boolean;
+    if (await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine))) {
+      answers = await restoreAndRest(machine, step, ports);
+    } else {
+      await switchOn(machine, step, ports);
+      await untilTheClusterAnswers(step, ports);
+      if (!ports.cluster.absent) await proveReturned(machine, step, ports, before.bootId, before.system);
+      await uncordon(machine, step, ports);
+      answers = await untilBmcAnswers(machine, step, ports);
+    }
+    if (answers) return "its BMC answers again";
+    const { hint, message } = needsHands(machine, step.self.run);
+    throw new TerminalError(message, { ...(hint && { hint }) });
+  },
+);

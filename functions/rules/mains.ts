@@ -1,0 +1,40 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Drill } from "#events";
+import { wakesOnly } from "./ways.ts";
+
+/** The outlets of a machine by name, each with the id of its plug or PDU; `null` if that is not known. */
+export type OutletIds = NonNullable<Drill["outlets"]>;
+type Drilled = Pick<Drill, "outlets" | "startsWithMains"> | undefined;
+
+/** Whether only its outlets can cut the machine's power: it has no BMC, or one that can only switch it on. */
+export const isCutByOutlets = ({ bmc, mains }: Pick<Machine, "bmc" | "mains">): boolean =>
+  mains !== undefined && (!bmc || wakesOnly({ bmc }));
+
+/** Whether the machine has outlets and nothing else. It is then on while it has mains. */
+export const hasOnlyOutlets = ({ bmc, mains }: Pick<Machine, "bmc" | "mains">): boolean => mains !== undefined && !bmc;
+
+/** Says which outlet belongs to another plug or PDU than at the drill. */
+export function replacedDevice(drill: Drilled, ids: OutletIds): string | undefined {
+  const [name, id] = Object.entries(ids).find(([name, id]) => id !== null && (drill?.outlets?.[name] ?? id) !== id) ?? [];
+  return name && `${name} was the device ${drill?.outlets?.[name]} at its drill, but is ${id} now`;
+}
+
+/**
+ * Why nothing shows that these outlets, and no others, feed the machine; `undefined` if its drill does. An outlet knows no identity, so only
+ * a drill binds it to a machine.
+ */
+export function whyUnproven(
+  { mains = [], name }: Pick<Machine, "mains" | "name">,
+  drill: Drilled,
+  ids: OutletIds = {},
+): string | undefined {
+  const now = mains.map((outlet) => outlet.name).toSorted();
+  const then = Object.keys(drill?.outlets ?? {}).toSorted();
+  if (then.length === 0) return `no drill has shown that ${name} is fed by ${now.join(" and ")} alone, and starts again when mains return`;
+  if (now.join() !== then.join()) return `its outlets were ${then.join(" and ")} at its drill, but are ${now.join(" and ")} now`;
+  return replacedDevice(drill, ids);
+}
+
+/** What a person must agree to before the outlets of a machine are switched off. */
+export const concernsOf = (machine: Machine, drill: Drilled, ids: OutletIds): string[] =>
+  [isCutByOutlets(machine) ? [] : "its outlets cut the machine and its BMC", whyUnproven(machine, drill, ids) ?? []].flat();

@@ -1,0 +1,323 @@
+import { describe, expect, test } from "vitest";
+import { type Act, planEvent, powerCycle } from "#events";
+import { defineFunction, type Ports } from "#functions/define.ts";
+import { cutMains, restoreMains } from "#functions/fragments/mains.ts";
+import { forceOff, powerOn } from "#functions/fragments/power.ts";
+import { reboot } from "#functions/fragments/talos.ts";
+import { whyLapsed } from "#functions/guards/drill.ts";
+import revival from "#functions/revive.ts";
+import { machine, outletOf, outletsOf, pi, server, serves, startFed } from "./mains-site.ts";
+import { lastOf, startRig } from "./rig.ts";
+import { screenOf } from "./scaling/operator.ts";
+import { minutes } from "./scaling/site.ts";
+
+describe("a machine that has only a plug", () => {
+  test("is shut down before its plug goes off, comes on again, and is cycled without a question after its drill", async () => {
+    const { box, order, result, runtime, sent } = await startFed(pi, "drilled");
+    expect(await result(await order("power-off-requested"))).toMatch(/^ok/);
+    expect([sent(), box.power(), (await runtime.ledger.of(machine)).quarantine]).toEqual([["os-shutdown", "mains-off"], "off", undefined]);
+    expect(await result(await order("power-on-requested"))).toMatch(/^ok/);
+    expect(await result(await order("power-cycle", { hard: true }))).toMatch(/^ok/);
+    expect([sent().slice(2), serves(box)]).toEqual([["mains-on", "mains-off", "mains-on"], true]);
+    expect((await runtime.ledger.of(machine)).left).toBeUndefined();
+  });
+
+  test("is fenced and recovered by itself after its drill", async () => {
+    const { box, lose, result, sent } = await startFed(pi, "drilled");
+    expect(await result(await lose())).toMatch(/^ok/);
+    expect([sent().filter((verb) => verb.startsWith("mains")), box.did.taint, serves(box)]).toEqual([["mains-off", "mains-on"], 1, true]);
+  });
+
+  test("without a drill, asks before it is touched, keeps its storage, and asks for its button if it does not start", async () => {
+    const { answer, box, clock, lose, question, result, sent } = await startFed(pi);
+    box.host.whenMainsReturn = "off";
+    const run = await lose();
+    expect(await question(run)).toContain("no drill has shown that box is fed by apc 10.0.3.1 outlet 1 alone");
+    expect([sent(), box.node.unschedulable]).toEqual([[], false]);
+    await answer(run, true);
+    await clock.sleep(10 * minutes);
+    expect(await question(run)).toContain("switch it on by hand");
+    box.press("on");
+    expect([await result(run), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 0, true]);
+  });
+
+  test("passes no drill if it does not start when mains return", async () => {
+    const { answer, box, clock, order, ports, question, result } = await startFed(pi);
+    box.host.whenMainsReturn = "last";
+    const run = await order("drill-requested");
+    await answer(run, true);
+    await clock.sleep(15 * minutes);
+    expect(await question(run)).toContain("switch it on by hand");
+    box.press("on");
+    expect(await result(run)).toContain("it did not start when they came on");
+    expect([await ports.drills.of(machine), serves(box)]).toEqual([undefined, true]);
+  });
+
+  test("loses its proof when another plug has the address, or other outlets are configured", async () => {
+    const { box, lose, ports, question, sent } = await startFed(pi, "drilled");
+    const drill = { at: "", ...(await ports.drills.of(machine)) } as Parameters<typeof whyLapsed>[1];
+    expect(whyLapsed(box.facts, drill, undefined)).toBeUndefined();
+    expect(whyLapsed({ ...box.facts, mains: [{ kind: "shelly", name: "shelly new" }] }, drill, undefined)).toContain("are shelly new now");
+    outletOf(box).deviceId = "the heater's";
+    expect([await question(await lose()), sent()]).toEqual([expect.stringContaining("but is the heater's now"), []]);
+  });
+
+  test("is not tainted if its plug's relay is welded, and the plug is no longer trusted", async () => {
+    const { attention, box, clock, lose, ports, result } = await startFed(pi, "drilled");
+    outletOf(box).welded = true;
+    expect(await result(await lose())).toContain("still delivers 180 W: its relay is stuck");
+    await clock.sleep(minutes);
+    expect([box.did.taint, outletsOf(box), (await ports.drills.of(machine))?.outlets]).toEqual([0, [true], undefined]);
+    expect((await attention()).join()).toContain("box is quarantined");
+  });
+
+  test("is not tainted if its plug delivered nothing before the cut", async () => {
+    const { box, lose, result } = await startFed(pi, "drilled");
+    outletOf(box).feeds = undefined;
+    expect(await result(await lose())).toContain("It is not cycled again");
+    expect([box.did.taint, outletsOf(box)]).toEqual([0, [true]]);
+  });
+
+  test("gives another machine its mains back and freezes everything, if the cords were swapped", async () => {
+    const { box, lose, other, result, runtime } = await startFed(pi, "drilled");
+    outletOf(box).feeds = "other";
+    expect(await result(await lose())).toContain("the wrong machine may have lost its power");
+    expect([box.did.taint, other.power(), (await runtime.settings.freeze())?.by]).toEqual([0, "on", "Lightsout"]);
+  });
+
+  test("sleeps without mains and wakes, but only after its drill", async () => {
+    const { agreed, box, order, result, sent } = await startFed({ ...pi, pool: "workers" });
+    expect(await result(await order("sleep-requested"))).toMatch(/^refused.*lightsout drill box/);
+    await agreed(await order("drill-requested"));
+    sent().length = 0;
+    expect([await result(await order("sleep-requested")), outletsOf(box)]).toEqual([expect.stringMatching(/^ok/), [false]]);
+    expect([await result(await order("wake-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+    expect(sent()).toEqual(["os-shutdown", "mains-off", "mains-on"]);
+  });
+
+  test("comes back in a cold start if its plug stayed off after the blackout", async () => {
+    const { agreed, box, say } = await startFed(pi, "drilled");
+    outletOf(box).press("off");
+    expect([await agreed(await say("cold-start-requested", {})), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test("is not wiped, because nothing could make it boot from the network", async () => {
+    const { order, result, sent } = await startFed({ ...pi, disposable: true }, "drilled");
+    expect([await result(await order("rebuild-requested")), sent()]).toEqual([expect.stringContaining("it has no BMC"), []]);
+  });
+
+  test("is listed when its plug does not answer", async () => {
+    const { attention, box, clock } = await startFed(pi);
+    outletOf(box).silent = true;
+    await clock.sleep(8 * minutes);
+    expect(await attention()).toEqual(["box is out of reach: no answer from its outlets"]);
+  });
+});
+
+describe("a machine with Wake-on-LAN and a plug", () => {
+  test("is cut by its plug, and woken if it stays off when mains return", async () => {
+    const { box, lose, result, sent } = await startFed({ switchedBy: "wol", outlets: 1 }, "drilled");
+    Object.assign(box.host, { whenMainsReturn: "off" });
+    expect([await result(await lose()), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 1, true]);
+    expect(sent().filter((verb) => /power|mains|off/.test(verb))).toEqual(["mains-off", "mains-on", "power-on"]);
+  });
+});
+
+describe("a machine with a BMC and two outlets", () => {
+  test("proves its outlets in its drill, also if it stays off when mains return", async () => {
+    const { agreed, box, order, ports, sent } = await startFed(server);
+    box.host.whenMainsReturn = "off";
+    expect(await agreed(await order("drill-requested"))).toMatch(/^ok/);
+    expect(sent()).toEqual(["os-shutdown", "mains-off", "mains-off", "mains-on", "mains-on", "power-on"]);
+    expect(Object.keys((await ports.drills.of(machine))?.outlets ?? {})).toHaveLength(2);
+  });
+
+  test.each([
+    ["a supply that is not configured", { hasOtherSupply: true }, {}, "its BMC kept answering without them"],
+    ["a welded relay", {}, { welded: true }, "its relay is stuck"],
+    ["an outlet that does not obey", {}, { ignores: 9 }, "could not be switched off"],
+  ])("fails its drill with %s, and serves again", async (_, host, outlet, why) => {
+    const { agreed, box, order, ports } = await startFed(server);
+    Object.assign(box.host, host);
+    Object.assign(outletOf(box, 1), outlet);
+    expect(await agreed(await order("drill-requested"))).toContain(why);
+    expect([await ports.drills.of(machine), outletsOf(box), serves(box)]).toEqual([undefined, [true, true], true]);
+  });
+
+  test("is switched by its BMC alone while that answers", async () => {
+    const { box, lose, result, sent } = await startFed(server);
+    outletOf(box).silent = true;
+    expect([await result(await lose()), box.did.taint]).toEqual([expect.stringMatching(/^ok/), 1]);
+    expect(sent().filter((verb) => /power|mains|off/.test(verb))).toEqual(["force-off", "power-on"]);
+  });
+
+  test("lost with a silent BMC, is fenced by its outlets only after a yes, even with trust auto", async () => {
+    const site = await startFed(server, "drilled");
+    const { agreed, box, lose, question, runtime, sent } = site;
+    box.bmc.silent = true;
+    const run = await lose();
+    expect([await question(run), sent()]).toEqual([expect.stringContaining("its BMC does not answer. Cut its mains once"), []]);
+    expect((await screenOf(site).board()).questions[0]?.steps.map(({ what }) => what).slice(0, 5)).toEqual([
+      "Switch its outlets off",
+      "Read “off” twice",
+      "Release its pods and volumes",
+      "Switch its outlets on",
+      "Set what it boots from, if needed",
+    ]);
+    expect([await agreed(run), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 1, true]);
+    expect((await runtime.ledger.of(machine)).revival).toBeUndefined();
+  });
+
+  test("lost with a silent BMC, no longer asks when the BMC answers again", async () => {
+    const { box, lose, question, result, sent } = await startFed(server);
+    box.bmc.silent = true;
+    const run = await lose();
+    await question(run);
+    box.bmc.silent = false;
+    expect([await result(run), sent().filter((verb) => verb.startsWith("mains"))]).toEqual([expect.stringMatching(/^ok/), []]);
+  });
+
+  test("found without mains, asks whether somebody works on it, and keeps its storage if no drill has proven the outlets", async () => {
+    const { agreed, box, question, running } = await startFed(server);
+    for (const outlet of box.outlets) outlet.press("off");
+    const run = await running("node-lost", machine);
+    expect(await question(run)).toContain("somebody may be working on it");
+    expect([await agreed(run), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 0, true]);
+  });
+});
+
+describe("the revival of a BMC", () => {
+  const startSilent = async (options = {}) => {
+    const site = await startFed({ ...server, ...options });
+    site.box.bmc.silent = true;
+    return site;
+  };
+
+  test("is offered, planned and asked for, and drains and shuts down a machine that runs", async () => {
+    const { agreed, box, clock, order, runtime, sent } = await startSilent();
+    await clock.sleep(8 * minutes);
+    expect((await runtime.attention.all()).flatMap(({ commands }) => commands)).toContain("lightsout revive box");
+    const [plan] = await planEvent(runtime, { type: "revive-requested", data: { machine }, origin: "operator", source: "test" });
+    expect(plan?.steps.filter(({ verdicts }) => verdicts).map(({ what }) => what.split(" ")[0])).toEqual(
+      "cordon os-shutdown mains-off mains-off mains-on mains-on power-on".split(" "),
+    );
+    expect(await agreed(await order("revive-requested"))).toBe("ok: its BMC answers again");
+    expect([sent(), box.did.drain, serves(box)]).toEqual([["os-shutdown", "mains-off", "mains-off", "mains-on", "mains-on"], 1, true]);
+  });
+
+  test("that does not help needs hands, and is tried again only for another silence", async () => {
+    const { agreed, attention, box, clock, order, result } = await startSilent();
+    box.bmc.broken = true;
+    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringContaining("it needs hands"), true]);
+    expect(await result(await order("revive-requested"))).toMatch(/^refused.*needs hands/);
+    await clock.sleep(12 * minutes);
+    expect(await attention()).toEqual([expect.stringContaining("The BMC of box needs hands")]);
+    Object.assign(box.bmc, { broken: false, silent: false });
+    await clock.sleep(3 * minutes);
+    box.bmc.silent = true;
+    expect(await agreed(await order("revive-requested"))).toMatch(/^ok/);
+  });
+
+  test("leaves a sleeper asleep although its firmware starts it, and it wakes without a question", async () => {
+    const { agreed, box, clock, order, result, runtime } = await startFed({ ...server, pool: "workers" });
+    await result(await order("sleep-requested"));
+    box.bmc.silent = true;
+    expect(await agreed(await order("revive-requested"))).toMatch(/^ok/);
+    await clock.sleep(3 * minutes);
+    expect([box.did.on, box.power(), box.node.exists, (await runtime.ledger.of(machine)).asleep]).toEqual([1, "off", false, true]);
+    expect([await result(await order("wake-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test("takes over from a recovery whose BMC went deaf when the machine was off", async () => {
+    const { agreed, box, ended, lose, order, until } = await startFed(server);
+    const recovery = await lose();
+    await until("it is tainted", () => box.did.taint === 1);
+    box.bmc.silent = true;
+    expect(await ended(recovery)).toBe("parked");
+    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test("leaves an outlet off that a person had switched off", async () => {
+    const { agreed, box, order } = await startSilent();
+    outletOf(box).press("off");
+    expect([await agreed(await order("revive-requested")), outletsOf(box)]).toEqual([expect.stringMatching(/^ok/), [false, true]]);
+  });
+
+  test("gives the machine its other outlet back if one stops answering, and tells a person", async () => {
+    const { answer, box, clock, order, result, until } = await startSilent();
+    const run = await order("revive-requested");
+    await answer(run, true);
+    await until("it has no mains", () => !outletsOf(box).includes(true));
+    await clock.sleep(1000);
+    outletOf(box).silent = true;
+    expect([await result(run), outletsOf(box)]).toEqual([expect.stringMatching(/^parked.*outlet 1/), [false, true]]);
+  });
+
+  test("that is cancelled while a machine has no mains tells a person, although the machine is meant to be off", async () => {
+    const { answer, attention, box, clock, order, result, say, until } = await startFed(server);
+    await result(await order("power-off-requested"));
+    box.bmc.silent = true;
+    const run = await order("revive-requested");
+    await answer(run, true);
+    await until("it has no mains", () => !outletsOf(box).includes(true));
+    await say("run-cancel-requested", { run });
+    await clock.sleep(3 * minutes);
+    expect((await attention()).join()).toContain("switched off at its outlets");
+    expect([await result(await order("power-on-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test("is refused for a BMC that answers, for a held machine, and if etcd needs the machine", async () => {
+    const machines = ["box", "cp-2", "cp-3"].map((name) => ({ name, role: "control-plane" as const, ...server }));
+    const rig = await startRig({ machines, functions: [revival] });
+    const revive = () => rig.say("revive-requested", { machine });
+    expect(await rig.ended(await revive())).toBe("refused");
+    rig.world.machine(machine).bmc.silent = true;
+    const refusal = async () => {
+      const run = await revive();
+      await rig.answer(run, true);
+      await rig.ended(run);
+      return lastOf(rig, run);
+    };
+    rig.world.machine("cp-2").hang();
+    expect(await refusal()).toContain("etcd could lose its majority");
+    await rig.say("hold-requested", { scope: "machine", name: machine, reason: "hands in it" });
+    expect([await refusal(), rig.world.machine(machine).writes]).toEqual([expect.stringContaining("hands in it"), []]);
+  });
+});
+
+describe("a site's own function", () => {
+  type Runbook = Parameters<typeof defineFunction<{ machine: string }, keyof Ports>>[1];
+  /** Its BMC takes the first request, and is silent from then on. */
+  async function run(runbook: Runbook) {
+    const uses = ["inventory", "power", "mains", "drills", "os", "cluster", "restrictions", "talos"] as const;
+    const acts = ["force-off", "os-reboot", "mains-off", "mains-on", "power-on"] as const;
+    const own = defineFunction({ id: "own", on: powerCycle, uses, acts, timeout: "1h" }, runbook);
+    const rig = await startRig({ machines: [{ name: machine, ...server }], functions: [own] });
+    const box = rig.world.machine(machine);
+    Object.assign(box.bmc, { ignores: 1, losesAnswers: true, silentAfterMs: 600_000 });
+    return { rig, box, id: await rig.say("power-cycle", { machine }) };
+  }
+  const optional = (act: Act): Act => ({ ...act, within: "10s" });
+
+  test("cannot restart a machine through Talos after its BMC has not answered an order", async () => {
+    const { box, id, rig } = await run(async ({ ports, step }) => {
+      await step.act("off", optional(forceOff(machine, ports)));
+      await step.act("restart", reboot(machine, await ports.talos.of(machine).bootId(), "default", ports));
+    });
+    expect([await rig.ended(id), box.did.reboot]).toEqual(["failed", 0]);
+    expect((await rig.summary(id))?.reason).toContain("os-reboot was not sent to box: force-off got no answer before");
+  });
+
+  test("may switch the outlets off then, after a yes that it cannot skip, and on again once they were seen off", async () => {
+    const { box, id, rig } = await run(async ({ ports, step }) => {
+      await step.act("off", optional(forceOff(machine, ports)));
+      await cutMains(machine, step, ports);
+      await restoreMains(machine, step, ports);
+      await step.act("on", { ...powerOn(machine, ports), patient: true });
+    });
+    await rig.until("it asks", async () => (await rig.summary(id))?.status === "asking");
+    expect(outletsOf(box)).toEqual([true, true]);
+    await rig.answer(id, true);
+    expect([await rig.ended(id), box.did.off, box.did.on]).toEqual(["ok", 1, 1]);
+  });
+});
