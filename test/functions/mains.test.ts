@@ -117,7 +117,8 @@ describe("a machine that has only a plug", () => {
 describe("a machine with Wake-on-LAN and a plug", () => {
   test("is cut by its plug, and woken if it stays off when mains return", async () => {
     const { box, lose, result, sent } = await startFed({ switchedBy: "wol", outlets: 1 }, "drilled");
-    Object.assign(box.host, { whenMainsReturn: "off" });
+    box.host.whenMainsReturn = "off";
+    box.bmc.startMs = 0;
     expect([await result(await lose()), box.did.taint, serves(box)]).toEqual([expect.stringMatching(/^ok/), 1, true]);
     expect(sent().filter((verb) => /power|mains|off/.test(verb))).toEqual(["mains-off", "mains-on", "power-on"]);
   });
