@@ -31,6 +31,8 @@ export const clusterless: Cluster = {
   apply: () => noCluster("cluster"),
   version: () => noCluster("cluster"),
   components: async () => [],
+  gpuTaints: async () => [],
+  watchGpuTaints: async () => undefined,
   watch: async () => async () => undefined,
   seen: () => undefined,
 };

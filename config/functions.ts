@@ -15,6 +15,8 @@ import drill from "#functions/drill.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import etcdSnapshot from "#functions/etcd-snapshot.ts";
+import gpuDismiss from "#functions/gpu-dismiss.ts";
+import gpuFault from "#functions/gpu-fault.ts";
 import install from "#functions/install.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import nodeLost from "#functions/node-lost.ts";
@@ -60,6 +62,8 @@ const builtinFunctions: readonly FunctionSpec[] = [
   driftCheck,
   driftRepair,
   csrApprover,
+  gpuFault,
+  gpuDismiss,
 ];
 
 /** Whether a function is one of ours. Its id does not tell, because a site's own function may have taken it. */

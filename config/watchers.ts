@@ -21,6 +21,7 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
+import { findInGpus } from "#functions/gpus/attention.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
@@ -61,6 +62,8 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     ...(!config.mqtt && { mqtt: async () => [] }),
     // Ends the entries of scaling when no pool scales any more.
     capacity: async () => [],
+    // Ends the entries of GPUs when no machine has any more.
+    gpus: async () => [],
     // Ends the entries of a UPS that was removed from the configuration.
     ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
@@ -68,6 +71,10 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   started(await startRounds(runtime, runs));
   if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options));
   const { readNow } = startMachineWatchers(config, options);
+  if (ports.inventory.machines().some(({ gpus }) => gpus > 0)) {
+    started((await import("#functions/gpus/watcher.ts")).watchGpus(runtime, ports));
+    sources.gpus = () => findInGpus(runtime, ports);
+  }
   if (arms) started(await watchArms({ arms, runtime, runs }));
   const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this

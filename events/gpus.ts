@@ -35,6 +35,10 @@ export interface GpuSign {
   readonly firstAt: number;
   readonly lastAt: number;
   readonly count: number;
+  /** Set while the line was only heard, and not yet found in the log. It is in `count` already. */
+  readonly heard?: true;
+  /** The key of a sign that lasts. See `MachineGpus.standing`. */
+  readonly key?: string;
 }
 
 /** One attempt to repair a fault. */
@@ -80,7 +84,7 @@ export interface MachineGpus {
   readonly boot?: { readonly id: string; readonly at: number; readonly marks: KernelMarks };
   /** The keys of signs that last, such as a condition of the Node. Each counts once, also if it outlasts a repair. */
   readonly standing?: readonly string[];
-  /** Set while the kernel's log cannot be read although the machine answers. */
+  /** Set while the machine cannot be read. */
   readonly unread?: { readonly since: number; readonly why: string };
 }
 
@@ -91,6 +95,7 @@ export const mostGpuFaults = 48;
 
 /** The key of a machine's record in the bucket `seen`. */
 export const gpusKey = (machine: string): string => `gpus.${encodeToken(machine)}`;
+export const isGpusKey = (key: string): boolean => key.startsWith("gpus.");
 
 /** The faults that have not ended. */
 export const openFaults = (record: Pick<MachineGpus, "faults"> | undefined): GpuFault[] =>
@@ -122,6 +127,11 @@ export function createGpuRecords({ kv }: Pick<EventStore, "kv">) {
       });
       return after ?? empty(machine);
     },
-    forget: async (machine: string) => void (await records.change(gpusKey(machine), () => null)),
+    /** Deletes a record when its last boot and its faults are older than the history. */
+    async forgetIfOld(machine: string, now: number): Promise<void> {
+      await records.change(gpusKey(machine), ({ boot, faults } = empty(machine)) =>
+        now - Math.max(boot?.at ?? 0, ...faults.map(({ openedAt }) => openedAt)) > gpuHistoryMs ? null : undefined,
+      );
+    },
   };
 }

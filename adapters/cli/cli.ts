@@ -14,6 +14,7 @@ import { deadCommand } from "./commands/dead.ts";
 import { doctorCommand } from "./commands/doctor.ts";
 import { emitCommand } from "./commands/emit.ts";
 import { freezeCommands } from "./commands/freeze.ts";
+import { gpusCommand } from "./commands/gpus.ts";
 import { holdCommand, releaseCommand } from "./commands/hold.ts";
 import { identifyCommand } from "./commands/identify.ts";
 import { importCommand } from "./commands/import.ts";
@@ -63,6 +64,7 @@ const commands = [
   machinesCommand,
   identifyCommand,
   powerCommand,
+  gpusCommand,
   capacityCommand,
   scaleCommands,
   maintenanceCommands,

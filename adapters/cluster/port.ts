@@ -1,4 +1,4 @@
-import type { Claim, LedgerEntry, Permit } from "#events";
+import type { Claim, GpuSign, LedgerEntry, Permit } from "#events";
 import type { Load } from "../scheduling/port.ts";
 
 /**
@@ -72,6 +72,10 @@ export interface Cluster {
    * of date.
    */
   watch(onChange: (picture: Picture) => void): Promise<() => Promise<void>>;
+  /** The faults that the DRA driver has marked on the machine's GPUs. Throws if the cluster has no DRA. */
+  gpuTaints(machine: string, signal?: AbortSignal): Promise<readonly GpuReport[]>;
+  /** Calls `onChange` with each machine whose `gpuTaints` change. Resolves when `signal` has ended it, and never rejects. */
+  watchGpuTaints(onChange: (machine: string) => void, signal: AbortSignal): Promise<void>;
   /** The last picture that a watch reported, if any. It is used for display and for checks of the whole fleet. */
   seen(): Picture | undefined;
 }
@@ -153,10 +157,20 @@ export interface NodeView {
   readonly taints: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
   readonly gpus: { readonly allocatable: number; readonly capacity: number };
+  /** The faults that NVSentinel reports in its conditions. */
+  readonly gpuReports?: readonly GpuReport[];
   /** `renewTime` of the Node's lease in kube-node-lease. The node's clock wrote it, so only check whether it changes. */
   readonly leaseRenewed?: string;
   readonly leaseSeconds?: number;
   readonly addresses: readonly string[];
+}
+
+/** A fault of a GPU as a program in the cluster reports it. */
+export interface GpuReport extends Pick<GpuSign, "kind" | "code" | "asks" | "text"> {
+  /** The same for as long as this report lasts. */
+  readonly key: string;
+  /** A uuid or a PCI address. */
+  readonly gpu?: string;
 }
 
 export interface PodView {

@@ -1,6 +1,7 @@
 import { Counter, Gauge, Registry } from "prom-client";
 import { createPause } from "#events";
 import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
+import { gpuStates } from "../operator/gpus.ts";
 import type { OperatorApi, UpsRow } from "../operator/port.ts";
 
 type Value = number | boolean | undefined;
@@ -79,11 +80,21 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
   yield ["lightsout_machine_wake_due_timestamp_seconds", "When its wake has taken two boots.", each(({ wakeDue }) => seconds(wakeDue))];
 }
 
+function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {
+  const pools = [...Map.groupBy(gpus, ({ pool }) => pool)].flatMap(([pool, all]) => countBy(all, "state", gpuStates, { pool }));
+  const open = gpus.flatMap(({ address = "", faults, machine, pool }) =>
+    faults.flatMap(({ cause, ended, remedy }) => (ended ? [] : { machine, pool, gpu: address, cause: cause.replace(/ \(.*/, ""), remedy })),
+  );
+  yield ["lightsout_gpus", "GPUs in each state.", pools];
+  yield ["lightsout_gpu_faults", "Open faults of a GPU, by cause and by what they need.", open.map((labels) => [1, labels])];
+}
+
 function* metricsOf(figures: Figures, about: Labels): Generator<Metric> {
   yield* ofWorker(figures, about);
   if (!figures.fleet) return;
   yield* ofSite(figures.fleet);
   yield* ofEnergy(figures.fleet);
+  yield* ofGpus(figures.fleet);
   yield* ofMachines(figures.fleet.machines);
 }
 

@@ -1,5 +1,6 @@
 import type { AttentionEntry, RunSummary } from "#events";
 import type { Saving, UpsRow } from "./capacity.ts";
+import type { GpuRow } from "./gpus.ts";
 
 // What is unknown is absent, never 0.
 
@@ -33,6 +34,7 @@ export interface FleetFigures {
   readonly watts: { readonly [Key in "now" | "limit" | "price"]?: number | undefined };
   readonly saved?: Saving | undefined;
   readonly ups: readonly UpsRow[];
+  readonly gpus: readonly GpuRow[];
 }
 
 /** What this process has done since its start. */

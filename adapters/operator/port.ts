@@ -2,6 +2,7 @@ import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSum
 import type { AuditFilter, AuditPage, Note } from "./audit.ts";
 import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { Figures, Summary } from "./figures.ts";
+import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
 import type { Way } from "./way.ts";
@@ -9,6 +10,7 @@ import type { Way } from "./way.ts";
 export type * from "./audit.ts";
 export type * from "./capacity.ts";
 export type * from "./figures.ts";
+export type * from "./gpus.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";
@@ -49,6 +51,8 @@ export interface OperatorApi {
   outage(): Promise<Outage>;
   /** Why Lightsout did or did not act on a machine: ledger, holds, incident, recent runs and their verdicts. Throws LO_UNKNOWN_MACHINE. */
   why(machine: string): Promise<Why>;
+  /** The GPUs as last seen, with their faults. Reads only memory. Throws LO_UNKNOWN_MACHINE. */
+  gpus(filter: GpuFilter): Promise<GpuList>;
   /** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
   capacity(pool?: string): Promise<CapacityView>;
   /** Why a machine does or does not wake for a pod, `namespace/name`. Throws LO_UNKNOWN_POD. */

@@ -1,5 +1,6 @@
 import type { AttentionEntry, Hold, Obligation, RunStatus, RunSummary, Verdict } from "#events";
 import type { CapacityView } from "./capacity.ts";
+import type { GpuRow } from "./gpus.ts";
 
 // Times that are numbers are milliseconds since the epoch, by the server's clock. What is unknown is absent, never 0.
 
@@ -140,7 +141,7 @@ export interface SiteHistory {
 }
 
 export type MachineHistory = Readonly<Record<"powered" | "ready" | "watts", Series>>;
-export type MachineStory = MachineHistory & { readonly runs: readonly RunLine[] };
+export type MachineStory = MachineHistory & { readonly runs: readonly RunLine[]; readonly gpus: readonly GpuRow[] };
 
 export interface RunStory extends RunLine {
   readonly event: string;

@@ -89,11 +89,16 @@ async function look(
   return { findings: [...login, ...api, rights, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 
-async function checkPermissions({ scale, serving, storage }: Config, cluster: KubernetesCluster, signal: AbortSignal): Promise<Finding> {
+async function checkPermissions(
+  { machines, scale, serving, storage }: Config,
+  cluster: KubernetesCluster,
+  signal: AbortSignal,
+): Promise<Finding> {
   const used = {
     ceph: ["auto", "ceph"].includes(storage.replicated),
     longhorn: ["auto", "longhorn"].includes(storage.replicated),
     approving: serving === "approve",
+    gpus: machines.some(({ gpus }) => gpus > 0),
     scale: Object.keys(scale).length > 0,
   };
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);

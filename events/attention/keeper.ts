@@ -1,5 +1,6 @@
 import type { Clock } from "../clock.ts";
 import { explain } from "../errors.ts";
+import { isGpusKey } from "../gpus.ts";
 import type { Incident } from "../incidents.ts";
 import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
@@ -49,7 +50,7 @@ export function keepAttention(options: {
   const control = createControl(clock);
   let changed = false;
   const stopListening = picture.onChange((bucket, key) => {
-    if (!causes.includes(bucket) || (bucket === "seen" && !isPowerKey(key) && !isAlertsKey(key))) return;
+    if (!causes.includes(bucket) || (bucket === "seen" && !isPowerKey(key) && !isAlertsKey(key) && !isGpusKey(key))) return;
     changed = true;
     control.wake();
   });

@@ -13,3 +13,10 @@ export const gpuFault = defineEvent("gpu-fault", {
   }),
   key: (data) => data.machine,
 });
+
+/** A person ends the open faults of a machine's GPUs. */
+export const gpuFaultsDismissed = defineEvent("gpu-faults-dismissed", {
+  origin: "operator",
+  schema: z.strictObject({ machine: z.string().min(1), reason: z.string().max(500).optional() }),
+  key: (data) => data.machine,
+});

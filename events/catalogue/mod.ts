@@ -9,7 +9,7 @@ export {
   etcdSnapshotRequested,
   etcdSnapshotTaken,
 } from "./cluster.ts";
-export { gpuFault } from "./gpu.ts";
+export { gpuFault, gpuFaultsDismissed } from "./gpu.ts";
 export {
   bootRefused,
   driftCheckRequested,

@@ -1,18 +1,23 @@
 import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, mostGpuFaults, openFaults, stableId } from "#events";
 import { causeOf, isDriversWord, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
+import type { Reports } from "./reports.ts";
 
 /** Signs of one GPU that are closer than this have one cause. */
 const burstMs = 3 * 60_000;
 const mostSigns = 12;
+/** A fault that needs no repair ends when it has shown no sign for this long. */
+const quietMs = 86_400_000;
+/** A fault that Lightsout may not repair ends when a new boot has shown no sign of it for this long. */
+const soakMs = 10 * 60_000;
 
 /** A sighting with its time and boot. */
-export type Dated = Sighting & { readonly at: number; readonly bootId: string };
+type Dated = Sighting & Pick<GpuSign, "bootId" | "heard" | "key"> & { readonly at: number };
 
 const lastAtOf = ({ signs }: GpuFault) => Math.max(...signs.map(({ lastAt }) => lastAt));
 
 /** Whether a sign repeats another one. */
-export const isSameSign = (one: Omit<Sighting, "text">, other: Omit<Sighting, "text">): boolean =>
+const isSameSign = (one: Omit<Sighting, "text">, other: Omit<Sighting, "text">): boolean =>
   one.source === other.source && one.kind === other.kind && one.code === other.code && one.asks === other.asks;
 
 /** The open fault that a sign belongs to. */
@@ -43,7 +48,16 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
     const needless = added.length > mostSigns && added.findLast((one) => !isDriversWord(one) && !needsRepair(judgeFault({ signs: [one] })));
     return added.filter((one) => one !== needless).slice(0, 2 * mostSigns);
   }
-  const again = { ...before, bootId: sign.bootId, lastAt: Math.max(at, before.lastAt), count: before.count + 1 };
+  const { heard, ...known } = before;
+  const count = heard && !sign.heard && before.bootId === sign.bootId ? before.count : before.count + 1;
+  const again = {
+    ...known,
+    ...(sign.heard && { heard: sign.heard }),
+    ...(sign.key && { key: sign.key }),
+    bootId: sign.bootId,
+    lastAt: Math.max(at, before.lastAt),
+    count,
+  };
   // The driver's last word counts, so it must come last.
   return isDriversWord(sign) ? [...signs.filter((one) => one !== before), again] : signs.map((one) => (one === before ? again : one));
 }
@@ -74,6 +88,63 @@ export function addSign(record: MachineGpus, given: Dated): MachineGpus {
   return { ...record, faults: joined ? faults.map((fault) => (fault === joined ? after : fault)) : [...faults, after] };
 }
 
+/** Adds a line that a stream has brought, unless it repeats a sign of its boot. Repeats are counted when the whole log is read. */
+export function addHeard(record: MachineGpus, sign: Dated): MachineGpus {
+  const signs = faultFor(openFaults(record), sign)?.signs ?? [];
+  const isKnown = signs.some((one) => isSameSign(one, sign) && one.bootId === sign.bootId);
+  return isKnown || record.boot?.id !== sign.bootId ? record : addSign(record, { ...sign, heard: true });
+}
+
+/** Adds the lasting signs that are new, and forgets those that are over. */
+export function withReports(before: MachineGpus, reports: Reports, at: number): MachineGpus {
+  const { boot, standing: known = [] } = before;
+  const signs = [...new Map(Object.values(reports).flatMap((some) => some.map((sign) => [sign.key, sign] as const))).values()];
+  const standing = [...known.filter((key) => !Object.hasOwn(reports, key.split("/")[0] ?? "")), ...signs.map(({ key }) => key)].sort();
+  // A count that is whole again is no sign any more, and a fault that had no other sign was none.
+  const stands = ({ key = "", kind }: GpuSign) => kind !== "missing" || standing.includes(key);
+  const faults = before.faults
+    .map((fault) => (fault.ended || fault.repairs.length > 0 ? fault : { ...fault, signs: fault.signs.filter(stands) }))
+    .filter((fault) => fault.signs.length > 0);
+  const fresh = signs.filter(({ key }) => !known.includes(key));
+  return fresh.reduce<MachineGpus>((sum, sign) => addSign(sum, { ...sign, bootId: boot?.id ?? "", at }), { ...before, faults, standing });
+}
+
+/**
+ * Ends the faults that are over without a repair by Lightsout.
+ *
+ * @param options.isRepaired whether Lightsout repairs this machine. Then only its proof ends a fault that has outlived a boot
+ */
+export function endByThemselves(record: MachineGpus, { isRepaired, now }: { now: number; isRepaired: boolean }): MachineGpus {
+  const { boot, gpus, standing = [] } = record;
+  const whyOver = (fault: GpuFault): string | undefined => {
+    const { remedy, why } = judgeFault(fault);
+    const signs = fault.signs.filter(({ source }) => source !== "hint" && source !== "bmc");
+    const card = gpus.find(({ address }) => address === fault.gpu);
+    if (isRepaired && fault.repairs.length > 0) return undefined;
+    if (remedy === "none") return why;
+    if (fault.uuid && card?.uuid && card.uuid !== fault.uuid) return "another card has its place";
+    if (signs.length > 0 && signs.every(({ key }) => key && !standing.includes(key))) return "it is no longer reported";
+    if (signs.some(({ key = "" }) => standing.includes(key)) && fault.bootId === boot?.id) return undefined;
+    if (remedy === "report") return now - lastAtOf(fault) >= quietMs ? "it has shown no sign for a day" : undefined;
+    const isClean = boot && fault.bootId !== boot.id && now - boot.at >= soakMs && !card?.missing;
+    return isClean && !isRepaired && remedy !== "replace" ? "it has not shown again since the machine restarted" : undefined;
+  };
+  const ids = openFaults(record).map(({ id }) => id);
+  return changeFaults(record, ids, (fault) => {
+    const why = whyOver(fault);
+    return why === undefined ? fault : { ...fault, ended: { at: now, how: "gone", why } };
+  });
+}
+
+/** Gives open faults the uuid and serial of their card, where these became known later. */
+export function withNames(record: MachineGpus): MachineGpus {
+  const ids = openFaults(record).map(({ id }) => id);
+  return changeFaults(record, ids, (fault) => {
+    const card = record.gpus.find(({ address, uuid }) => (fault.uuid ? uuid === fault.uuid : address === fault.gpu));
+    return { ...namesOf(card), ...fault };
+  });
+}
+
 const namesOf = (gpu: Gpu | undefined) => ({ ...(gpu?.uuid && { uuid: gpu.uuid }), ...(gpu?.serial && { serial: gpu.serial }) });
 
 /** Changes the open faults that have these ids. */
@@ -82,14 +153,20 @@ export const changeFaults = (record: MachineGpus, ids: readonly string[], change
   faults: record.faults.map((fault) => (!fault.ended && ids.includes(fault.id) ? change(fault) : fault)),
 });
 
-/** Joins the GPUs that were just read with those that are remembered. A card is known by its uuid, or else by its address. */
-export function rememberGpus(known: readonly Gpu[], read: readonly Gpu[]): Gpu[] {
+/**
+ * Joins the GPUs that were just read with those that are remembered. A card is known by its uuid, or else by its address.
+ *
+ * @param expected how many the inventory has. With that many on the bus, none is missing
+ */
+export function rememberGpus(known: readonly Gpu[], read: readonly Gpu[], expected: number): Gpu[] {
   const present = read.map((gpu) => {
     const there = known.find(({ address, uuid }) => address === gpu.address && !(uuid && gpu.uuid));
     const before = known.find(({ uuid }) => uuid !== undefined && uuid === gpu.uuid) ?? there;
     const { missing: _, ...remembered } = before ?? gpu;
     return { ...remembered, ...gpu };
   });
-  const missing = known.filter((gpu) => !present.some(({ address, uuid }) => address === gpu.address || (uuid && uuid === gpu.uuid)));
+  const missing = (present.length < expected ? known : []).filter(
+    (gpu) => !present.some(({ address, uuid }) => address === gpu.address || (uuid && uuid === gpu.uuid)),
+  );
   return [...present, ...missing.map((gpu) => ({ ...gpu, missing: true as const }))].sort((a, b) => (a.address < b.address ? -1 : 1));
 }

@@ -1,5 +1,4 @@
 import { type Clock, createGpuRecords, type EventStore, gpusKey, type MachineGpus } from "#events";
-import type { Ports } from "../define.ts";
 import { changeFaults } from "./faults.ts";
 import { createLook, type LookPorts } from "./look.ts";
 import type { Gpus } from "./port.ts";
@@ -8,16 +7,15 @@ import type { Gpus } from "./port.ts";
 export function createGpus(options: {
   readonly store: EventStore;
   readonly clock: Clock;
-  readonly ports: LookPorts & Pick<Ports, "inventory">;
+  readonly ports: LookPorts;
   readonly picture?: () => Promise<EventStore>;
 }): Gpus {
   const { clock, ports, store, picture = async () => store } = options;
   const records = createGpuRecords(store);
   const change = async (machine: string, how: (record: MachineGpus) => MachineGpus) =>
     void (await records.change(machine, clock.now(), how));
-  const look = createLook({ store, clock, ports });
   return {
-    look: (machine, signal, hint) => look(machine, { signal, hint }),
+    look: createLook({ store, clock, ports }),
     of: records.of,
     async all() {
       const { kv } = await picture();

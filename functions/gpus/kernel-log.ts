@@ -95,6 +95,8 @@ export interface KernelLog {
   readonly signs: readonly LoggedSign[];
   readonly names: ReadonlyMap<string, { uuid: string; serial?: string }>;
   readonly driver: string | undefined;
+  /** Whether the kernel still has the first lines of the boot. */
+  readonly isWhole: boolean;
 }
 
 /** The kernel's buffer holds far fewer lines. This ends the reading of a log that is written faster than it is read. */
@@ -113,11 +115,13 @@ export async function readKernelLog(lines: AsyncIterable<string>): Promise<Kerne
   const names = new Map<string, { uuid: string; serial?: string }>();
   /** The GPUs that have named their uuid and not yet their serial. The line with the serial does not say whose it is. */
   let naming: { readonly name: { uuid: string; serial?: string }; readonly micros: number }[] = [];
-  let [version, last, count] = [undefined as string | undefined, "", 0];
+  let version: string | undefined;
+  let [last, count, isWhole] = ["", 0, false];
   for await (const line of lines) {
     last = line;
     count += 1;
     if (count > mostLines) break;
+    isWhole ||= count <= 3 && line.includes("]: Linux version ");
     const read = readKernelLine(line);
     if (!read) continue;
     const micros = microsOf(line);
@@ -138,25 +142,33 @@ export async function readKernelLog(lines: AsyncIterable<string>): Promise<Kerne
     signs: signs.map((found) => ({ ...found, ageMs: Math.max(0, Math.round((end - found.mark[1]) / 1000)) })),
     names,
     driver: version,
+    isWhole,
   };
 }
 
-/** The marks to remember when all these signs have been counted. */
-export const marksOf = (signs: readonly LoggedSign[]): KernelMarks => signs.slice(-8).map(({ mark }) => mark);
+type Logged = Pick<KernelLog, "isWhole" | "signs">;
+
+/** Two readings of one line differ by less than this, in microseconds, unless the machine's clock was set between them. */
+const nearMicros = 2e6;
+
+/** The marks to remember when all signs of the log have been counted. They stay as they are while they still serve. */
+export function marksOf({ signs }: Logged, before: KernelMarks, hasNews: boolean): KernelMarks {
+  const shift = (signs.at(-1)?.mark[1] ?? 0) - (before.at(-1)?.[1] ?? 0);
+  return hasNews || (signs.length > 0 && Math.abs(shift) > nearMicros) ? signs.slice(-8).map(({ mark }) => mark) : before;
+}
 
 /**
  * The signs after those that `marks` end with. Talos sends no sequence numbers, and works out the times anew for each reader, from a clock
- * that may have been set meanwhile. So the place is found by the texts and the distances between the lines, and only then by the time.
+ * that may have been set meanwhile. So the place is found by the texts and by the distances between the lines.
  */
-export function signsAfter(marks: KernelMarks, signs: readonly LoggedSign[]): readonly LoggedSign[] {
-  const lastMicros = marks.at(-1)?.[1] ?? 0;
-  let best: { readonly at: number; readonly fits: number; readonly shift: number } | undefined;
-  for (const [at, { mark }] of signs.entries()) {
-    const shift = mark[1] - lastMicros;
-    const fits = fitting(marks, signs, at, shift);
-    if (fits > 0 && (!best || fits > best.fits || (fits === best.fits && Math.abs(shift) < Math.abs(best.shift))))
-      best = { at, fits, shift };
-  }
+export function signsAfter(marks: KernelMarks, { isWhole, signs }: Logged): readonly LoggedSign[] {
+  const places = signs.flatMap(({ mark }, at) => {
+    const shift = mark[1] - (marks.at(-1)?.[1] ?? 0);
+    const [fits, isNear] = [fitting(marks, signs, at, shift), Math.abs(shift) < nearMicros];
+    // A single line with another time is a new one, if the kernel may have dropped the old one.
+    return fits > (isNear || isWhole ? 0 : 1) ? { at, fits, isNear, apart: Math.abs(shift) } : [];
+  });
+  const [best] = places.sort((a, b) => Number(b.isNear) - Number(a.isNear) || b.fits - a.fits || a.apart - b.apart);
   return signs.slice((best?.at ?? -1) + 1);
 }
 

@@ -1,65 +1,106 @@
 import type { Talos } from "#adapters/os/port.ts";
 import { type Clock, createGpuRecords, DeviceError, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
-import { judgeFault, judgeSign } from "../rules/gpu-verdict.ts";
-import { addSign, rememberGpus } from "./faults.ts";
-import { marksOf, pciAddress, readKernelLog, type Sighting, signsAfter, signText } from "./kernel-log.ts";
-import type { GpuHint, GpusNow } from "./port.ts";
+import { judgeFault } from "../rules/gpu-verdict.ts";
+import { addSign, changeFaults, endByThemselves, rememberGpus, withNames, withReports } from "./faults.ts";
+import { marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
+import type { Gpus } from "./port.ts";
+import { countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
 
-export type LookPorts = Pick<Ports, "talos" | "cluster">;
+export type LookPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 
-/** Reads the GPUs and the kernel's log, both of the same boot. */
-async function readBoot(talos: Talos, signal: AbortSignal | undefined) {
-  const bootId = await talos.bootId(signal);
-  const [{ driver, gpus }, log] = await Promise.all([talos.gpus(signal), readKernelLog(talos.dmesg({}, signal))]);
-  if ((await talos.bootId(signal)) !== bootId)
-    throw new DeviceError("LO_TALOS_UNREACHABLE", { target: talos.machine, operation: "dmesg", effect: "none" }, "it has just restarted");
-  return { bootId, log, driver: driver ?? log.driver, gpus: gpus.map((gpu) => ({ ...log.names.get(gpu.address), ...gpu })) };
+const unread = (target: string, why: string) => new DeviceError("LO_TALOS_UNREACHABLE", { target, operation: "GPUs", effect: "none" }, why);
+
+/** The present boot of a machine. Before Talos 1.14 only an admin may ask for it, so other roles take the word of the Node. */
+export async function bootOf(machine: string, { cluster, talos }: Pick<Ports, "cluster" | "talos">, signal?: AbortSignal): Promise<string> {
+  const ofNode = async (error: unknown) => {
+    const node = await cluster.node(machine, signal);
+    if (node?.ready === "true" && node.bootID !== "") return node.bootID;
+    throw error;
+  };
+  if (talos.absent) return ofNode(unread(machine, "no talosconfig is configured, and its Node is not Ready"));
+  const isRefused = (error: unknown) => error instanceof DeviceError && error.code === "LO_TALOS_AUTH";
+  return talos
+    .of(machine)
+    .bootId(signal)
+    .catch((error: unknown) => (isRefused(error) ? ofNode(error) : Promise.reject(error)));
 }
 
-/** Adds what is new in a reading to the record. */
-function withBoot(before: MachineGpus, { bootId, driver, gpus, log }: Awaited<ReturnType<typeof readBoot>>, now: number): MachineGpus {
-  const boot = before.boot?.id === bootId ? before.boot : { id: bootId, at: now, marks: [] };
-  const fresh = signsAfter(boot.marks, log.signs);
+async function readTalos(talos: Talos, signal: AbortSignal | undefined) {
+  const [{ driver, gpus }, log] = await Promise.all([talos.gpus(signal), readKernelLog(talos.dmesg({}, signal))]);
+  return { log, driver: driver ?? log.driver, gpus: gpus.map((gpu) => ({ ...log.names.get(gpu.address), ...gpu })) };
+}
+
+/** Adds to a record of the same boot what is new in a reading of Talos. */
+function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalos>>, expected: number, now: number): MachineGpus {
+  const { boot } = before;
+  if (!boot) return before;
+  const fresh = signsAfter(boot.marks, read.log);
   const record: MachineGpus = {
     ...before,
-    ...(driver && { driver }),
-    gpus: rememberGpus(before.gpus, gpus),
-    boot: fresh.length > 0 ? { ...boot, marks: marksOf(log.signs) } : boot,
+    ...(read.driver && { driver: read.driver }),
+    gpus: rememberGpus(before.gpus, read.gpus, expected),
+    boot: { ...boot, marks: marksOf(read.log, boot.marks, fresh.length > 0) },
   };
-  return fresh.reduce((sum, { ageMs, sign }) => addSign(sum, { ...sign, bootId, at: now - ageMs }), record);
-}
-
-function sightingOf({ gpu, reason = "another program reports a fault", xid }: GpuHint): Sighting | undefined {
-  const what = xid ? ({ kind: "xid", code: xid } as const) : ({ kind: "unhealthy" } as const);
-  const sign: Sighting = { source: "hint", ...what, text: signText(reason), ...(gpu && { gpu: pciAddress(gpu) ?? gpu }) };
-  return judgeSign(sign).remedy === "none" ? undefined : sign;
+  return fresh.reduce((sum, { ageMs, sign }) => addSign(sum, { ...sign, bootId: boot.id, at: now - ageMs }), withNames(record));
 }
 
 /** Implements `Gpus.look`. Runs and watchers may look at the same time: each line of the kernel is counted by one of them. */
-export function createLook({ clock, ports, store }: { readonly store: EventStore; readonly clock: Clock; readonly ports: LookPorts }) {
+export function createLook({ clock, ports, store }: { store: EventStore; clock: Clock; ports: LookPorts }): Gpus["look"] {
   const records = createGpuRecords(store);
-  return async (machine: string, { hint, signal }: { signal?: AbortSignal | undefined; hint?: GpuHint | undefined }): Promise<GpusNow> => {
-    const hinted = hint && sightingOf(hint);
-    for (let attempt = 1; ; attempt += 1) {
-      // If somebody else has counted lines since this moment, his reading may be newer than ours.
-      const from = (await records.of(machine)).boot ?? null;
-      const read = await readBoot(ports.talos.of(machine), signal);
-      const { bootId } = read;
-      const now = clock.now();
-      let counted = false;
-      const record = await records.change(machine, now, (before) => {
-        counted = isSameJson(before.boot ?? null, from);
-        const next = counted ? withBoot(before, read, now) : before;
-        return hinted && counted ? addSign(next, { ...hinted, bootId, at: now }) : next;
-      });
-      if (!counted && (attempt < 3 || record.boot?.id !== bootId)) continue;
-      return {
-        ...{ bootId, ...(record.driver && { driver: record.driver }) },
-        gpus: record.gpus.filter((gpu) => !gpu.missing),
-        missing: record.gpus.filter((gpu) => gpu.missing),
-        faults: openFaults(record).map((fault) => ({ ...fault, verdict: judgeFault(fault) })),
-      };
-    }
+
+  /** Records nothing if somebody else has counted lines meanwhile, because that reading may be newer than this one. */
+  const count = async (machine: string, signal: AbortSignal | undefined) => {
+    const { gpus: expected } = ports.inventory.machine(machine);
+    const from = (await records.of(machine)).boot ?? null;
+    const bootId = await bootOf(machine, ports, signal);
+    const [read, { answers, node, reports }] = await Promise.all([
+      ports.talos.absent ? undefined : readTalos(ports.talos.of(machine), signal),
+      readCluster(machine, ports, signal),
+    ]);
+    if ((await bootOf(machine, ports, signal)) !== bootId) throw unread(machine, "it has just restarted");
+    const now = clock.now();
+    const record = await records.change(machine, now, (stored) => {
+      if (!isSameJson(stored.boot ?? null, from)) return stored;
+      const { unread: _, ...before } = stored;
+      const ofBoot = before.boot?.id === bootId ? before : { ...before, boot: { id: bootId, at: now, marks: [] } };
+      const next = read ? withTalos(ofBoot, read, expected, now) : ofBoot;
+      return withReports(next, { ...reports, ...(answers && { count: countSigns(next, node, expected, now) }) }, now);
+    });
+    const isCounted = record.boot?.id === bootId && (!read || signsAfter(record.boot.marks, read.log).length === 0);
+    return { record, bootId, isCounted };
+  };
+
+  /** Adds what only matters beside a fault, so that a healthy machine costs neither its BMC nor the cluster anything. */
+  const describe = async ({ boot, faults, machine }: MachineGpus, signal: AbortSignal | undefined) => {
+    const from = Math.max(boot?.at ?? 0, ...faults.map(({ ended }) => ended?.at ?? 0));
+    const [bmc, pods] = await Promise.all([
+      readBmc(machine, { from, now: clock.now() }, { power: ports.power, store }, signal),
+      ports.cluster.pods(machine, signal).catch(() => undefined),
+    ]);
+    const users = pods?.filter((pod) => pod.risk === "gpu" && !pod.daemonSet && pod.phase === "Running");
+    const workloads = users && [...new Set(users.map(({ name, namespace, owner }) => `${namespace}/${owner ?? name}`))].slice(0, 16);
+    const ids = faults.map(({ id }) => id);
+    return records.change(machine, clock.now(), (before) => {
+      const record = changeFaults(before, ids, (fault) => ({ ...(workloads && { workloads }), ...fault }));
+      const joined = openFaults(record).length > 0 ? withReports(record, { bmc }, clock.now()) : record;
+      return endByThemselves(joined, { now: clock.now(), isRepaired: ports.inventory.machine(machine).gpuFaults !== undefined });
+    });
+  };
+
+  return async (machine, signal, hint) => {
+    let { bootId, isCounted, record } = await count(machine, signal);
+    // In a flood the watcher always comes first, and then its record is as new as ours.
+    for (let attempt = 1; !isCounted && attempt < 3; attempt += 1) ({ bootId, isCounted, record } = await count(machine, signal));
+    if (record.boot?.id !== bootId) throw unread(machine, "it has just restarted");
+    const hinted = hint && hintedSign(hint);
+    if (hinted) record = await records.change(machine, clock.now(), (before) => addSign(before, { ...hinted, bootId, at: clock.now() }));
+    if (openFaults(record).length > 0) record = await describe(record, signal);
+    return {
+      ...{ bootId, ...(record.driver && { driver: record.driver }) },
+      gpus: record.gpus.filter((gpu) => !gpu.missing),
+      missing: record.gpus.filter((gpu) => gpu.missing),
+      faults: openFaults(record).map((fault) => ({ ...fault, verdict: judgeFault(fault) })),
+    };
   };
 }

@@ -4,6 +4,7 @@ import { cached } from "../guards/cached.ts";
 import type { Member } from "../scaling/fleet.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
 import type { FleetSources } from "./fleet-view.ts";
+import { listGpus } from "./gpus.ts";
 import type { Tally } from "./tally.ts";
 
 interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
@@ -53,6 +54,7 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
     watts: { now: sum(machines.map(({ watts }) => watts)), limit, price },
     saved: savedBy(all, now, price),
     ups: await upsRows(ports, store),
+    gpus: (await listGpus(runtime, ports, {})).gpus,
   };
 }
 

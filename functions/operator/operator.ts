@@ -26,6 +26,7 @@ import { createDeadLetters } from "./dead-letters.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { viewFleet } from "./fleet-view.ts";
+import { listGpus } from "./gpus.ts";
 import { readLosses } from "./losses.ts";
 import { heldByStore, listMachines, type MachineListOptions, waysNow } from "./machines.ts";
 import { scorecard } from "./shadow.ts";
@@ -112,6 +113,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
     capacity: (pool) => viewCapacity(runtime, ports, pool),
+    gpus: (filter) => listGpus(runtime, ports, filter),
     whyPod: (pod) => explainPod(pod, ports),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,

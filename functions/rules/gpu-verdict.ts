@@ -34,7 +34,7 @@ export function judgeSign(sign: Sign): Finding {
   const code = kind === "fallen-off" ? 79 : sign.code;
   const says = (remedy: Remedy, why: string): Finding => ({ remedy, cause: causeOf(sign), why });
   const restarts = asks === "reset" || asks === "reboot";
-  if (kind === "sxid") return restarts ? says("reboot", "the NVSwitch calls it fatal") : says("report", "it is not fatal");
+  if (kind === "sxid") return restarts ? says("reboot", "it is fatal to the NVSwitch") : says("report", "it is not fatal");
   if (isDriversWord(sign)) {
     if (restarts) return says("reboot", `the driver asks for a ${asks === "reset" ? "reset of the GPU" : "reboot"} (Xid 154)`);
     return asks === "nothing"
@@ -46,11 +46,24 @@ export function judgeSign(sign: Sign): Finding {
     return entry ? says(entry.remedy, `NVIDIA's table says ${entry.action}`) : says("report", "the table of Xids does not have this code");
   }
   if (source === "nvsentinel" && restarts) return says("reboot", `NVSentinel asks for a ${asks}`);
+  if (asks === "service") return says("report", "NVSentinel asks for the vendor's support");
   return says("report", kind === "missing" ? "a lower count alone proves no fault" : "no sign says what it needs");
 }
 
 const worst = <Found extends Finding>(findings: readonly Found[]): Found | undefined =>
   findings.toSorted((a, b) => remedies.indexOf(b.remedy) - remedies.indexOf(a.remedy))[0];
+
+/** How close in time an alert or an entry of the BMC must be to a lower count. */
+const togetherMs = 3_600_000;
+
+/** What a sign that proves nothing alone calls for, when GPUs are missing too. An alert must name its Xid: it may follow from the count. */
+function besideCount(sign: GpuSign, missing: GpuSign): Finding[] {
+  const { asks, kind, lastAt, source } = sign;
+  const why = "the machine has too few GPUs, and a second sign shows a fault";
+  if ((source === "hint" || source === "bmc") && Math.abs(lastAt - missing.lastAt) > togetherMs) return [];
+  if (source === "hint") return [{ ...judgeSign(sign), why }].filter(needsRepair);
+  return kind === "unhealthy" && asks !== "service" ? [{ remedy: "reboot", cause: causeOf(sign), why }] : [];
+}
 
 /**
  * Judges a fault by its signs. The worst sign decides, and the driver's last word stands above the table. A hint proves nothing. Neither
@@ -66,13 +79,10 @@ export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
   if (word?.asks) return { ...judgeSign(word), ...(table && { cause: table.cause }), fatalToAll };
   if (table && needsRepair(table)) return { ...table, fatalToAll };
 
+  const missing = others.find(({ kind }) => kind === "missing");
+  const second = missing && worst(others.flatMap((sign) => besideCount(sign, missing)));
+  if (second) return { ...second, fatalToAll };
   const hinted = worst(others.filter(({ source }) => source === "hint").map(judgeSign));
-  if (others.some(({ kind }) => kind === "missing")) {
-    const why = "the machine has too few GPUs, and a second sign shows a fault";
-    if (hinted && needsRepair(hinted)) return { ...hinted, why, fatalToAll };
-    const second = others.find(({ kind, source }) => kind === "unhealthy" && source !== "hint");
-    if (second) return { remedy: "reboot", cause: causeOf(second), why, fatalToAll };
-  }
   const unproven: Finding = { remedy: "report", cause: hinted?.cause ?? "unknown", why: "only another program says so" };
   return { ...(table ?? (word && judgeSign(word)) ?? unproven), fatalToAll };
 }

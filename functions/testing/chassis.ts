@@ -26,8 +26,12 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const violations: string[] = [];
   const { version, schematic } = configs.declared(name);
   const system = createFakeSystem(name, how === "blank" ? undefined : { slot: { version, schematic }, configuration: configs.text(name) });
+  const wakeFollowers = () => {
+    for (const wake of system.followers) wake();
+  };
   const gpus = createFakeGpus(name, facts.gpus, (message) => {
     system.dmesg.push(`kern: warning: [${new Date(timeline.now()).toISOString()}]: ${message}`);
+    wakeFollowers();
   });
   let asks: { readonly to: "on" | "off" }[] = [];
   let power: "on" | "off" = how === "on" ? "on" : "off";
@@ -56,6 +60,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const change = (work: () => void) => {
     note();
     work();
+    wakeFollowers();
   };
   const starting: Starting = {
     later(ms, happen) {

@@ -47,6 +47,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
   };
 
   return {
+    gpuTaints: async (name) => [...of(name, "list GPUs").gpus.taints],
+    // The next look at a machine finds its taints.
+    watchGpuTaints: async () => undefined,
     async node(name) {
       const machine = of(name, "read node");
       return machine.node.exists ? viewOf(machine, clock.mono()) : undefined;
@@ -201,6 +204,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
   };
   if (ready === "false") view.readyReason = host.sick ?? "KubeletNotReady";
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
+  if (machine.gpus.conditions.length > 0) view.gpuReports = [...machine.gpus.conditions];
   if (node.hold !== undefined) view.hold = node.hold;
   if (node.reported) return view;
   const { leaseRenewed: _none, ...bare } = view;

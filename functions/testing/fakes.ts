@@ -198,6 +198,12 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const history = createFakeHistory(clock);
   const { scheduling, workloads } = createFakeScheduling({ clock, machines, api });
   const cluster = createFakeCluster({ clock, site, machines, api });
+  const power: Ports["power"] = {
+    of(name) {
+      if (!find(name).facts.bmc) throw new UnsupportedError(name, "power", "it has no BMC in the inventory");
+      return powerOf(name);
+    },
+  };
   const talos: Ports["talos"] = {
     of: (name, at) => (at === undefined ? talosOf(name) : talosAt(find(name), at)),
     credential: () => ({ expiresAt: clock.now() + 365 * 86_400_000, roles: ["os:admin"] }),
@@ -206,18 +212,13 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   return {
     ports: {
       inventory,
-      power: {
-        of(name) {
-          if (!find(name).facts.bmc) throw new UnsupportedError(name, "power", "it has no BMC in the inventory");
-          return powerOf(name);
-        },
-      },
+      power,
       mains: createFakeMains(machines, reached),
       cluster,
       scheduling,
       os,
       talos,
-      gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster } }),
+      gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, power } }),
       configs,
       netboot,
       snapshots,

@@ -1,3 +1,4 @@
+import type { GpuReport } from "#adapters/cluster/port.ts";
 import { stableId } from "#events";
 
 /** The ways in which a machine starts anew, from the weakest to the strongest. */
@@ -30,6 +31,9 @@ export interface FakeGpus {
   /** All cards, also those that have failed. Put another one in to replace a card. */
   readonly cards: FakeGpu[];
   driver: string;
+  /** What NVSentinel reports in the conditions of the Node, and the DRA driver in its taints. */
+  conditions: GpuReport[];
+  taints: GpuReport[];
   /** Logs an Xid and makes the GPU unusable until it is cured. One that fell off the bus is missing after a restart; others log again. */
   fail(failure?: GpuFailure): void;
   /** Only logs an Xid, as the error of an application does. */
@@ -87,6 +91,8 @@ export function createFakeGpus(machine: string, count: number, log: (message: st
   return {
     cards,
     driver: "580.95.05",
+    conditions: [],
+    taints: [],
     fail(failure = {}) {
       failures.set(cardAt(failure.gpu), failure);
       report(cardAt(failure.gpu), failure);

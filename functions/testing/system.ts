@@ -46,6 +46,8 @@ export interface FakeSystem {
   stage: "booting" | "installing" | "maintenance" | "running" | "rebooting" | "shutting-down" | "resetting" | "upgrading";
   extensions: { name: string; version: string }[];
   dmesg: string[];
+  /** Called once, when the kernel next logs a line or stops. */
+  readonly followers: Set<() => void>;
   /** Images that were pulled. */
   readonly pulled: Set<string>;
   /** A snapshot of etcd that was uploaded for recovery. */
@@ -130,6 +132,7 @@ export function createFakeSystem(name: string, installed: { slot: FakeSlot; conf
     stage: installed ? "running" : "booting",
     extensions: [],
     dmesg: [],
+    followers: new Set(),
     pulled: new Set(),
     uploaded: undefined,
     etcdFailure: undefined,

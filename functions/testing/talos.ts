@@ -3,7 +3,7 @@ import { UnsupportedError } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
-import { type FakeDisk, minorOf } from "./system.ts";
+import { type FakeDisk, type FakeSystem, minorOf } from "./system.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
 import type { TalosScene } from "./talos-scene.ts";
 import { createFakeUpgrades } from "./talos-upgrade.ts";
@@ -91,8 +91,12 @@ export function createFakeTalos(scene: TalosScene): Talos {
       await scene.sleep(followMs, signal);
       return scene.endOf(actor) ?? { end: "lost", seen: "its sequence reported nothing" };
     },
-    async *dmesg() {
-      yield* await read("dmesg", () => [...system.dmesg]);
+    async *dmesg({ follow = false, tail = false } = {}, signal) {
+      const [kernel, known] = await read("dmesg", () => [machine.kernel(), system.dmesg.length] as const);
+      for (let next = tail ? known : 0; machine.kernel() === kernel; await nextLine(system, signal)) {
+        for (; next < (await read("dmesg", () => system.dmesg.length)); next += 1) yield system.dmesg[next] ?? "";
+        if (!follow) return;
+      }
     },
     reboot: (permit, mode) =>
       act(permit, "os-reboot", () => {
@@ -177,6 +181,20 @@ export function createFakeTalos(scene: TalosScene): Talos {
     system.staged = undefined;
   }
 }
+
+/** Waits until the kernel logs a line or stops. */
+const nextLine = ({ followers }: FakeSystem, signal: AbortSignal | undefined) =>
+  new Promise<void>((resolve, reject) => {
+    signal?.throwIfAborted();
+    const wake = () => {
+      followers.delete(wake);
+      signal?.removeEventListener("abort", wake);
+      if (signal?.aborted) reject(signal.reason);
+      else resolve();
+    };
+    followers.add(wake);
+    signal?.addEventListener("abort", wake);
+  });
 
 const shown = ({ device, serial, wwid, size, found, system }: FakeDisk): TalosDisk => {
   const volume = device.replace("/dev/", "");

@@ -24,6 +24,7 @@ import { dell } from "#adapters/power/redfish/vendors.ts";
 import { cephHealth, longhornHealth } from "#adapters/storage/storage.ts";
 import { readMachinesCsv } from "#config/schema/machines-csv.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, systemClock } from "#events";
+import { readKernelLine } from "#functions/gpus/kernel-log.ts";
 import { spareCapacity } from "#functions/rules/spare-capacity.ts";
 import { createRecipe, growth, type Read } from "./growth.ts";
 import type { Dice } from "./mutate.ts";
@@ -91,7 +92,10 @@ const node = {
   metadata: { name: "w1", labels: { pool: "gpu" }, annotations: { "lightsout.dev/hold": "x" }, managedFields: [{ manager: "x" }] },
   spec: { unschedulable: false, taints: [{ key: "gpu", value: "x", effect: "NoSchedule" }] },
   status: {
-    conditions: [{ type: "Ready", status: "True" }],
+    conditions: [
+      { type: "Ready", status: "True" },
+      { type: "SysLogsXIDError", status: "True", message: "ErrorCode:79 PCI:0000:3b:00 x" },
+    ],
     addresses: [{ type: "InternalIP", address: "10.0.0.1" }],
     allocatable: { cpu: "4", memory: "8Gi", pods: "10" },
     nodeInfo: { systemUUID: "4C4C4544-0042", bootID: "b-1", osImage: "Talos (v1.13.9)" },
@@ -125,6 +129,12 @@ const ceph = {
 };
 const uuid = "4c4c4544-0043-3010-8052-b4c04f564231";
 
+const kernelLines = [
+  "NVRM: Xid (PCI:0000:3b:00): 154, pid=1, name=a, GPU recovery action changed from 0x0 (None) to 0x2 (Node Reboot Required)",
+  "NVRM: The NVIDIA GPU 0000:3b:00.0\\x0aNVRM: (PCI ID: 10de:26b5) has fallen off the bus",
+  "nvidia-nvswitch0: SXid (PCI:0000:05:00.0): 20034, Fatal, Link 30",
+].map((message) => `kern: warning: [2026-01-01T00:00:00.000001Z]: ${message}`);
+
 /** Every parser of what comes from outside, as it is reached. */
 export const readers: readonly Reader[] = [
   json("a Redfish resource", bodies, (body) => readBody(body, bodies[0] ?? {})),
@@ -145,6 +155,9 @@ export const readers: readonly Reader[] = [
     for (const kind of ["chassis", "board", "product"] as const) fruFields(kind, bytes);
   }),
   json("a Node", [node], (value) => nodeView(value, value, () => undefined)),
+  text("a line of the kernel", (hostile) =>
+    kernelLines.flatMap((line) => [0, 15, 45, 60, 75, 90, 120].map((at) => readKernelLine(line.slice(0, at) + hostile + line.slice(at)))),
+  ),
   json("a Pod", [pod], (value) => podRead(value, new Set(["n/c"]))),
   json("room for a Pod", [pod], (value) => roomFor([value])),
   text("room for many Pods", (hostile) =>

@@ -41,9 +41,11 @@ test.skipIf(!promtool)("promtool accepts the rules, and each alert fires when it
 
 test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the rules and the docs name exactly such metrics", async () => {
   const one = { pool: 'a "pool"\n\\', state: "waking", quarantined: true, isOn: true, bmcUp: true, watts: 1, wakeDue: 1 } as const;
+  const fault = { id: "1", why: "", fatalToAll: false, openedAt: "", signs: [], repairs: [] };
   const fleet: FleetFigures = {
     machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one })),
     attention: [{ id: "parked/1f2e", severity: "normal", what: "", machines: [], commands: [], since: "" }],
+    gpus: [{ machine: "m0", pool: "a", state: "faulty", faults: [{ ...fault, cause: "Xid 79", remedy: "cold-cycle" }] }],
     ups: [{ name: "eaton", on: "mains", charge: 80, runtimeMs: 1, watts: 1 }],
     ...{ runs: [], frozen: false, holds: 0, readAt: "2026-01-01T00:00Z", watts: { now: 1, limit: 1, price: 1 }, saved: { kWh: 1 } },
   };

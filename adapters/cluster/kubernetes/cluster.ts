@@ -7,6 +7,7 @@ import { createKubeClient } from "./client.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
 import { refusal } from "./failures.ts";
+import { followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
 import { field, text } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
 import { approveServing, readServingRequests } from "./kubelet-certificates.ts";
@@ -139,6 +140,8 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       stops.add(stop);
       return stop;
     },
+    gpuTaints: (machine, signal) => readGpuTaints(client, nodeOf(machine), signal),
+    watchGpuTaints: (onChange, signal) => followGpuTaints({ client, clock, idleMs: nodeIdle, machineOf }, onChange, signal),
     seen: () => seen,
     readObjects: (path, signal) => readObjects(client, path, signal),
     may: (permission, signal) => review(client, permission, signal),

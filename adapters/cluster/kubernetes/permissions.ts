@@ -13,7 +13,7 @@ export interface Permission {
   /** Only for the object with this name. */
   readonly name?: string;
   /** The optional feature that needs this permission. Lightsout can run without it. */
-  readonly only?: "ceph" | "longhorn" | "approving" | "scale";
+  readonly only?: "ceph" | "longhorn" | "approving" | "scale" | "gpus";
 }
 
 /** The file in this repository that grants the permission. */
@@ -37,6 +37,7 @@ export const permissions: readonly Permission[] = [
   ...all("storage.k8s.io", ["volumeattachments"], ["list"]),
   ...all("ceph.rook.io", ["cephclusters"], ["list"], { only: "ceph" }),
   ...all("longhorn.io", ["volumes", "engines", "replicas"], ["list"], { only: "longhorn" }),
+  ...all("resource.k8s.io", ["resourceslices"], ["list", "watch"], { only: "gpus" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["list"]),
   ...all("certificates.k8s.io", ["certificatesigningrequests"], ["get"], { only: "approving" }),
   ...all("certificates.k8s.io", ["certificatesigningrequests/approval"], ["update"], { only: "approving" }),

@@ -1,4 +1,5 @@
 import type { NodeView } from "../port.ts";
+import { conditionReports } from "./gpu-reports.ts";
 import { field, items, strings, text } from "./json.ts";
 
 /** Annotation with the `<site>/<run>` that cordoned the Node. */
@@ -27,6 +28,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
   const readySince = text(field(condition, "lastTransitionTime"));
   const taints = items(field(node, "spec", "taints")).flatMap(taintText);
   const cordonedBy = cordonOwner(node);
+  const gpuReports = conditionReports(node);
   return {
     name,
     ...(machine === undefined ? {} : { machine }),
@@ -46,6 +48,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     taints,
     labels,
     gpus: { allocatable: gpus(field(node, "status", "allocatable")), capacity: gpus(field(node, "status", "capacity")) },
+    ...(gpuReports.length > 0 && { gpuReports }),
     ...leaseView(lease),
     addresses: items(field(node, "status", "addresses")).flatMap((one) => text(field(one, "address")) ?? []),
   };

@@ -5,6 +5,7 @@ import { capacityRoutes } from "./capacity.ts";
 import { configRoutes } from "./config.ts";
 import { deadRoutes, eventRoutes } from "./events.ts";
 import { freezeRoutes } from "./freeze.ts";
+import { gpuRoutes } from "./gpus.ts";
 import { healthRoutes, openapiRoutes } from "./health.ts";
 import { holdRoutes } from "./holds.ts";
 import { identifyRoutes } from "./identify.ts";
@@ -30,6 +31,7 @@ export const routes: readonly Route[] = [
   ...notifyRoutes,
   ...machineRoutes,
   ...capacityRoutes,
+  ...gpuRoutes,
   ...recoverRoutes,
   ...identifyRoutes,
   ...attestationRoutes,

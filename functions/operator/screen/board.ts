@@ -8,8 +8,11 @@ import {
   createRuns,
   type Entry,
   encodeToken,
+  gpusKey,
   type Hold,
   type Incident,
+  type MachineGpus,
+  openFaults,
   type RunSummary,
   readJournal,
   readNewest,
@@ -78,6 +81,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
   const shared = holds.filter(({ scope }) => scope !== "machine");
   const pause = createPause();
+  const gpus = await picture.records<MachineGpus>("seen");
   const tiles: Tile[] = [];
   for (const member of fleet.members.values()) {
     if (tiles.length % 256 === 255) await pause();
@@ -94,6 +98,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
       hold: own.get(name) ?? shared.find((hold) => covers(hold, machine)) ?? (reason ? { by: "its Node", reason } : undefined),
       run: runs?.find(waitsForPerson) ?? runs?.find((run) => acts(run.function)),
       drilled: drill !== undefined,
+      gpuFaults: machine.gpus > 0 ? openFaults(gpus.get(gpusKey(name))?.value) : [],
     });
     tiles.push(tile);
   }

@@ -2,6 +2,7 @@ import type { RunLine, ScreenApi } from "#adapters/operator/port.ts";
 import { LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
 import { cached } from "../../guards/cached.ts";
 import { dayMs } from "../../scaling/records.ts";
+import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
 import { machineHistory } from "./history.ts";
 import { lineOf, storyOf } from "./run.ts";
@@ -32,7 +33,12 @@ export function createScreen(sources: ScreenSources): ScreenApi {
       for await (const run of runs.newest(name)) if (found.push(run) === 20) break;
       const recent = found.filter(({ status, updatedAt }) => status !== "finished" || Date.parse(updatedAt) > clock.now() - dayMs);
       const journals = await Promise.all(recent.map(async ({ subject }) => (await readJournal(store, subject)).entries));
-      return { ...(await machineHistory(name, journals, runtime, ports)), runs: withUndo(found.map(lineOf), await ports.capacity.fleet()) };
+      const { gpus } = await listGpus(runtime, ports, { names: [name] });
+      return {
+        ...(await machineHistory(name, journals, runtime, ports)),
+        gpus,
+        runs: withUndo(found.map(lineOf), await ports.capacity.fleet()),
+      };
     },
     async run(id) {
       const found = await operator.run(id);

@@ -1,7 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Lamp, Tile } from "#adapters/operator/port.ts";
 import type { NodeLoad } from "#adapters/scheduling/port.ts";
-import type { Hold, Incident, RunSummary } from "#events";
+import type { GpuFault, Hold, Incident, RunSummary } from "#events";
+import { judgeFault, needsRepair } from "../../rules/gpu-verdict.ts";
 import { type Member, waitsForPerson } from "../../scaling/fleet.ts";
 import { drawOf } from "../capacity.ts";
 
@@ -16,6 +17,7 @@ export interface MachineFacts {
   readonly hold: Pick<Hold, "by" | "reason"> | undefined;
   readonly run: RunSummary | undefined;
   readonly drilled: boolean;
+  readonly gpuFaults: readonly GpuFault[];
 }
 
 /** Reads a time in ISO 8601, if there is one. */
@@ -89,6 +91,8 @@ function condition(facts: MachineFacts): State {
   }
   if (isOff(facts)) return { state: node ? "fault" : "off", says: "Off", since: timeOf(power?.since) };
   if (node && !serves(facts)) return { state: "fault", says: "Not Ready", why: node.readyReason, since: timeOf(node.readySince) };
+  const fault = facts.gpuFaults.find((one) => needsRepair(judgeFault(one)));
+  if (fault) return { state: "fault", says: "GPU fault", why: judgeFault(fault).cause, since: fault.openedAt };
   const gpus = gpusOf(facts);
   if (gpus?.missing) return { state: "fault", says: "GPU missing", why: `its Node offers ${gpus.of - gpus.missing} of ${gpus.of}` };
   if (power?.silent) return { state: "fault", says: "BMC silent", why: power.silent.why, since: timeOf(power.silent.since) };

@@ -224,6 +224,7 @@ export function createFakeOperator(): FakeOperator {
     ],
     frozen: async () => state.frozen,
     capacity: async () => ({ now: new Date(at).toISOString(), pools: [], machines: [], causes: [], watts: { unmeasured: 0 }, ups: [] }),
+    gpus: async () => ({ now: new Date(at).toISOString(), table: { url: "", read: "" }, gpus: [] }),
     whyPod: async (pod) => ({ pod, reason: "unwatched", answer: "No pool scales", others: [] }),
     async shadow(days) {
       return { days, totals: { decided: 0, cameBackAlone: 0, switchedLater: 0, heldBack: 0, open: 0 }, rows: [] };

@@ -3,7 +3,6 @@ import { createOperatorApi, type OperatorOptions } from "#functions/operator/ope
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
 import { guardsOf, type Rig } from "../rig.ts";
-import type { Site } from "./site.ts";
 
 /** The operator's API over a site, without the parts that need a configuration. */
 export function operatorOf({ ports, worker }: Rig) {
@@ -24,7 +23,7 @@ export function screenOf(rig: Rig) {
 }
 
 /** Keeps the fake time from jumping while `work` waits for real sockets. */
-export async function inNoTime<Result>({ clock }: Site, work: Promise<Result>): Promise<Result> {
+export async function inNoTime<Result>({ clock }: Rig, work: Promise<Result>): Promise<Result> {
   let done = false;
   void Promise.allSettled([work]).then(() => {
     done = true;

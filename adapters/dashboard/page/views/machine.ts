@@ -1,11 +1,11 @@
 import { h } from "preact";
-import type { Board, MachineList, MachineRow, MachineStory, Tile, Why } from "../../../operator/port.ts";
+import type { Board, GpuRow, MachineList, MachineRow, MachineStory, Tile, Why } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
 import { beat, mayAct, tiles } from "../live.ts";
 import { type Order, orders } from "../orders.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
 import { openDialog } from "../parts/dialog.ts";
-import { attentionLine, lines, runLine } from "../parts/lines.ts";
+import { attentionLine, type Line, lines, runLine } from "../parts/lines.ts";
 import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn, verdictList } from "../parts/preview.ts";
@@ -37,6 +37,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
       </div>
       <div>
         ${lines("Needs you", board.attention.filter(({ machines }) => machines.includes(name)).map(attentionLine))}
+        ${story && lines("Faults of its GPUs", faultLines(story.gpus))}
         ${lines("Held", holds.map(holdLine))}
         ${story && chart(story, tile)}
         ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
@@ -105,6 +106,20 @@ function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undef
   };
   const list = (some: Order[]) => html`<ul class="acts">${some.map(action)}</ul>`;
   return section("What you can do", html`${list(usual)}<details><summary>More</summary>${list(rare)}</details>`);
+}
+
+/** The open faults first, and then the newest that have ended. */
+function faultLines(gpus: readonly GpuRow[]): Line[] {
+  const faults = gpus.flatMap((gpu) => gpu.faults.map((fault) => ({ gpu, ...fault, at: Date.parse(fault.openedAt) })));
+  return faults
+    .sort((a, b) => Number(Boolean(a.ended)) - Number(Boolean(b.ended)) || b.at - a.at)
+    .slice(0, 10)
+    .map(({ at, cause, ended, gpu, id, remedy, why }) => ({
+      ...{ key: id, at, subject: gpu.address, what: cause },
+      is: ended && ended.how !== "given-up" ? "check" : remedy === "report" ? "look" : "fault",
+      below: joined([gpu.serial && `serial ${gpu.serial}`, gpu.state === "lemon" && "set aside", ended?.why ?? why]),
+      more: ended?.how ?? remedy,
+    }));
 }
 
 function guards({ objections }: MachineRow, why: Why | undefined): View {

@@ -1,0 +1,90 @@
+import type { Command } from "commander";
+import type { GpuFaultRow, GpuList, GpuRow } from "#adapters/operator/port.ts";
+import { gpuFaultsDismissed, humanDuration } from "#events";
+import { segment } from "../client.ts";
+import { type Sending, send, sendingOptions } from "../orders.ts";
+import type { GroupOptions } from "../scope.ts";
+import type { Shell } from "../shell.ts";
+import { paint, table } from "../text.ts";
+
+type Given = GroupOptions & { readonly faults?: boolean; readonly wide?: boolean };
+
+const columnsHelp = `
+Columns:
+  SERIAL   the driver tells it with the GPU's first Xid; some BMCs know it before
+  STATE    healthy; reported: a fault that needs no repair; faulty; missing: not on the PCI bus; lemon: set aside; unknown
+  FAULTS   how many in the last 90 days
+  VERDICT  the cause of its worst open fault, and what that needs`;
+
+/** `gpus`: lists the GPUs with their faults. Its subcommands are orders about them. */
+export function gpusCommand(program: Command, shell: Shell): void {
+  const gpus = program.command("gpus").description("list the GPUs with their faults, and decide about these");
+  gpus
+    .command("list", { isDefault: true })
+    .description("list every GPU as last seen, with its serial, its faults and their verdict")
+    .argument("[machines...]", "only these, with every sign and repair of their faults")
+    .option("--pool <pool>", "only the machines of this pool")
+    .option("--rack <rack>", "only the machines in this rack")
+    .option("--faults", "only the GPUs that are not healthy")
+    .option("--wide", "with uuids and drivers")
+    .addHelpText("after", columnsHelp)
+    .action(
+      shell.action(async (names: readonly string[], { wide = false, ...only }: Given) => {
+        const filters = Object.entries({ ...only, ...(names.length > 0 && { name: names.join(",") }) });
+        const list = await shell.client.get<GpuList>(
+          `/v1/gpus?${filters.map(([name, value]) => `${name}=${segment(String(value))}`).join("&")}`,
+        );
+        const none = only.faults
+          ? "No GPU has a fault"
+          : filters.length > 0
+            ? "No machine with GPUs matches"
+            : "No machine has `gpus` in lightsout.yaml";
+        shell.show(list, () => (list.gpus.length === 0 ? [none] : [...gpuTable(list, wide), ...(names.length > 0 ? history(list) : [])]));
+        return "ok";
+      }),
+    );
+  sendingOptions(gpus.command("dismiss").description("end the open faults of a machine's GPUs; a new sign opens a new one"))
+    .argument("<machine>", "its name")
+    .action(
+      shell.action((machine: string, given: Sending) =>
+        send(shell, `gpus dismiss ${machine}`, { type: gpuFaultsDismissed.type, data: { machine } }, given),
+      ),
+    );
+}
+
+const needs: Readonly<Record<GpuFaultRow["remedy"], string>> = {
+  replace: "needs service",
+  "cold-cycle": "needs a cold cycle",
+  reboot: "needs a reboot",
+  report: "only reported",
+  none: "needs nothing",
+};
+const worstFirst = Object.keys(needs);
+
+function gpuTable({ gpus }: GpuList, wide: boolean): string[] {
+  const verdictOf = ({ faults, why }: GpuRow) => {
+    const [worst] = faults.filter(({ ended }) => !ended).sort((a, b) => worstFirst.indexOf(a.remedy) - worstFirst.indexOf(b.remedy));
+    return worst ? `${worst.cause}: ${needs[worst.remedy]}` : why;
+  };
+  return table(
+    ["MACHINE", "GPU", "MODEL", "SERIAL", "UUID", "DRIVER", "STATE", "FAULTS", "VERDICT"],
+    gpus.map((gpu) => [
+      ...[gpu.machine, gpu.address ?? "?", gpu.model, gpu.serial ?? "?", ...(wide ? [gpu.uuid ?? "?", gpu.driver] : ["", ""])],
+      ...[gpu.state, String(gpu.faults.length), verdictOf(gpu)],
+    ]),
+  );
+}
+
+/** Every fault with its signs, its repairs and its end. */
+function history({ gpus, now }: GpuList): string[] {
+  const ago = (at: string) => `${humanDuration(Math.max(0, Date.parse(now) - Date.parse(at)))} ago`;
+  return gpus.flatMap(({ address = "a GPU", faults, machine }) =>
+    faults.flatMap(({ cause, ended, openedAt, remedy, repairs, signs, why }) => [
+      "",
+      `${paint("bold", `${machine} ${address}: ${cause}`)}, ${ago(openedAt)}; ${needs[remedy]}: ${why}`,
+      ...signs.map(({ count, source, text }) => `  ${source}${count > 1 ? `, ${count} times` : ""}: ${text}`),
+      ...repairs.map(({ at, how, run }) => `  ${how} ${ago(at)}, run ${run}`),
+      ...(ended ? [`  ${ended.how} ${ago(ended.at)}: ${ended.why}`] : []),
+    ]),
+  );
+}

@@ -1,0 +1,121 @@
+import { type Clock, canonical, stableId } from "#events";
+import type { GpuReport } from "../port.ts";
+import type { KubeClient } from "./client.ts";
+import { field, items, textAt } from "./json.ts";
+import { follow } from "./watch.ts";
+
+/** The conditions that NVSentinel (github.com/NVIDIA/NVSentinel) sets to True at a fault. */
+const conditionTypes = /^(Gpu\w{1,30}(Watch|Error)|SysLogs(XIDError|SXIDError|GPUFallenOff)|NVSwitchFatalError)$/;
+const actions = new Map<string, GpuReport["asks"]>([
+  ["COMPONENT_RESET", "reset"],
+  ["RESTART_VM", "reboot"],
+  ["RESTART_BM", "reboot"],
+  ["CONTACT_SUPPORT", "service"],
+  ["REPLACE_VM", "service"],
+]);
+/** A semicolon alone ends no fault, because a process may have one in its name. */
+const endOfFault = /(?<=Recommended ?Action[=:] ?\w{1,30});/;
+/** Of one Node. */
+const mostReports = 32;
+
+/** Reads one part of a message, such as `ErrorCode:119 PCI:0000:03:00 GPU_UUID:GPU-… what happened Recommended Action=COMPONENT_RESET`. */
+function reportOf(type: string, since: string, message: string): GpuReport {
+  // What follows the leading fields may quote the name of a process.
+  const [head = ""] = /^(?:(?:ErrorCode|[A-Z_]{3,20}):\S{1,60} ){0,12}/.exec(message) ?? [];
+  const value = (name: string) => new RegExp(`(?:^| )${name}:(\\S+)`).exec(head)?.[1];
+  const code = /^\d{1,6}$/.test(value("ErrorCode") ?? "") && /xid/i.test(type) ? Number(value("ErrorCode")) : undefined;
+  const gpu = value("GPU_UUID") ?? value("PCI");
+  const asks = actions.get(/Recommended ?Action[=:] ?(\w{1,30})$/.exec(message)?.[1] ?? "");
+  const ofCode = type === "SysLogsSXIDError" ? "sxid" : "xid";
+  return {
+    key: stableId(type, since, head || message),
+    kind: type === "SysLogsGPUFallenOff" ? "fallen-off" : code === undefined ? "unhealthy" : ofCode,
+    text: `${type}: ${message.slice(0, 200)}`,
+    ...(code !== undefined && { code }),
+    ...(gpu !== undefined && { gpu }),
+    ...(asks && { asks }),
+  };
+}
+
+/** What NVSentinel reports in the conditions of a Node. One condition may list several faults. */
+export function conditionReports(node: unknown): GpuReport[] {
+  const faulty = items(field(node, "status", "conditions")).filter(
+    (one) => field(one, "status") === "True" && conditionTypes.test(textAt(one, "type")),
+  );
+  return faulty
+    .flatMap((one) => {
+      const parts = textAt(one, "message")
+        .slice(0, 50_000)
+        .split(endOfFault, mostReports)
+        .map((part) => part.trim().slice(0, 2000))
+        .filter(Boolean);
+      return (parts.length > 0 ? parts : [""]).map((part) => reportOf(textAt(one, "type"), textAt(one, "lastTransitionTime"), part));
+    })
+    .slice(0, mostReports);
+}
+
+const driver = "gpu.nvidia.com";
+const slicesOf = (...fields: string[]) =>
+  `/apis/resource.k8s.io/v1/resourceslices?${new URLSearchParams({ fieldSelector: [`spec.driver=${driver}`, ...fields].join(",") })}`;
+
+/**
+ * The taints that NVIDIA's DRA driver (github.com/NVIDIA/k8s-dra-driver-gpu) has set on the devices of a ResourceSlice. It marks an
+ * application's own error with the effect `None`.
+ */
+function taintReports(slice: unknown): GpuReport[] {
+  return items(field(slice, "spec", "devices")).flatMap((device) => {
+    // A MIG device names its card as its parent.
+    const gpu = textAt(device, "attributes", "parentUUID", "string") || textAt(device, "attributes", "uuid", "string");
+    return items(field(device, "taints")).flatMap((taint): GpuReport[] => {
+      const [key, value] = [textAt(taint, "key"), textAt(taint, "value")];
+      const isXid = key === `${driver}/xid` && /^\d{1,4}$/.test(value);
+      if (!["NoSchedule", "NoExecute"].includes(textAt(taint, "effect")) || (!isXid && key !== `${driver}/gpu-lost`)) return [];
+      const text = `the device ${textAt(device, "name")} has the taint ${key}${value && `=${value}`}`;
+      const what = isXid ? ({ kind: "xid", code: Number(value) } as const) : ({ kind: "fallen-off" } as const);
+      return [{ key: stableId(gpu, key, value, textAt(taint, "timeAdded")), ...what, text, ...(gpu && { gpu }) }];
+    });
+  });
+}
+
+/** Implements `Cluster.gpuTaints`. */
+export async function readGpuTaints(client: KubeClient, node: string, signal?: AbortSignal): Promise<GpuReport[]> {
+  const { items: slices } = await client.list({ path: slicesOf(`spec.nodeName=${node}`), target: node, operation: "list GPUs", signal });
+  const generationOf = (slice: unknown) => Number(field(slice, "spec", "pool", "generation") ?? 0);
+  const newest = Math.max(...slices.map(generationOf));
+  return slices
+    .filter((slice) => generationOf(slice) === newest)
+    .flatMap(taintReports)
+    .slice(0, mostReports);
+}
+
+/** Implements `Cluster.watchGpuTaints`. Resolves when `signal` has ended it. */
+export function followGpuTaints(
+  options: { readonly client: KubeClient; readonly clock: Clock; readonly idleMs: number; machineOf(node: string): string | undefined },
+  onChange: (machine: string) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  /** The slices that have taints, by name. */
+  const tainted = new Map<string, { readonly node: string; readonly taints: string }>();
+  const see = (name: string, slice?: unknown) => {
+    const [before, reports] = [tainted.get(name), taintReports(slice)];
+    const now = reports.length > 0 ? { node: textAt(slice, "spec", "nodeName"), taints: canonical(reports) } : undefined;
+    if (now) tainted.set(name, now);
+    else tainted.delete(name);
+    const machine = options.machineOf((now ?? before)?.node ?? "");
+    if (machine !== undefined && now?.taints !== before?.taints) onChange(machine);
+  };
+  const nameOf = (slice: unknown) => textAt(slice, "metadata", "name");
+  return follow(
+    // A cluster without DRA refuses for ever, so it is seldom asked again.
+    { ...options, path: slicesOf(), maxBackoffMs: 600_000 },
+    {
+      all(slices) {
+        const byName = new Map(slices.map((slice) => [nameOf(slice), slice]));
+        for (const name of new Set([...tainted.keys(), ...byName.keys()])) see(name, byName.get(name));
+      },
+      changed: (slice) => see(nameOf(slice), slice),
+      gone: (slice) => see(nameOf(slice)),
+    },
+    signal,
+  );
+}

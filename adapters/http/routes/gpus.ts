@@ -1,0 +1,74 @@
+import { z } from "zod";
+import { gpuRemedies, gpuStates } from "../../operator/gpus.ts";
+import type { GpuList } from "../../operator/port.ts";
+import { answerList, type Route, route } from "../route.ts";
+import { component } from "../schema/component.ts";
+import { moment } from "../schema/run.ts";
+
+const text = z.string().exactOptional();
+const rows = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.strictObject(shape));
+
+const faults = rows({
+  id: z.string(),
+  cause: z.string(),
+  remedy: z.enum(gpuRemedies),
+  why: z.string(),
+  fatalToAll: z.boolean().describe("jobs on the other GPUs of the machine cannot be relied on either"),
+  openedAt: moment,
+  driver: text,
+  signs: rows({
+    source: z.enum(["kernel", "nvsentinel", "dra", "bmc", "count", "hint"]),
+    text: z.string(),
+    count: z.int(),
+    firstAt: moment,
+    lastAt: moment,
+  }),
+  repairs: rows({ how: z.enum(["reboot", "cold-cycle", "mains"]), run: z.string(), at: moment }),
+  ended: z.strictObject({ how: z.enum(["repaired", "gone", "given-up", "dismissed"]), why: z.string(), at: moment }).exactOptional(),
+}).describe("the open ones, and those of the last 90 days; the newest first");
+
+const gpuList = component<GpuList>()(
+  "Gpus",
+  z
+    .strictObject({
+      now: moment,
+      table: z.strictObject({ url: z.string(), read: z.string() }).describe("where the verdicts are from, and when that was read"),
+      gpus: rows({
+        machine: z.string(),
+        pool: z.string(),
+        address: text.describe("on the PCI bus; absent for faults that name no GPU"),
+        uuid: text,
+        serial: text,
+        model: text,
+        driver: text,
+        state: z.enum(gpuStates),
+        why: text.describe("why it is a lemon, or unknown"),
+        faults,
+      }),
+    })
+    .describe("GPUs as last seen"),
+);
+
+/** GPUs and their faults. A fault is dismissed by an event. */
+export const gpuRoutes: readonly Route[] = [
+  route({
+    id: "listGpus",
+    tag: "machines",
+    method: "GET",
+    path: "/v1/gpus",
+    needs: "viewer",
+    summary: "the GPUs as last seen, with their serials, faults and verdicts",
+    query: z.strictObject({
+      name: z.string().optional().describe("only of these machines; separated by commas"),
+      pool: z.string().optional(),
+      rack: z.string().optional(),
+      faults: z.boolean().optional().describe("only those that are not healthy"),
+    }),
+    answers: { 200: gpuList },
+    troubles: ["machine"],
+    async handle({ operator, query: { name, ...filter } }) {
+      const { gpus, ...rest } = await operator.gpus({ ...filter, names: name?.split(",") });
+      return answerList("gpus", gpus, rest);
+    },
+  }),
+];

@@ -1,0 +1,16 @@
+import { gpuFaultsDismissed, openFaults } from "#events";
+import { defineFunction } from "./define.ts";
+
+/** End the open faults of a machine's GPUs on a person's word. A new sign opens a new fault. */
+export default defineFunction(
+  { id: "gpu-dismiss", on: gpuFaultsDismissed, uses: ["gpus"], timeout: "5m" },
+  async ({ event, step, ports }) => {
+    const { machine, reason } = event.data;
+    const ids = await step.read("find its open faults", async () => openFaults(await ports.gpus.of(machine)).map(({ id }) => id));
+    const why = `${event.lsactor ?? "a person"} dismissed it${reason ? `: ${reason}` : ""}`;
+    await step.run("end them", () => ports.gpus.end(machine, ids, { how: "dismissed", why }));
+    return ids.length === 0
+      ? `${machine} has no open fault`
+      : `ended ${ids.length === 1 ? "1 fault" : `${ids.length} faults`} of ${machine}`;
+  },
+);

@@ -1,0 +1,21 @@
+import { gpuFault, RefusedError } from "#events";
+import { defineFunction } from "./define.ts";
+
+/**
+ * Look at the GPUs of a machine because another program reports a fault. The report is recorded beside what Lightsout sees itself, and
+ * starts no repair on its own.
+ */
+export default defineFunction(
+  { id: "gpu-fault", on: gpuFault, uses: ["inventory", "gpus"], timeout: "10m" },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    if (ports.inventory.machine(machine).gpus === 0)
+      throw new RefusedError(`${machine} has no GPUs in the inventory`, { hint: "Write gpus for it in lightsout.yaml" });
+    const look = async (signal: AbortSignal) =>
+      (await ports.gpus.look(machine, signal, event.data)).faults.map(
+        ({ gpu = "a GPU", verdict }) => `${gpu}: ${verdict.cause}, ${verdict.why}`,
+      );
+    const found = await step.run("look at its GPUs", look, { timeout: "2m", planned: [] });
+    return found.join("; ") || `no GPU of ${machine} has a fault`;
+  },
+);

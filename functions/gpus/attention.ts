@@ -1,0 +1,78 @@
+import { encodeToken, type Found, type GpuFault, listed, type MachineGpus, openFaults, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { type GpuVerdict, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
+import type { Remedy } from "../rules/xids.ts";
+
+/** How long a repair may take to begin, and how long a log may be unreadable, before a person is told. */
+const patienceMs = 10 * 60_000;
+
+const needs: Readonly<Record<Remedy, string>> = {
+  none: "",
+  report: "Nothing is done about it",
+  reboot: "It needs a reboot through the firmware",
+  "cold-cycle": "It needs a power cycle",
+  replace: "No restart helps: the card needs service",
+};
+
+interface Judged extends GpuVerdict {
+  readonly machine: string;
+  readonly fault: GpuFault;
+  /** Whether `gpuFaults` allows a repair of the machine. */
+  readonly mayRepair: boolean;
+}
+
+/** One entry for all faults with the same cause and remedy. */
+function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
+  if (!first) return [];
+  const { cause, fault, machine, mayRepair, remedy, why } = first;
+  const machines = [...new Set([machine, ...more.map((one) => one.machine)])];
+  const gpu = more.length > 0 ? `${more.length + 1} GPUs` : fault.gpu ? `GPU ${fault.gpu}` : "A GPU";
+  const restarts = remedy === "reboot" || remedy === "cold-cycle";
+  const unrepaired = restarts ? (mayRepair ? ", and no repair is under way" : ", and gpuFaults allows no repair") : "";
+  const only = machines.length === 1;
+  return [
+    {
+      ...{ id, machines, severity: needsRepair(first) ? "normal" : "news" },
+      what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
+      why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
+      commands: [
+        only ? `lightsout gpus ${machine}` : "lightsout gpus --faults",
+        ...(restarts ? [`lightsout power cycle ${machine}`] : []),
+        `lightsout gpus dismiss ${machine}`,
+      ],
+      ...(restarts && mayRepair && { afterMs: patienceMs }),
+    },
+  ];
+}
+
+function ofUnread(records: readonly MachineGpus[], { cluster }: Pick<Ports, "cluster">, now: number): Found[] {
+  // A machine that is down has an entry of its own.
+  const ready = new Set(cluster.seen()?.nodes.map((node) => node.ready === "true" && node.machine));
+  const blind = records.filter(({ machine, unread }) => unread && now - unread.since >= patienceMs && ready.has(machine));
+  const why = blind[0]?.unread?.why;
+  if (why === undefined) return [];
+  const machines = blind.map(({ machine }) => machine);
+  const what = `The kernel log of ${listed(machines)} cannot be read, so faults of GPUs are not seen there`;
+  return [{ id: "gpus-unread", severity: "normal", what, why, machines, commands: ["lightsout doctor"], afterMs: patienceMs / 5 }];
+}
+
+/** Finds the faults of GPUs that nothing repairs, and the machines whose faults cannot be seen. */
+export async function findInGpus(
+  { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
+  ports: Pick<Ports, "cluster" | "gpus" | "inventory">,
+): Promise<Found[]> {
+  const [records, claims] = await Promise.all([ports.gpus.all(), picture.records("claims")]);
+  const judged = records.flatMap((record) => {
+    const { machine } = record;
+    const mayRepair = ports.inventory.machine(machine).gpuFaults !== undefined;
+    if (mayRepair && claims.has(encodeToken(machine))) return [];
+    return openFaults(record).map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair }));
+  });
+  const idOf = ({ cause, mayRepair, remedy }: Judged) =>
+    `gpu-fault/${cause.replace(/ \(.*/, "")}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;
+  const groups = Map.groupBy(
+    judged.filter(({ remedy }) => remedy !== "none"),
+    idOf,
+  );
+  return [...[...groups].flatMap(([id, faults]) => entryOf(id, faults)), ...ofUnread(records, ports, clock.now())];
+}

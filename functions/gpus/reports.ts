@@ -1,0 +1,83 @@
+import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
+import { alertsKey, type EventStore, type GpuSign, type MachineGpus, stableId } from "#events";
+import type { Ports } from "../define.ts";
+import { judgeSign } from "../rules/gpu-verdict.ts";
+import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
+import type { GpuHint } from "./port.ts";
+
+// The signs that do not come from the kernel's log.
+
+/** A sign that lasts. Its key tells it from an earlier or later one. */
+export type Standing = Sighting & { readonly key: string };
+
+/** What each source shows now. A source that could not be read is absent: its signs are neither new nor over. */
+export type Reports = { readonly [Source in GpuSign["source"]]?: readonly Standing[] };
+
+/** The driver and the device plugin need this long after a boot. */
+const startMs = 5 * 60_000;
+/** An older entry of a BMC says nothing about the present. */
+const bmcMs = 3_600_000;
+/** The words of BMCs for a GPU or its bus. */
+const aboutGpus = /\b(gpus?|xid|nvswitch|nvlink|pcie?)\b|\bGPU_|bus (fatal|uncorrectable)/i;
+
+const gpuOf = (named: string | undefined) => (named ? { gpu: pciAddress(named) ?? named } : {});
+const matters = (sign: Sighting) => judgeSign(sign).remedy !== "none";
+
+/** The sign of a hint; `undefined` if it reports an application's own error. */
+export function hintedSign({ gpu, reason = "another program reports a fault", xid }: GpuHint): Sighting | undefined {
+  const what = xid ? ({ kind: "xid", code: xid } as const) : ({ kind: "unhealthy" } as const);
+  const sign: Sighting = { source: "hint", ...what, text: signText(reason), ...gpuOf(gpu) };
+  return matters(sign) ? sign : undefined;
+}
+
+const signsOf = (source: GpuSign["source"], reports: readonly GpuReport[]): Standing[] =>
+  reports
+    .map((report) => ({ ...report, source, key: `${source}/${report.key}`, text: signText(report.text), ...gpuOf(report.gpu) }))
+    .filter(matters);
+
+/** How many GPUs a Node should offer, if it offers fewer. One that hands them out as devices counts none. */
+export function lacksOf({ gpus, outOfService, ready }: NodeView, expected: number): number | undefined {
+  const wanted = Math.max(gpus.capacity, expected);
+  return ready === "true" && !outOfService && gpus.capacity > 0 && gpus.allocatable < wanted ? wanted : undefined;
+}
+
+/** The GPUs that are missing in this boot: on the bus, or else in what the Node offers. */
+export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefined, expected: number, now: number): Standing[] {
+  const sign = (text: string, what: string): Standing => ({
+    source: "count",
+    kind: "missing",
+    text,
+    key: `count/${stableId(boot?.id ?? "", what)}`,
+  });
+  const absent = gpus.filter((gpu) => gpu.missing);
+  if (absent.length > 0) return absent.map(({ address }) => ({ ...sign("it is not on the PCI bus any more", address), gpu: address }));
+  const wanted = node && node.bootID === boot?.id && now - boot.at >= startMs ? lacksOf(node, expected) : undefined;
+  return wanted === undefined ? [] : [sign(`the Node offers ${node?.gpus.allocatable} of ${wanted} GPUs`, "node")];
+}
+
+/** Reads the Node, with NVSentinel's conditions, and the taints of its devices. Never throws. */
+export async function readCluster(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal | undefined) {
+  const [node, taints] = await Promise.allSettled([cluster.node(machine, signal), cluster.gpuTaints(machine, signal)]);
+  const reports: Reports = {
+    ...(node.status === "fulfilled" && { nvsentinel: signsOf("nvsentinel", node.value?.gpuReports ?? []) }),
+    ...(taints.status === "fulfilled" && { dra: signsOf("dra", taints.value) }),
+  };
+  return { reports, node: node.status === "fulfilled" ? node.value : undefined, answers: node.status === "fulfilled" };
+}
+
+/** What the BMC has sent or logged about GPUs and their bus since `from`, in the last hour. Never throws. */
+export async function readBmc(
+  machine: string,
+  { from, now }: { readonly from: number; readonly now: number },
+  { power, store }: Pick<Ports, "power"> & { readonly store: EventStore },
+  signal: AbortSignal | undefined,
+): Promise<Standing[]> {
+  const read = async () => (await power.of(machine).eventLog({}, signal)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));
+  const [logged, record] = await Promise.all([read().catch(() => []), store.kv.get("seen", alertsKey(machine)).catch(() => undefined)]);
+  const sent = (record?.value as { alerts: typeof logged } | undefined)?.alerts ?? [];
+  // An entry of a BMC whose clock is wrong does not count.
+  const isNew = (at: number) => at >= Math.max(from, now - bmcMs) && at <= now + 60_000;
+  return [...logged, ...sent]
+    .filter(({ at, message, severity }) => severity === "critical" && isNew(at) && aboutGpus.test(message))
+    .map(({ message }) => ({ source: "bmc", kind: "unhealthy", text: signText(message), key: `bmc/${stableId(from, message)}` }));
+}

@@ -1,0 +1,205 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import {
+  alertsKey,
+  createControl,
+  createGpuRecords,
+  encodeToken,
+  explain,
+  gpusKey,
+  isGpusKey,
+  type LedgerEntry,
+  type MachineGpus,
+  openFaults,
+  type RuntimeContext,
+  type Stop,
+  watcherOf,
+  workersOf,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { addHeard } from "./faults.ts";
+import { readKernelLine, type Sighting } from "./kernel-log.ts";
+import { bootOf } from "./look.ts";
+import { lacksOf } from "./reports.ts";
+
+/** How often the machines are divided among the workers, and their Nodes compared. */
+const roundMs = 20_000;
+/** After which time a machine is looked at. */
+const lookMs = {
+  /** The lines of one fault come within a moment. */
+  news: 1000,
+  /** A flood of the same line costs one reading of the log in this time. */
+  repeat: 60_000,
+  /** A device plugin that restarts offers no GPU for a moment. */
+  count: 120_000,
+  faulty: 5 * 60_000,
+  healthy: 3_600_000,
+};
+const firstRetryMs = 5000;
+const lastRetryMs = 60_000;
+/** How many machines are looked at at the same time. */
+const atOnce = 16;
+/** Of one machine between two looks. */
+const mostKinds = 64;
+
+interface Watched {
+  readonly stop: AbortController;
+  /** The kinds of lines that were heard since the last look. */
+  readonly heard: Set<string>;
+  /** When to look next, on the monotonic clock. */
+  due: number;
+  looking: boolean;
+  /** What its Node and its BMC showed in the last round. */
+  shown?: string;
+  lacks?: boolean;
+}
+
+type Runtime = Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
+
+/**
+ * Watches the machines with GPUs that fall to this worker. A followed stream of each kernel log only says when to look: `Gpus.look` reads
+ * the whole log and counts what is new in it, so a stream that breaks loses nothing.
+ */
+export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "talos">): Stop {
+  const { clock, log, picture, store } = runtime;
+  const records = createGpuRecords(store);
+  const control = createControl(clock);
+  const watched = new Map<string, Watched>();
+  const tasks = new Set<Promise<unknown>>();
+  let looking = 0;
+  const start = (task: Promise<unknown>) => {
+    const settled: Promise<unknown> = Promise.allSettled([task]).then(() => tasks.delete(settled));
+    tasks.add(settled);
+  };
+  const lookIn = (one: Watched | undefined, ms: number) => {
+    if (!one || one.due <= clock.mono() + ms) return;
+    one.due = clock.mono() + ms;
+    if (ms < roundMs) control.wake();
+  };
+
+  /** A new kind of sign is stored at once: the machine may hang, or a flood may push the line out of its log, before it is read. */
+  const hear = async (machine: string, one: Watched, bootId: string, sign: Sighting) => {
+    const kind = [sign.gpu, sign.source, sign.kind, sign.code, sign.asks].join();
+    if (one.heard.has(kind) || one.heard.size >= mostKinds) return lookIn(one, lookMs.repeat);
+    one.heard.add(kind);
+    let isNew = true;
+    await records.change(machine, clock.now(), (before) => {
+      const after = addHeard(before, { ...sign, bootId, at: clock.now() });
+      isNew = after !== before || before.boot?.id !== bootId;
+      return after;
+    });
+    lookIn(one, isNew ? lookMs.news : lookMs.repeat);
+  };
+
+  const follow = async (machine: string, one: Watched) => {
+    const { signal } = one.stop;
+    const listen = async () => {
+      const bootId = await bootOf(machine, ports, signal);
+      lookIn(one, lookMs.news);
+      for await (const line of ports.talos.of(machine).dmesg({ follow: true, tail: true }, signal)) {
+        const read = readKernelLine(line);
+        if (read && "sign" in read) await hear(machine, one, bootId, read.sign);
+        else if (read) lookIn(one, lookMs.repeat);
+      }
+    };
+    for (let retryMs = firstRetryMs; !signal.aborted; retryMs = Math.min(2 * retryMs, lastRetryMs)) {
+      const began = clock.mono();
+      // The next look reports a machine that cannot be read.
+      await listen().catch(() => lookIn(one, lookMs.faulty));
+      if (clock.mono() - began > lastRetryMs) retryMs = firstRetryMs;
+      await clock.sleep(retryMs * (0.5 + Math.random() / 2), signal);
+    }
+  };
+
+  const look = async (machine: string, one: Watched) => {
+    const { signal } = one.stop;
+    one.heard.clear();
+    try {
+      const { faults } = await ports.gpus.look(machine, signal);
+      lookIn(one, faults.length > 0 || one.lacks ? lookMs.faulty : lookMs.healthy * (0.75 + Math.random() / 2));
+    } catch (error) {
+      lookIn(one, lastRetryMs);
+      if (signal.aborted) return;
+      await records.change(machine, clock.now(), (before) => ({ unread: { since: clock.now(), why: explain(error) }, ...before }));
+    }
+  };
+
+  const lookAtDue = () => {
+    const due = [...watched].filter(([, one]) => !one.looking && one.due <= clock.mono()).sort(([, a], [, b]) => a.due - b.due);
+    for (const [machine, one] of due.slice(0, atOnce - looking)) {
+      Object.assign(one, { looking: true, due: Number.POSITIVE_INFINITY });
+      looking += 1;
+      start(
+        look(machine, one).finally(() => {
+          one.looking = false;
+          looking -= 1;
+          control.wake();
+        }),
+      );
+    }
+  };
+
+  const compare = (one: Watched, node: NodeView | undefined, expected: number, alerts: number | undefined) => {
+    const shown = [node?.bootID, alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join();
+    const lacks = node !== undefined && lacksOf(node, expected) !== undefined;
+    if (shown !== one.shown) lookIn(one, lookMs.news);
+    else if (lacks !== one.lacks) lookIn(one, lacks ? lookMs.count : lookMs.news);
+    Object.assign(one, { shown, lacks });
+  };
+
+  const round = async () => {
+    const [workers, ledger, seen] = await Promise.all([workersOf(store), picture.records<LedgerEntry>("ledger"), picture.records("seen")]);
+    const nodes = new Map(ports.cluster.seen()?.nodes.map((node) => [node.machine, node]));
+    for (const { gpus, name } of ports.inventory.machines()) {
+      if (gpus === 0) continue;
+      const isMine = watcherOf(name, workers) === runtime.worker() && ledger.get(encodeToken(name))?.value.want !== "off";
+      if (!isMine) {
+        watched.get(name)?.stop.abort();
+        watched.delete(name);
+        continue;
+      }
+      const one = watched.get(name) ?? {
+        stop: new AbortController(),
+        heard: new Set<string>(),
+        due: Number.POSITIVE_INFINITY,
+        looking: false,
+      };
+      if (!watched.has(name) && !ports.talos.absent) start(follow(name, one));
+      watched.set(name, one);
+      compare(one, nodes.get(name), gpus, seen.get(alertsKey(name))?.revision);
+      // Somebody else may have opened a fault, such as the run of a hint.
+      if (openFaults(seen.get(gpusKey(name))?.value as MachineGpus | undefined).length > 0) lookIn(one, lookMs.faulty);
+    }
+  };
+
+  const forgetRemoved = async () => {
+    for (const { key, value } of (await picture.records<MachineGpus>("seen")).values())
+      if (isGpusKey(key) && !ports.inventory.has(value.machine)) await records.forgetIfOld(value.machine, clock.now());
+  };
+
+  const watch = async () => {
+    let [roundAt, isFailing] = [Number.NEGATIVE_INFINITY, false];
+    while (!control.ended) {
+      if (clock.mono() >= roundAt) {
+        roundAt = clock.mono() + roundMs;
+        const error = await round().catch(explain);
+        if (error && !isFailing) log.note("warn", `cannot find out whose GPUs to watch: ${error}`);
+        isFailing = Boolean(error);
+      }
+      if (control.ended) return;
+      lookAtDue();
+      const waiting = looking < atOnce ? [...watched.values()].filter((one) => !one.looking) : [];
+      await control.wait(waiting.reduce((first, { due }) => Math.min(first, due), roundAt) - clock.mono());
+    }
+  };
+
+  start(forgetRemoved());
+  start(ports.cluster.watchGpuTaints((machine) => lookIn(watched.get(machine), lookMs.news), control.signal));
+  const watching = watch();
+  return async () => {
+    control.end({ kind: "stopped" });
+    control.abort.abort();
+    await watching;
+    for (const { stop } of watched.values()) stop.abort();
+    await Promise.all(tasks);
+  };
+}

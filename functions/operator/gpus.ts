@@ -1,0 +1,66 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { GpuFaultRow, GpuFilter, GpuList, GpuRow } from "#adapters/operator/port.ts";
+import { createPause, faultsOfGpu, type Gpu, type GpuFault, gpusKey, type MachineGpus, type RuntimeContext } from "#events";
+import type { Ports } from "../define.ts";
+import { judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
+import { xidSource } from "../rules/xids.ts";
+
+const iso = (ms: number) => new Date(ms).toISOString();
+
+function faultRow(fault: GpuFault): GpuFaultRow {
+  const { driver, ended, id, openedAt, repairs, signs } = fault;
+  return {
+    ...{ id, ...judgeFault(fault), openedAt: iso(openedAt), ...(driver && { driver }) },
+    signs: signs.map(({ count, firstAt, lastAt, source, text }) => ({ source, text, count, firstAt: iso(firstAt), lastAt: iso(lastAt) })),
+    repairs: repairs.map(({ at, how, run }) => ({ how, run, at: iso(at) })),
+    ...(ended && { ended: { ...ended, at: iso(ended.at) } }),
+  };
+}
+
+function stateOf({ lemon, missing }: Partial<Gpu>, faults: readonly GpuFaultRow[], unread?: string): Pick<GpuRow, "state" | "why"> {
+  const open = faults.filter(({ ended }) => !ended);
+  if (lemon) return { state: "lemon", why: lemon.why };
+  if (open.some(needsRepair)) return { state: "faulty" };
+  if (missing) return { state: "missing" };
+  if (open.length > 0) return { state: "reported" };
+  return unread === undefined ? { state: "healthy" } : { state: "unknown", why: unread };
+}
+
+function gpuRows({ name: machine, pool }: Machine, record: MachineGpus | undefined): GpuRow[] {
+  if (!record) return [{ machine, pool, state: "unknown", why: "it has not been read yet", faults: [] }];
+  const { driver, unread } = record;
+  const row = (gpu: Partial<Gpu>, own: readonly GpuFault[], why = unread?.why): GpuRow => {
+    const { lemon: _, missing: __, ...names } = gpu;
+    const faults = own.map(faultRow).reverse();
+    return { machine, pool, ...names, ...(driver && { driver }), ...stateOf(gpu, faults, why), faults };
+  };
+  const cards = record.gpus.map((gpu) => [gpu, faultsOfGpu(record, gpu)] as const);
+  const shown = new Set(cards.flatMap(([, faults]) => faults));
+  const others = Map.groupBy(
+    record.faults.filter((fault) => !shown.has(fault) && !fault.ended),
+    ({ gpu }) => gpu,
+  );
+  const rows = [
+    ...cards.map(([gpu, faults]) => row(gpu, faults)),
+    ...[...others].map(([address, faults]) => row(address ? { address } : {}, faults)),
+  ];
+  return rows.length > 0 ? rows : [row({}, [], unread?.why ?? "no NVIDIA GPU was seen through Talos")];
+}
+
+/** Lists GPUs from the fleet picture. Throws `LO_UNKNOWN_MACHINE`. */
+export async function listGpus(
+  { clock, picture }: Pick<RuntimeContext, "clock" | "picture">,
+  { inventory }: Pick<Ports, "inventory">,
+  { faults = false, names, pool, rack }: GpuFilter,
+): Promise<GpuList> {
+  const among = names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();
+  const seen = await picture.records<MachineGpus>("seen");
+  const pause = createPause();
+  const gpus: GpuRow[] = [];
+  for (const machine of among) {
+    if (machine.gpus === 0 || machine.pool !== (pool ?? machine.pool) || machine.rack !== (rack ?? machine.rack)) continue;
+    gpus.push(...gpuRows(machine, seen.get(gpusKey(machine.name))?.value).filter(({ state }) => !faults || state !== "healthy"));
+    await pause();
+  }
+  return { now: iso(clock.now()), table: xidSource, gpus };
+}

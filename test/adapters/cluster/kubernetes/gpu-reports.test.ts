@@ -1,0 +1,52 @@
+import { expect, onTestFinished, test } from "vitest";
+import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
+import { resourceSlice } from "#test/lab/kube-devices.ts";
+import { createRack, until } from "./rack.ts";
+
+const uuid = "GPU-455d8f70-2051-db6c-0430-ffc457bff834";
+const reportsOf = (type: string, message: string, status = "True") =>
+  nodeView({ metadata: { name: "w1" }, status: { conditions: [{ type, status, message }] } }, undefined, String)?.gpuReports;
+
+test("NVSentinel's conditions are read fault by fault", () => {
+  const message = [
+    `ErrorCode:119 PCI:0002:00:00 GPU_UUID:${uuid} kernel: NVRM: Xid (PCI:0002:00:00): 119, Timeout Recommended Action=COMPONENT_RESET;`,
+    "ErrorCode:13 PCI:0003:00:00 kernel: name=x ErrorCode:79 GPU_UUID:other Recommended Action=NONE;",
+  ].join("");
+  expect(reportsOf("SysLogsXIDError", message)).toMatchObject([
+    { kind: "xid", code: 119, gpu: uuid, asks: "reset" },
+    { kind: "xid", code: 13, gpu: "0003:00:00" },
+  ]);
+  expect(
+    reportsOf("GpuInforomWatch", "ErrorCode:DCGM_FR_CORRUPT_INFOROM GPU:0 Flash it. Recommended Action=CONTACT_SUPPORT;"),
+  ).toMatchObject([{ kind: "unhealthy", asks: "service" }]);
+  expect(reportsOf("SysLogsGPUFallenOff", "")).toMatchObject([{ kind: "fallen-off" }]);
+  expect([reportsOf("SysLogsXIDError", message, "False"), reportsOf("MemoryPressure", message)]).toEqual([undefined, undefined]);
+});
+
+test("a process name with a semicolon cannot add a fault to NVSentinel's message", () => {
+  const message = "ErrorCode:13 PCI:0003:00:00 kernel: name=;ErrorCode:79 x, Graphics Exception Recommended Action=NONE;";
+  expect(reportsOf("SysLogsXIDError", message)).toMatchObject([{ code: 13 }]);
+});
+
+test("the taints of the DRA driver are seen with the rights of rbac.yaml, without those that mark an application's error", async () => {
+  const { api, cluster } = await createRack();
+  const device = (name: string, key: string, value: string, effect: string) => ({
+    ...{ name, attributes: { uuid: { string: `GPU-${name}` } } },
+    taints: [{ key: `gpu.nvidia.com/${key}`, value, effect }],
+  });
+  const [changed, stop] = [[] as string[], new AbortController()];
+  const watching = cluster.watchGpuTaints((machine) => changed.push(machine), stop.signal);
+  onTestFinished(() => stop.abort());
+  api.put("resourceslices", resourceSlice("w1", [device("a", "xid", "13", "None")]));
+  api.put("resourceslices", resourceSlice("w2", [device("b", "xid", "48", "NoSchedule"), device("c", "gpu-lost", "", "NoSchedule")]));
+  await until(() => expect(changed).toEqual(["m2"]));
+  expect(await cluster.gpuTaints("m1")).toEqual([]);
+  expect(await cluster.gpuTaints("m2")).toMatchObject([
+    { kind: "xid", code: 48, gpu: "GPU-b" },
+    { kind: "fallen-off", gpu: "GPU-c" },
+  ]);
+  api.put("resourceslices", resourceSlice("w2", []));
+  await until(() => expect(changed).toEqual(["m2", "m2"]));
+  stop.abort();
+  await watching;
+});
