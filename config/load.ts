@@ -16,6 +16,9 @@ export { ConfigError } from "./schema/problem.ts";
 // The maximum number of reported problems. Nobody reads more, and locating each one takes longer in a larger file.
 const most = 200;
 
+/** The value of a missing environment variable, if that is allowed with `unset`. */
+export const notSetHere = "not set here";
+
 /** A valid configuration. */
 export interface LoadedConfig {
   /** The absolute path of the file. */
@@ -76,7 +79,7 @@ function parse(bytes: Uint8Array, from: LoadOptions & { file: string; folder: st
     if (file !== undefined) secretFiles.add(file);
     const secret = readReference(text, from);
     const isUnset = from.unset && secret && !("secret" in secret) && file === undefined;
-    return isUnset ? { secret: new Secret("not set here") } : secret;
+    return isUnset ? { secret: new Secret(notSetHere) } : secret;
   };
   const texts = createTexts(isRawMap(written.value) ? { ...written.value, machines } : written.value, refer, found);
   const merged: MachineConfig[] = [];

@@ -29,7 +29,7 @@ export interface CliHooks {
   readonly columns?: number;
 }
 
-/** Asks a person questions. */
+/** Asks a person questions. Rejects with `LO_CLI_INTERRUPTED` after Ctrl+C. */
 export interface Terminal {
   ask(question: string): Promise<string>;
   /** Like `ask`, but does not show what is typed. */
@@ -49,12 +49,18 @@ export interface Check {
 
 /** The input for a first configuration. Missing values are asked for at the terminal, if there is one. */
 export interface InitAsked {
-  /** Addresses of BMCs. If empty, one is asked for. */
+  /** Addresses of BMCs, plugs and PDUs. Without any and without `scan`, the machines of the file are completed, or an address is asked for. */
   readonly addresses: readonly string[];
+  /** A subnet to look through, such as `10.0.10.0/24`. */
+  readonly scan?: string;
+  /** Scans without asking first. It accepts no device. */
+  readonly yes?: boolean;
+  /** Addresses of devices that are added if they are found. */
+  readonly accept?: readonly string[];
   readonly out: string;
   /** Adds to the existing file. */
   readonly add: boolean;
-  /** A `bmc.kind` of `lightsout.yaml`, for a BMC that speaks several protocols. */
+  /** A `bmc.kind` or `mains.kind` of `lightsout.yaml`. */
   readonly kind?: string;
   readonly port?: number;
   readonly user?: string;
@@ -65,16 +71,31 @@ export interface InitAsked {
   readonly pin?: string;
   /** Accept TLS 1.0, as old BMCs need. */
   readonly legacy: boolean;
+  /** Accept a device that could use TLS, but answers only without. */
+  readonly plain?: boolean;
+  /** The numbers or names of VMs. */
+  readonly vm?: readonly string[];
+  /** One of several systems behind a Redfish service. */
+  readonly system?: string;
+  /** The number of an outlet, or its entity in Home Assistant. */
+  readonly outlet?: string;
+  /** The machine of the file that the outlet feeds. */
+  readonly feeds?: string;
   readonly terminal: Terminal | undefined;
   /** Prints what was found. */
   say(line: string): void;
 }
 
-/** A machine as written to the configuration. */
+/** What a device has told about a machine. */
 export interface InitMachine {
   readonly name: string;
+  /** A `bmc.kind`, a `mains.kind`, or `talos`. */
   readonly kind: string;
   readonly address: string;
+  /** The keys that a machine of the file has got. Absent for a new machine. */
+  readonly completed?: readonly string[];
+  /** The outlet that feeds it, and what that reads. */
+  readonly mains?: string;
   readonly fingerprint?: string;
   readonly uuid?: string;
   readonly serial?: string;
@@ -86,12 +107,26 @@ export interface InitMachine {
   readonly notes: readonly string[];
 }
 
-/** The file that was written. */
+/** A device that was not added. */
+export interface InitLeft {
+  readonly address: string;
+  readonly kind: string;
+  readonly fingerprint?: string;
+  /** Why it could not be added. Absent if nobody has accepted it. */
+  readonly error?: string;
+  /** What to do to add it. */
+  readonly todo: string;
+}
+
+/** What `init` has done. */
 export interface InitMade {
   readonly file: string;
   /** The CSV file that was written instead, because `file` names it for its machines. */
   readonly csv?: string;
   readonly machines: readonly InitMachine[];
+  readonly left: readonly InitLeft[];
+  /** Whether all machines of the file have the trust `observe`. */
+  readonly observes: boolean;
   /** The environment variables that have to be set. */
   readonly variables: readonly string[];
 }

@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
 import { styleText } from "node:util";
+import { Failure } from "./failure.ts";
 import type { Terminal } from "./shell.ts";
 import { printable } from "./text.ts";
 
@@ -23,9 +24,12 @@ export function processTerminal(): Terminal | undefined {
   const read = async (question: string, shown: NodeJS.WritableStream) => {
     const lines = createInterface({ input, output: shown, terminal: true });
     try {
-      // If the input ends or the person interrupts, the answer is empty.
-      const closed = once(lines, "close").then(() => "");
-      return await Promise.race([lines.question(printable(question, { coloured: false })).catch(() => ""), closed]);
+      const closed = once(lines, "close").then(() => undefined);
+      const answer = await Promise.race([lines.question(printable(question, { coloured: false })).catch(() => undefined), closed]);
+      if (answer !== undefined) return answer;
+      // Ctrl+C and the end of the input must not count as an empty answer, which accepts a default.
+      output.write("\n");
+      throw new Failure("failed", "Interrupted", { code: "LO_CLI_INTERRUPTED" });
     } finally {
       lines.close();
     }

@@ -29,6 +29,8 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
    * its pool or in `defaults`. Drivers that have the same key share its reader, because a pool may hold it for machines of several kinds.
    */
   readonly keys: Keys;
+  /** What `lightsout init` proposes: the account, and the environment variable for its password. Default: lightsout and BMC_PASSWORD. */
+  readonly usualLogin?: { readonly user: string; readonly variable: string };
   /** Finds values that are valid by themselves, but not for this protocol. */
   misfits?(bmc: Bmc<Keys>, machine: Pick<DrivenMachine, "macs">): readonly Misfit[];
   /** Which machine is meant, if several share one address: `VM 101`. Two machines must not have the same. */

@@ -1,9 +1,9 @@
 import type { PowerDriver } from "#adapters/power/driver.ts";
-import { type AnyBmc, drivers, portOf } from "#adapters/power/drivers.ts";
+import { type AnyBmc, bmcKinds, drivers, portOf } from "#adapters/power/drivers.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { fetchBmcCertificate } from "#adapters/power/tls.ts";
 import { DeviceError } from "#events";
-import { probe } from "../init/probe.ts";
+import { driverOf, probe } from "../init/probe.ts";
 import type { OpenPowers } from "../powers.ts";
 import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
@@ -68,13 +68,12 @@ export async function unanswered({ address, kind, port }: AnyBmc, error: unknown
   const finding = broken("BMC", error);
   const answered = error instanceof DeviceError && !["LO_BMC_UNREACHABLE", "LO_BMC_PROTOCOL", "LO_BMC_TIMEOUT"].includes(error.code);
   if (answered) return finding;
-  const answering = await tryWithin(withinMs, (signal) => probe(address, { port, signal }));
+  const answering = await tryWithin(withinMs, (signal) => probe(address, { kinds: bmcKinds, port, signal }));
   if ("error" in answering) return finding;
-  const { answers } = answering.found;
-  const other = answers.find((answer) => answer.kind !== kind);
+  const other = answering.found.find((answer) => answer.kind !== kind);
   if (other) {
     const { name, service = name }: PowerDriver = drivers[kind];
-    const speaks = `${other.name}${other.maker === undefined ? "" : ` (${other.maker})`}`;
+    const speaks = `${driverOf(other.kind).name}${other.maker === undefined ? "" : ` (${other.maker})`}`;
     return { ...finding, todo: `It speaks ${speaks}: write kind: ${other.kind}, or turn on ${service} at the BMC` };
   }
   return finding;

@@ -1,20 +1,80 @@
 import { chmod, chown, readFile, realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import { type Document, isMap, isSeq, parseDocument } from "yaml";
 import { writeFresh } from "#adapters/private-file.ts";
 import { LightsoutError } from "#events";
 import { parseConfig } from "../load.ts";
+import { withMachineCsv } from "../schema/machines-csv.ts";
 import type { Config } from "../schema.ts";
 import { absolute, type Environment } from "../secret.ts";
+import { type Entry, parseWritten, withEntry } from "./edit.ts";
 
-/** A machine as it is written to the file. */
-export interface WrittenEntry {
-  readonly name: string;
-  /** The comment in the line above the machine. */
-  readonly comment: string;
-  /** The keys of the machine. Every value is written as text. */
-  readonly keys: Readonly<Record<string, unknown>>;
+/** A configuration that is being written. It is valid after every change. */
+export interface Draft {
+  /** The CSV file with the machines, if the configuration names one. Entries go there. */
+  readonly csv: string | undefined;
+  /** `undefined` while a new file has no machine. Environment variables may be missing: they may only be set where Lightsout is started. */
+  readonly config: Config | undefined;
+  /** Throws `ConfigError` with the lines that refer to a missing environment variable. */
+  requireSecrets(): void;
+  /** Throws `ConfigError`, and changes nothing, if the result would not be valid. */
+  enter(entry: Entry): void;
+  /** Returns a function that takes back what is entered from now on. */
+  mark(): () => void;
+  /** Writes the file, if something was entered. Refuses if somebody else has changed it meanwhile. */
+  save(): Promise<void>;
+}
+
+/** Throws `LO_INIT_EXISTS` if the file exists without `add`, `LO_INIT_ABSENT` if it is missing with `add`, and `ConfigError`. */
+export async function openDraft(file: string, add: boolean, env: Environment): Promise<Draft> {
+  const before = await readIfThere(file);
+  if (before && !add) {
+    throw new LightsoutError("LO_INIT_EXISTS", `${file} exists already and is not overwritten`, {
+      hint: "Add a machine to it with --add, or name another file with --out",
+    });
+  }
+  if (!before && add) {
+    throw new LightsoutError("LO_INIT_ABSENT", `${file} does not exist, so nothing can be added to it`, {
+      hint: "Leave out --add to create it",
+    });
+  }
+  const from = { file, folder: dirname(file), env };
+  let config = before && parseConfig(before, { ...from, unset: true });
+  const listed = before && parseWritten(before.toString()).get("machines");
+  const csv = typeof listed === "string" && listed !== "" ? absolute(listed, from) : undefined;
+  const parse = (bytes: Buffer, unset: boolean) =>
+    csv === undefined ? parseConfig(bytes, { ...from, unset }) : parseConfig(before ?? "", { ...from, unset, csv: bytes });
+  let saved = csv === undefined ? before : await readIfThere(csv);
+  let content = saved ?? Buffer.from(head(file));
+  return {
+    csv,
+    get config() {
+      return config;
+    },
+    requireSecrets: () => void parse(content, false),
+    enter(entry) {
+      const next = Buffer.from(csv === undefined ? withEntry(content.toString(), entry) : withMachineCsv(content, entry.name, entry.keys));
+      config = parse(next, true);
+      content = next;
+    },
+    mark() {
+      const marked = { config, content };
+      return () => {
+        ({ config, content } = marked);
+      };
+    },
+    async save() {
+      if (!config || content === saved) return;
+      const target = csv ?? file;
+      if ((await readIfThere(target))?.toString() !== saved?.toString()) {
+        throw new LightsoutError("LO_INIT_FILE", `${target} was changed while init ran, and is not overwritten`, {
+          hint: "Run it again, with --add",
+        });
+      }
+      await replaceFile(target, content);
+      saved = content;
+    },
+  };
 }
 
 /**
@@ -42,74 +102,17 @@ function schemaFrom(file: string): string {
   return /^\.\.|\s/.test(way) ? schema.href : `./${way}`;
 }
 
-/**
- * Reads the existing file. Returns `undefined` if there is none. Throws `LO_INIT_EXISTS` if the file exists without `add`, and
- * `LO_INIT_ABSENT` if it is missing with `add`.
- */
-export async function readBefore(file: string, add: boolean): Promise<string | undefined> {
-  const before = await readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
+const readIfThere = (file: string) =>
+  readFile(file).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return undefined;
     throw new LightsoutError("LO_INIT_FILE", `${file} cannot be read (${error.code})`, {
       hint: "Name another file with --out",
       cause: error,
     });
   });
-  if (before !== undefined && !add) {
-    throw new LightsoutError("LO_INIT_EXISTS", `${file} exists already and is not overwritten`, {
-      hint: "Add a machine to it with --add, or name another file with --out",
-    });
-  }
-  if (before === undefined && add) {
-    throw new LightsoutError("LO_INIT_ABSENT", `${file} does not exist, so nothing can be added to it`, {
-      hint: "Leave out --add to create it",
-    });
-  }
-  return before;
-}
-
-/** Adds machines to the text of a file, or to a new text. Keeps everything else in it, including comments. */
-export function withMachines(file: string, before: string | undefined, entries: readonly WrittenEntry[]): string {
-  // Parse it as the configuration is parsed: every value stays the text that was written.
-  const document = parseDocument(before ?? head(file), { schema: "failsafe", logLevel: "error" });
-  for (const entry of entries) addMachine(document, entry);
-  return document.toString({ lineWidth: 0 });
-}
-
-function addMachine(document: Document, { comment, keys, name }: WrittenEntry): void {
-  const found = document.get("machines", true);
-  if (isSeq(found)) {
-    const item = document.createNode({ name, ...keys });
-    item.commentBefore = ` ${comment}`;
-    found.flow = false;
-    found.add(item);
-    return;
-  }
-  const machines = isMap(found) ? found : document.createNode({});
-  if (machines !== found) document.set("machines", machines);
-  const key = document.createNode(name);
-  key.commentBefore = ` ${comment}`;
-  key.spaceBefore = machines.items.length > 0;
-  machines.flow = false;
-  machines.items.push(document.createPair(key, keys));
-}
-
-/** The path of the CSV file with the machines, if the configuration names one. */
-export function csvOf(text: string, file: string, env: Environment): string | undefined {
-  const machines = parseDocument(text, { schema: "failsafe", logLevel: "error" }).get("machines");
-  return typeof machines === "string" && machines !== "" ? absolute(machines, { env, folder: dirname(file) }) : undefined;
-}
-
-/**
- * Returns the configuration, or throws `ConfigError` with every problem in the text. Environment variables may be missing here, because
- * they may only be set where Lightsout is started.
- *
- * @param csv the content of the CSV file with the machines, if not that of the file
- */
-export const check = (text: string, file: string, env: Environment, csv?: Uint8Array): Config =>
-  parseConfig(text, { file, folder: dirname(file), env, unset: true, ...(csv && { csv }) });
 
 /** Replaces a file atomically: readers see either the old or the new text. Mode and owner are kept. Only this user can read a new file. */
-export async function replaceFile(file: string, text: string | Uint8Array): Promise<void> {
+async function replaceFile(file: string, text: Uint8Array): Promise<void> {
   const target = await realpath(file).catch(() => file);
   const before = await stat(target).catch(() => undefined);
   const fresh = `${target}.new-${process.pid}`;

@@ -1,128 +1,108 @@
-import { readFile } from "node:fs/promises";
-import { Failure, type InitAsked, type InitMade } from "#adapters/cli/mod.ts";
-import { normaliseHost } from "#adapters/inventory/mod.ts";
-import type { PowerDriver } from "#adapters/power/driver.ts";
-import { type BmcKind, bmcKinds, drivers, kindCalled } from "#adapters/power/drivers.ts";
-import { LightsoutError } from "#events";
-import { withMachinesCsv } from "../schema/machines-csv.ts";
+import { Failure, type InitAsked, type InitLeft, type InitMachine, type InitMade } from "#adapters/cli/mod.ts";
+import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
+import { type Clock, LightsoutError, systemClock } from "#events";
+import { present } from "../schema/store.ts";
 import type { Environment } from "../secret.ts";
-import { type Entered, known } from "./entry.ts";
-import { check, csvOf, readBefore, replaceFile, type WrittenEntry, withMachines } from "./file.ts";
-import { type Answering, probe } from "./probe.ts";
-import { askAddresses, askLogin, askName, askTrust, type Login } from "./questions.ts";
-import { readBmc, type WrittenBmc } from "./read-bmc.ts";
+import { completeThroughBmc, enterBmc, isUnpinned } from "./bmc.ts";
+import { machinesIn, type Setup, type Task } from "./device.ts";
+import { openDraft } from "./file.ts";
+import { type Found, findIncomplete, findInSubnet, findNamed } from "./find.ts";
+import { createLogins } from "./logins.ts";
+import { enterOutlets } from "./outlet.ts";
+import { isBmcKind } from "./probe.ts";
+import { agrees, askTrust, described, noTerminal } from "./questions.ts";
+import { readSubnet } from "./scan.ts";
+import { completeThroughTalos } from "./talos.ts";
 
-const withinMs = 60_000;
+type Entered = Pick<InitMade, "machines" | "left">;
 
 /**
- * Finds out the protocol and identity of BMCs, and writes a configuration that only observes their machines. Changes nothing on the BMCs,
- * and only writes the file if all of them could be read. Throws `LO_INIT_*`, the error of a BMC, or `ConfigError`.
+ * Finds out the protocol and identity of BMCs, VMs and outlets, and writes them to a configuration. A new one only observes. Changes nothing
+ * on the devices. Throws `LO_INIT_*`, the error of a device, or `ConfigError`.
+ *
+ * @param options.osAddress where the Talos of a machine listens, if not at its address
  */
-export async function init(asked: InitAsked, env: Environment): Promise<InitMade> {
-  const before = await readBefore(asked.out, asked.add);
-  const taken = before === undefined ? [] : check(before, asked.out, env).machines.map(({ name }) => name);
-  const addresses = (await askAddresses(asked)).map(readAddress);
-  let login: Login | undefined;
-  const loggingIn = async () => {
-    login ??= await askLogin(asked, env);
-    return login;
-  };
-  const found: Entered[] = [];
-  for (const address of addresses) {
-    const one = await addressed(address, asked, { taken, login: loggingIn });
-    taken.push(one.machine.name);
-    found.push(one);
-  }
-  const csv = await write(
-    asked.out,
-    before,
-    found.map(({ entry }) => entry),
-    env,
-  );
-  const unset = login !== undefined && !env[login.variable] ? [login.variable] : [];
-  return { file: asked.out, ...(csv !== undefined && { csv }), machines: found.map(({ machine }) => machine), variables: unset };
-}
-
-/** Adds the machines where the others are: in the configuration, or in the CSV file that it names. Returns the CSV file. */
-async function write(
-  file: string,
-  before: string | undefined,
-  entries: readonly WrittenEntry[],
-  env: Environment,
-): Promise<string | undefined> {
-  const csv = before === undefined ? undefined : csvOf(before, file, env);
-  if (before === undefined || csv === undefined) {
-    const text = withMachines(file, before, entries);
-    check(text, file, env);
-    await replaceFile(file, text);
-    return undefined;
-  }
-  const rows = entries.map(({ keys, name }) => ({ name, ...keys }));
-  const text = withMachinesCsv(await readFile(csv), rows);
-  check(before, file, env, text);
-  await replaceFile(csv, text);
-  return csv;
-}
-
-function readAddress(given: string): string {
-  const host = normaliseHost(given.trim());
-  if (host !== undefined) return host;
-  throw new Failure("usage", `"${given}" is not a host name or an IP address`, {
-    hint: "Write only the address, such as 10.0.10.11, and the port in --port",
-  });
-}
-
-async function addressed(
-  address: string,
+export async function init(
   asked: InitAsked,
-  more: { taken: readonly string[]; login: () => Promise<Login> },
-): Promise<Entered> {
-  const { legacy, port } = asked;
-  const only = asked.kind === undefined ? undefined : readKind(asked.kind);
-  const answering = await probe(address, { port, legacy, only, signal: AbortSignal.timeout(withinMs) });
-  for (const line of described(address, answering)) asked.say(line);
-  const [answer] = answering.answers;
-  if (!answer) throw silent(address, only);
-
-  const { certificate, kind } = answer;
-  const fingerprint = certificate?.fingerprint;
-  if (fingerprint !== undefined) await askTrust(asked, address, fingerprint);
-  else if (asked.pin !== undefined)
-    throw new Failure("usage", `--pin is for a certificate, and ${answer.name} has none`, { hint: "Leave it out" });
-  const login = await more.login();
-  const name = await askName(asked, address, more.taken);
-  const bmc: WrittenBmc = {
-    kind,
-    address,
-    ...(port !== undefined && { port: String(port) }),
-    user: login.user,
-    password: `\${env:${login.variable}}`,
-    ...(fingerprint !== undefined && { tls: { pin: fingerprint, ...(legacy && { legacy: "true" as const }) } }),
+  env: Environment,
+  { clock = systemClock, osAddress }: { clock?: Clock; osAddress?: (machine: string) => ProbeAddress | undefined } = {},
+): Promise<InitMade> {
+  const subnet = asked.scan === undefined ? undefined : readSubnet(asked.scan);
+  const draft = await openDraft(asked.out, asked.add, env);
+  const task = { asked, draft, clock };
+  const byTalos = await completeThroughTalos(task, osAddress);
+  const { found, silent = [], together = false } = subnet ? await findInSubnet(task, subnet) : await find(task);
+  const named = found.filter(({ isAccepted }) => isAccepted).map(({ device }) => device);
+  const setup = { ...task, logins: createLogins(asked, env, named) };
+  const { left, machines } = await (together ? enterAll(setup, found) : enterEach(setup, found));
+  await draft.save();
+  return {
+    ...{ file: asked.out, ...present({ csv: draft.csv }) },
+    machines: [...byTalos.machines, ...machines],
+    left: [...byTalos.left, ...silent, ...left],
+    observes: machinesIn(draft).every(({ trust }) => trust === "observe"),
+    variables: setup.logins.typed(),
   };
-  return known(name, bmc, await readBmc(name, bmc, login, withinMs));
 }
 
-function readKind(given: string): BmcKind {
-  const kind = kindCalled(given);
-  if (kind !== undefined) return kind;
-  throw new Failure("usage", `"${given}" is not a supported kind of BMC`, { hint: `Write ${bmcKinds.join(" or ")}` });
+async function find(task: Task) {
+  const { asked } = task;
+  if (asked.addresses.length > 0) return findNamed(task, asked.addresses);
+  const incomplete = await findIncomplete(task);
+  if (incomplete) return incomplete;
+  if (!asked.terminal) throw noTerminal("No address is given", "lightsout init 10.0.10.11 --user lightsout --password-env BMC_PASSWORD");
+  const given = (await asked.terminal.ask("Address of a BMC or plug, or a subnet to scan (10.0.10.0/24): ")).trim();
+  return /^[\d.]+\/\d+$/.test(given) ? findInSubnet(task, readSubnet(given)) : findNamed(task, [given]);
 }
 
-function described(address: string, { answers }: Answering): string[] {
-  return [
-    ...answers.flatMap(({ certificate, maker, name, version }) => [
-      `${address} speaks ${name} ${version}${maker === undefined ? "" : ` (${maker})`}`,
-      ...(certificate ? [`  its certificate: sha256 ${certificate.fingerprint}, ${certificate.subject || "without a name"}`] : []),
-    ]),
-  ];
+async function enter(setup: Setup, { device, isAccepted, machine }: Found): Promise<readonly InitMachine[]> {
+  if (!machine?.bmc || isUnpinned(machine.bmc) || setup.asked.pin !== undefined) await askTrust(setup.asked, device, !isAccepted);
+  if (machine?.bmc) return [await completeThroughBmc(setup, device, machine, machine.bmc)];
+  return isBmcKind(device.kind) ? enterBmc(setup, device) : enterOutlets(setup, device);
 }
 
-function silent(address: string, only: BmcKind | undefined): LightsoutError {
-  const asked: readonly PowerDriver[] = only === undefined ? Object.values(drivers) : [drivers[only]];
-  const what =
-    only === undefined ? `neither ${asked.map(({ name }) => name).join(" nor ")} answers` : `${drivers[only].name} does not answer`;
-  const services = asked.map(({ name, service = name }) => service).join(" or ");
-  return new LightsoutError("LO_INIT_SILENT", `${address}: ${what}. Nothing was written`, {
-    hint: `Check the BMC's address and the network, and turn on ${services} at the BMC: it is often off by default. Old ones may need --legacy`,
-  });
+/** Enters all devices or none. */
+async function enterAll(setup: Setup, found: readonly Found[]): Promise<Entered> {
+  const machines: InitMachine[] = [];
+  try {
+    for (const one of found) {
+      for (const line of described(one.device)) setup.asked.say(line);
+      machines.push(...(await enter(setup, one)));
+    }
+  } catch (error) {
+    if (error instanceof LightsoutError && error.code !== "LO_CONFIG") error.message += ". Nothing was written";
+    throw error;
+  }
+  return { machines, left: [] };
+}
+
+/** Enters the devices that a person accepts. The file is written after each, so that a failure or Ctrl+C loses nothing. */
+async function enterEach(setup: Setup, found: readonly Found[]): Promise<Entered> {
+  const { asked, draft } = setup;
+  const machines: InitMachine[] = [];
+  const left: InitLeft[] = [];
+  for (const one of found) {
+    const { address, certificate, kind } = one.device;
+    const about = { address, kind, ...present({ fingerprint: certificate?.fingerprint }) };
+    const todo = `lightsout init ${address} --add${isBmcKind(kind) ? "" : " --feeds <machine>"}`;
+    for (const line of described(one.device)) asked.say(line);
+    if (!one.isAccepted && !(await agrees(asked.terminal, "  Add it?"))) {
+      left.push({ ...about, todo: draft.config ? todo : todo.replace(" --add", "") });
+      continue;
+    }
+    const undo = draft.mark();
+    let entered: readonly InitMachine[] = [];
+    try {
+      entered = await enter(setup, one);
+    } catch (error) {
+      if (!(error instanceof LightsoutError) || (error instanceof Failure && error.code === "LO_CLI_INTERRUPTED")) throw error;
+      undo();
+      left.push({ ...about, error: error.message, todo: error.hint ?? todo });
+      if (asked.terminal) asked.say(`  Not added: ${error.message}`);
+    }
+    await draft.save();
+    machines.push(...entered);
+    if (asked.terminal) for (const { name } of entered) asked.say(`  ${name} is in ${draft.csv ?? asked.out}`);
+  }
+  return { machines, left };
 }

@@ -69,33 +69,34 @@ const toUtf8 = (bytes: Uint8Array) =>
   bytes[0] === 0xff && bytes[1] === 0xfe ? Buffer.from(new TextDecoder("utf-16le").decode(bytes)) : bytes;
 
 /**
- * Adds machines to a valid CSV file. Everything in it stays as it is; columns that it does not have yet are added behind the others.
+ * Writes keys of a machine into a valid CSV file: into its line, or into a new one. All other lines stay as they are; columns that the file
+ * does not have yet are added behind the others.
  *
- * @param machines the keys of each machine, as in YAML
+ * @param keys as in YAML
  */
-export function withMachinesCsv(bytes: Uint8Array, machines: readonly object[]): Uint8Array {
+export function withMachineCsv(bytes: Uint8Array, name: string, keys: object): Uint8Array {
   const text = new TextDecoder().decode(toUtf8(bytes));
   const {
-    rows: [header],
+    rows: [header, ...rows],
     separator,
   } = readCsv(text);
   if (!header) return bytes;
-  const rows = machines.map((machine) => new Map(cellsOf(machine)));
-  const names = header.cells.map((name) => name.toLowerCase());
-  const added = [...new Set(rows.flatMap((row) => [...row.keys()]))].filter((name) => !names.includes(name.toLowerCase()));
-  const lineEnd = /\r\n|\n|\r/.exec(text)?.[0] ?? "\n";
-  const lines = rows.map(
-    (row) =>
-      csvLine(
-        [...names, ...added].map((name) => row.get(name) ?? ""),
-        separator,
-      ) + lineEnd,
+  const given = cellsOf({ name, ...keys });
+  const cells = new Map(given.map(([column, cell]) => [column.toLowerCase(), cell]));
+  const columns = header.cells.map((column) => column.toLowerCase());
+  const added = given.map(([column]) => column).filter((column) => !columns.includes(column.toLowerCase()));
+  const own = rows.find((row) => row.cells[columns.indexOf("name")] === name);
+  const line = csvLine(
+    [...columns, ...added].map((column, index) => cells.get(column.toLowerCase()) ?? own?.cells[index] ?? ""),
+    separator,
   );
-  const more = added.map((name) => separator + csvLine([name], separator)).join("");
-  const before = text.slice(0, header.end) + more + text.slice(header.end);
+  const lineEnd = /\r\n|\n|\r/.exec(text)?.[0] ?? "\n";
+  const ended = /[\r\n]$/.test(text) ? text : text + lineEnd;
+  const after = own ? ended.slice(0, own.starts[0]) + line + ended.slice(own.end) : ended + line + lineEnd;
+  const more = added.map((column) => separator + csvLine([column], separator)).join("");
   // Excel takes a file for UTF-8 only if it begins with a byte order mark.
   const mark = bytes[0] === 0xef || bytes[0] === 0xff ? "\uFEFF" : "";
-  return Buffer.from(mark + before + (/[\r\n]$/.test(before) ? "" : lineEnd) + lines.join(""));
+  return Buffer.from(mark + after.slice(0, header.end) + more + after.slice(header.end));
 }
 
 /** The cells of a machine, by their columns. */

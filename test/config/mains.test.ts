@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { type ConfigError, parseConfig } from "#config/load.ts";
 import { machinesOf } from "#config/machines.ts";
-import { withMachinesCsv } from "#config/schema/machines-csv.ts";
+import { withMachineCsv } from "#config/schema/machines-csv.ts";
 
 const env = { PLUG: "of the plugs", A: "of PDU a", B: "of PDU b", SHORT: "short" };
 const ref = (name: string) => `"\${env:${name}}"`;
@@ -81,7 +81,7 @@ it.each([
 it("reads outlets from a CSV file, adds them to one, and names the cell of a mistake", () => {
   const text = "defaults: { mains: { kind: apc } }\nmachines: ./machines.csv";
   const csv = "name,mains.address,mains.outlet,mains.2.address,mains.2.outlet\na,pdu-a,1,pdu-b,1\nb,,,,\n";
-  const added = String(withMachinesCsv(Buffer.from(csv), [{ name: "c", mains: { kind: "shelly", address: "plug" } }]));
+  const added = String(withMachineCsv(Buffer.from(csv), "c", { mains: { kind: "shelly", address: "plug" } }));
   expect(names(text, added)).toEqual([["apc pdu-a outlet 1", "apc pdu-b outlet 1"], undefined, ["shelly plug"]]);
   expect(problems(text, `${csv}c,pdu-a,2,pdu-b,x\n`)).toEqual([expect.stringMatching(/^4:17 .*"x" is not valid/)]);
   expect(problems(text, `${csv}c,pdu-a,2,pdu-b,1\n`)).toEqual([expect.stringMatching(/^4:11 .*The same outlet is given for a in line 2/)]);

@@ -148,6 +148,7 @@ describe("every lightsout command in the pages is understood by a running Lights
       const say = (line: string) => lines.push(line);
       const env = { BMC_PASSWORD: lab.rack.env.LAB_BMC_PASSWORD };
       const port = lab.rack.bmcs.get("cp-01")?.port ?? 0;
+      const bmc = { addresses: ["127.0.0.1"], kind: "redfish", port, user: "lightsout", passwordEnv: "BMC_PASSWORD" };
       const cli = createCli({
         out: say,
         err: say,
@@ -159,7 +160,7 @@ describe("every lightsout command in the pages is understood by a running Lights
         schema: async () => jsonSchema(),
         doctor: () => doctor({ config: join(folder, "lightsout.yaml"), env, osAddress: lab.rack.osAddress }),
         // The addresses in the pages do not exist, so a BMC of the lab replaces them.
-        init: (asked) => init({ ...asked, addresses: ["127.0.0.1"], kind: "redfish", port, out: join(folder, "lightsout.yaml") }, env),
+        init: ({ scan: _, system: __, ...asked }) => init({ ...asked, ...bmc, out: join(folder, "lightsout.yaml") }, env),
       });
       const code = await cli.run(words(args).map((word) => (word.startsWith("https://") ? lab.lightsout.url : word)));
       // 2 is a usage error, 3 no answer, 4 not authorised. No documented command may end with one of these.

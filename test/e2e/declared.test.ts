@@ -32,7 +32,7 @@ async function running(
       demo: async () => 0,
       doctor: async () => [],
       schema: async () => ({}),
-      init: async () => ({ file: "lightsout.yaml", machines: [], variables: [] }),
+      init: async () => ({ file: "lightsout.yaml", machines: [], left: [], observes: true, variables: [] }),
     });
     return { exit: await cli.run(argv), out: lines.join("\n") };
   };

@@ -74,7 +74,8 @@ export async function startPdu(family: PduFamily, device: OutletDevice): Promise
       loses = false;
     },
   };
-  const agent = snmp.createAgent({ dgramModule: { createSocket: () => wire } }, () => undefined);
+  const engineID = `${family === "raritan" ? "800035ae" : "8000013e"}03${id}`;
+  const agent = snmp.createAgent({ engineID, dgramModule: { createSocket: () => wire } }, () => undefined);
   const mib = agent.getMib();
   const serve = (oid: string, read: () => number | string, write?: (value: unknown) => void) => {
     const handler = (request: MibRequest) => {

@@ -17,6 +17,7 @@ export const amt = powerDriver({
   plainPort,
   atMachine: { ports: [plainPort, port, 16_994, 16_995] },
   keys: { ...network, ...login, tls },
+  usualLogin: { user: "admin", variable: "AMT_PASSWORD" },
   can: amtCan,
   probe,
   open: ({ clock, pins }) => ({
@@ -36,7 +37,9 @@ async function probe({ host, legacy, port: asked, signal }: ProbeTarget): Promis
   const check = certificate ? { pin: certificate.fingerprint, legacy } : ({ plain: true } as const);
   const connection = createConnection({ machine: host, address: `${hostInUrl(host)}:${asked}`, tls: check });
   try {
-    const { header } = await connection.exchange({ method: "GET", path: wsmanPath, signal });
+    const ask = () => connection.exchange({ method: "GET", path: wsmanPath, signal });
+    // AMT often drops the first request after a pause.
+    const { header } = await ask().catch(ask);
     const named = /^Intel\(R\) (Active Management Technology|Standard Manageability)/i.test(header("server") ?? "");
     if (!named && !/realm="Digest:[0-9A-F]{32}/.test(header("www-authenticate") ?? "")) return undefined;
     return { version: versionIn(header("server")) ?? "of an unknown version", ...(certificate && { certificate }) };

@@ -17,7 +17,7 @@ export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   /** Tells the outlet from the others of its device, such as `outlet 5`. Empty for the first one of a plug. */
   which(settings: OutletSettings<Keys>): string;
   /** Finds out whether a device is of this kind. Sends no secret and changes nothing. If it is not, returns `undefined` or rejects. */
-  probe?(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
+  probe(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
   /** Sends nothing before the first call. */
   open(settings: OutletSettings<Keys> & { readonly port: number }, line: Line): Relay;
 }

@@ -4,6 +4,7 @@ import { text } from "../redfish/fields.ts";
 import { countedFromOne, direct, outletDriver, statusOf } from "./driver.ts";
 import type { OutletAbout } from "./port.ts";
 import type { Agent } from "./snmp.ts";
+import { isMadeBy } from "./snmp-maker.ts";
 
 /** What one family of PDUs has in its MIB. `#` in an OID stands for the number of the outlet. */
 interface Mib {
@@ -45,6 +46,8 @@ const pduDriver = (mib: Mib) =>
       ];
     },
     which: ({ outlet }) => `outlet ${outlet}`,
+    // Every OID of a maker begins with 1.3.6.1.4.1 and its number.
+    probe: async (at) => ((await isMadeBy(Number(mib.serial.split(".")[6]), at)) ? { version: "over SNMP", locked: true } : undefined),
     open({ address, auth = "sha", community, outlet, password, port, privacy, user }, line) {
       const login: Agent["login"] =
         user !== undefined && password

@@ -13,6 +13,7 @@ export const proxmox = powerDriver({
   products: ["pve"],
   port: 8006,
   keys: { ...network, ...login, tls, vmid: whole(100, 999_999_999).describe("The number of the VM in Proxmox.") },
+  usualLogin: { user: "lightsout@pve!power", variable: "PROXMOX_TOKEN" },
   misfits({ user }): Misfit[] {
     if (/^[^\s!=]+@[^\s!=]+![\w.-]+$/.test(user)) return [];
     const fix = "Write it like lightsout@pve!power, and refer to the token's secret in password";

@@ -54,6 +54,8 @@ const made: InitMade = {
       notes: ["its uuid is a placeholder"],
     },
   ],
+  left: [],
+  observes: true,
   variables: ["BMC_PASSWORD"],
 };
 
@@ -105,6 +107,8 @@ test("init --json does not ask, and prints one document", async () => {
 test.each([
   [["10.0.0.11", "10.0.0.12", "--name", "gpu-01"], "--name is for one machine"],
   [["10.0.0.11", "10.0.0.12", "--pin", "ab"], "--pin is for one machine"],
+  [["--scan", "10.0.0.0/24", "--name", "gpu-01"], "--name is for one machine"],
+  [["10.0.0.11", "--scan", "10.0.0.0/24"], "--scan takes no addresses"],
   [["10.0.0.11", "--port", "http"], '"http" is not a port'],
   [["10.0.0.11", "--port", "70000"], '"70000" is not a port'],
 ])("init %j is a usage error", async (argv, said) => {

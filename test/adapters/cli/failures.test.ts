@@ -259,7 +259,7 @@ it("never throws, whatever the arguments", async () => {
         demo: async () => 0,
         doctor: async () => [],
         schema: async () => ({}),
-        init: async () => ({ file: "lightsout.yaml", machines: [], variables: [] }),
+        init: async () => ({ file: "lightsout.yaml", machines: [], left: [], observes: true, variables: [] }),
         out: () => undefined,
         err: () => undefined,
         env,

@@ -33,7 +33,8 @@ const hooks: Omit<CliHooks, "out" | "err" | "env"> = {
   doctor: async () => poisoned([{ subject: "gpu-01", name: "BMC", result: "failure", seen: "seen", todo: "todo" }]),
   async init({ say }) {
     say(evil);
-    return poisoned({ file: "lightsout.yaml", machines: [machine], variables: ["BMC_PASSWORD"] });
+    const left = [{ address: "10.0.0.2", kind: "amt", todo: "todo" }];
+    return poisoned({ file: "lightsout.yaml", machines: [machine], left, observes: true, variables: ["BMC_PASSWORD"] });
   },
   terminal: undefined,
   clock: createFakeTime().clock(),

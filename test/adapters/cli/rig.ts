@@ -39,7 +39,7 @@ export async function createRig(
       demo: async () => 0,
       doctor: async () => [],
       schema: async () => ({}),
-      init: async () => ({ file: "lightsout.yaml", machines: [], variables: [] }),
+      init: async () => ({ file: "lightsout.yaml", machines: [], left: [], observes: true, variables: [] }),
       out: (line) => void out.push(printable(line, { coloured: false })),
       err: (line) => void err.push(printable(line, { coloured: false })),
       env: { LIGHTSOUT_URL: served.url },

@@ -169,7 +169,7 @@ it.each([
   const { port } = await start(kind, options);
   for (const each of outletKinds) {
     const driver: OutletDriver = outletDrivers[each];
-    const found = await driver.probe?.({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) });
+    const found = await driver.probe({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) });
     expect(found).toEqual(each === kind ? expect.objectContaining(expected) : undefined);
   }
 });

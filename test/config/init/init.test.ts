@@ -1,10 +1,8 @@
-import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { doctor } from "#config/doctor/doctor.ts";
-import { init } from "#config/init/init.ts";
 import { loadConfig } from "#config/load.ts";
 import { systemClock } from "#events";
 import { createHost, type HostIdentity } from "#test/lab/host.ts";
@@ -12,15 +10,7 @@ import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
 import { createRedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { type PersonalityName, personalities } from "#test/lab/redfish-personalities.ts";
 import { editorErrors } from "../editor.ts";
-
-const login = { user: "lightsout", password: "c0rrect-horse" };
-const env = { BMC_PASSWORD: login.password };
-
-function newFile(): string {
-  const folder = mkdtempSync(join(tmpdir(), "lightsout-init-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return join(folder, "lightsout.yaml");
-}
+import { env, login, newFile, run } from "./run.ts";
 
 async function redfish(personality: PersonalityName = "dell", identity: Partial<HostIdentity> = {}) {
   const host = createHost({ name: `m-${personality}`, clock: systemClock, identity });
@@ -34,36 +24,6 @@ async function ipmi(identity: Partial<HostIdentity> = {}, guidOrder: "smbios" | 
   const bmc = await createIpmiBmc({ ...login, host, clock: systemClock, userPrivilege: 3, guidOrder });
   onTestFinished(() => bmc.close());
   return { host, bmc };
-}
-
-/** `init` of what listens on a port of this host, by flags or by somebody who answers. */
-function run(
-  file: string,
-  port: number | undefined,
-  more: Partial<Parameters<typeof init>[0]> & { answers?: string[]; env?: Readonly<Record<string, string>> } = {},
-) {
-  const { answers, env: given = env, ...asked } = more;
-  const questions: string[] = [];
-  const said: string[] = [];
-  const ask = async (question: string) => {
-    questions.push(question);
-    return answers?.shift() ?? "";
-  };
-  const made = init(
-    {
-      addresses: ["127.0.0.1"],
-      out: file,
-      add: false,
-      legacy: false,
-      ...(port !== undefined && { port }),
-      ...(answers === undefined && { user: login.user, passwordEnv: "BMC_PASSWORD" }),
-      terminal: answers && { ask, askSecret: ask },
-      say: (line) => said.push(line),
-      ...asked,
-    },
-    given,
-  );
-  return { made, questions, said };
 }
 
 const complaintsOf = async (file: string) => (await doctor({ config: file, env })).filter(({ result }) => result === "failure");
@@ -135,7 +95,7 @@ test("at a terminal it asks for missing values, shows the fingerprint, and says 
   const { made, questions, said } = run(file, bmc.port, { addresses: [], answers, env: {} });
   expect(await made).toMatchObject({ machines: [{ name: "gpu-07" }], variables: ["GPU_PASSWORD"] });
   expect(said.join("\n")).toContain(`its certificate: sha256 ${fingerprint}`);
-  expect(questions.map((question) => question.split(/[ :]/)[0])).toEqual(["Address", "Is", "Account", "Environment", "Password", "Name"]);
+  expect(questions.map((question) => question.split(/[ :]/)[0])).toEqual(["Address", "Is", "Account", "Environment", "The", "Name"]);
   expect(loadConfig(file, { env: { GPU_PASSWORD: login.password } }).config.machines[0]?.name).toBe("gpu-07");
   expect(readFileSync(file, "utf8")).not.toContain(login.password);
 });
@@ -203,7 +163,7 @@ machines:
   await run(file, one.bmc.port, { ...only, add: true, name: "gpu-01" }).made;
   await run(file, other.bmc.port, { ...only, add: true }).made;
   const text = readFileSync(file, "utf8");
-  for (const kept of ["# The rack in the cellar.", "# never change it", "# The old one.", "serial: 0012 # keeps its zeros"])
+  for (const kept of ["# The rack in the cellar.", "# never change it", "# The old one.", "serial: 0012   # keeps its zeros"])
     expect(text).toContain(kept);
   const { config } = loadConfig(file, { env: { ...env, SOMEBODY_ELSES: "x" } });
   expect(config.machines.map(({ name, serial }) => [name, serial])).toEqual([
@@ -212,14 +172,11 @@ machines:
     ["machine-01", other.host.identity.serial],
   ]);
   expect(statSync(file).mode & 0o777).toBe(0o640);
-  await expect(run(file, one.bmc.port, { ...only, add: true }).made).rejects.toMatchObject({
-    code: "LO_CONFIG",
-    message: expect.stringContaining("The same"),
-  });
+  expect((await run(file, one.bmc.port, { ...only, add: true }).made).machines).toMatchObject([{ name: "gpu-01", completed: [] }]);
   expect(readFileSync(file, "utf8")).toBe(text);
 
   writeFileSync(file, "site: cellar\nmachines:\n  - name: old-01 # a list\n");
-  await run(file, third.bmc.port, { kind: "ipmi", add: true }).made;
+  await run(file, third.bmc.port, { kind: "ipmi", add: true, name: "machine-01" }).made;
   expect(loadConfig(file, { env }).config.machines.map(({ name }) => name)).toEqual(["old-01", "machine-01"]);
   expect(readFileSync(file, "utf8")).toContain("# a list");
   writeFileSync(file, "site: cellar\nmachines: {}\n");
@@ -253,7 +210,7 @@ test("machines are added to the CSV file that the configuration names, with the 
     { name: "gpu-01", macs: host.macs, serial: host.identity.serial },
   ]);
   expect(await complaintsOf(file)).toEqual([]);
-  await expect(run(file, bmc.port, { ...only, add: true }).made).rejects.toMatchObject({ code: "LO_CONFIG" });
+  expect((await run(file, bmc.port, { ...only, add: true }).made).machines).toMatchObject([{ name: "gpu-01", completed: [] }]);
 });
 
 test("adds several machines at once, or none if one fails", async () => {
@@ -261,7 +218,9 @@ test("adds several machines at once, or none if one fails", async () => {
   const first = await createIpmiBmc({ ...login, host, clock: systemClock });
   onTestFinished(() => first.close());
   const file = newFile();
-  // The same box under two names has one uuid: the file would not load, so it is not written.
-  await expect(run(file, first.port, { addresses: ["127.0.0.1", "localhost"] }).made).rejects.toMatchObject({ code: "LO_CONFIG" });
+  await expect(run(file, first.port, { kind: "ipmi", addresses: ["127.0.0.1", "127.0.0.2"] }).made).rejects.toThrow("127.0.0.2");
   expect(existsSync(file)).toBe(false);
+  // The same box under two names has one uuid.
+  await run(file, first.port, { kind: "ipmi", addresses: ["127.0.0.1", "localhost"] }).made;
+  expect(loadConfig(file, { env }).config.machines).toHaveLength(1);
 });

@@ -1,0 +1,152 @@
+import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
+import type { PowerDriver } from "#adapters/power/driver.ts";
+import { type AnyBmc, drivers, portOf, unitOf } from "#adapters/power/drivers.ts";
+import { Secret } from "#adapters/values.ts";
+import { type Clock, isPlaceholderSerial, isPlaceholderUuid } from "#events";
+import { notSetHere } from "../load.ts";
+import { present } from "../schema/store.ts";
+import type { MachineConfig } from "../schema.ts";
+import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
+import { findMachine, possibly, type Reported } from "./match.ts";
+import type { Answer } from "./probe.ts";
+import { askFor, askName, nameFor, noTerminal } from "./questions.ts";
+
+type Bmc = AnyBmc & { readonly port: number };
+type Keys = Readonly<Record<string, unknown>>;
+
+const pins = { get: () => undefined, set: () => undefined };
+const unit = (bmc: AnyBmc) => unitOf(bmc, { macs: [] });
+
+export const isAt = (bmc: AnyBmc | undefined, { address, kind, port }: Pick<Answer, "address" | "kind" | "port">): boolean =>
+  bmc?.kind === kind && bmc.address === address && portOf(bmc) === port;
+
+/** Logs in to a BMC, and enters its machine, or the VMs that a person chooses. */
+export async function enterBmc(setup: Setup, device: Answer): Promise<readonly InitMachine[]> {
+  const { asked, logins } = setup;
+  const login = await logins.of(device);
+  const bmcWith = (own: Keys) => settingsOf<Bmc>(device, keysOf(device, asked.legacy, { ...own, ...login.real }));
+  const chosen = (await chooseListed(setup, bmcWith({}))) ?? [{ name: device.address, keys: present({ system: asked.system }) }];
+  const machines: InitMachine[] = [];
+  for (const { keys, name } of chosen) {
+    const written = keysOf(device, asked.legacy, { ...keys, ...login.written });
+    machines.push(await enter(setup, device, { bmc: bmcWith(keys), written, host: name }));
+  }
+  return machines;
+}
+
+/** Completes a machine through the BMC and the login that the file has for it. A BMC without a check of its certificate gets a pin. */
+export async function completeThroughBmc(setup: Setup, device: Answer, machine: MachineConfig, own: AnyBmc): Promise<InitMachine> {
+  if (Object.values(own).some((value) => (value instanceof Secret ? value.reveal() : value) === notSetHere)) setup.draft.requireSecrets();
+  const pin = isUnpinned(own) ? device.certificate?.fingerprint : undefined;
+  const legacy = setup.asked.legacy || ("tls" in own && own.tls.legacy);
+  const bmc = { ...own, port: portOf(own), ...(pin !== undefined && { tls: { verify: "pin", pin, legacy } }) } as Bmc;
+  // A machine with an identity may have been served, and then the store has the certificate that was seen first.
+  const written = pin === undefined || isIdentified(machine) ? undefined : keysOf(device, legacy, {}).tls;
+  return enter(setup, device, { bmc, written: written ? { tls: written } : undefined, host: machine.name });
+}
+
+export const isUnpinned = (bmc: AnyBmc): boolean => "tls" in bmc && bmc.tls.verify === "first-use";
+export const isIdentified = ({ serial, uuid }: MachineConfig): boolean => (uuid ?? serial) !== undefined;
+
+/** Returns `undefined` for a device that has only one machine. */
+async function chooseListed({ asked, clock, draft, logins }: Setup, bmc: Bmc) {
+  const { list }: PowerDriver = drivers[bmc.kind];
+  if (!list) return undefined;
+  const listed = await logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins, signal: AbortSignal.timeout(withinMs) }));
+  const all = listed.map((one) => ({ ...one, id: Object.values(one.keys).join() }));
+  if (all.length === 0) throw new Failure("failed", `${bmc.address} lists no VM`, { hint: "Give the token the right VM.Audit on them" });
+  const known = new Map(machinesIn(draft).flatMap(({ bmc: own, name }) => (own && isAt(own, bmc) ? [[unit(own), name] as const] : [])));
+  for (const { id, keys, name, state } of all) {
+    const machine = known.get(unit({ ...bmc, ...keys }));
+    asked.say(`  ${id} ${name}, ${state}${machine === undefined ? "" : `; it is in the file as ${machine}`}`);
+  }
+  const hint = `Name them with --vm: ${all.map(({ id, name }) => `${id} (${name})`).join(", ")}`;
+  const question = "Which VMs? Their numbers, with spaces between them";
+  const words = asked.vm ?? [await askFor(asked.terminal, question, "", noTerminal(`No VM of ${bmc.address} is chosen`, hint))];
+  const chosen = words
+    .flatMap((word) => word.match(/[^\s,]+/g) ?? [])
+    .map((word) => {
+      const [vm, second] = all.filter(({ id, name }) => id === word || name === word);
+      if (!vm || second) throw new Failure("usage", `${bmc.address} has ${vm ? "several VMs" : "no VM"} "${word}"`, { hint });
+      return vm;
+    });
+  if (chosen.length > 1 && asked.name !== undefined)
+    throw new Failure("usage", `--name is for one machine, but ${chosen.length} VMs are chosen`, { hint: "Leave it out" });
+  return chosen;
+}
+
+/** Logs in, reads and logs out. A placeholder uuid or serial is left out. */
+async function read(bmc: Bmc, clock: Clock) {
+  const driver: PowerDriver = drivers[bmc.kind];
+  const opened = driver.open({ clock, pins });
+  const power = opened.create({ name: bmc.address, macs: [] }, bmc);
+  const signal = AbortSignal.timeout(withinMs);
+  try {
+    const { raw } = await power.state(signal);
+    const { firmware, manufacturer, model, serial: given, uuids } = await power.identity(signal);
+    const { account, macs } = await power.about(signal);
+    const uuid = uuids.find((one) => !isPlaceholderUuid(one));
+    const serial = given === undefined || isPlaceholderSerial(given) ? undefined : given;
+    const notes = [
+      ...(uuid === undefined && uuids.length > 0
+        ? [`its uuid (${uuids[0]}) is a manufacturer's placeholder and does not identify it`]
+        : []),
+      ...(account?.may === "too-little" ? [`the account is ${account.role}, which is not allowed to switch power`] : []),
+    ];
+    return { firmware, notes, seen: { ...present({ uuid, serial, manufacturer, model }), power: raw, macs } };
+  } finally {
+    await power.close();
+    await opened.close?.();
+  }
+}
+
+/** @param way.written the keys that `bmc` gets in the file; @param way.host a name from which the machine's may be derived */
+async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Keys | undefined; host: string }): Promise<InitMachine> {
+  const { asked, draft, logins } = setup;
+  const { address, certificate, kind } = device;
+  const { bmc, written } = way;
+  if (asked.terminal) asked.say("  Reading it; slow firmware needs a quarter of a minute");
+  const { firmware, notes, seen } = await logins.attempt(address, bmc, () => read(bmc, setup.clock));
+  const { macs, serial, uuid } = seen;
+  const isBmcOf = ({ bmc: own }: MachineConfig) => own !== undefined && isAt(own, device) && unit(own) === unit(bmc);
+  const box = [seen.manufacturer, seen.model].filter(Boolean).join(" ") || "A machine";
+  if (asked.terminal) asked.say(`  ${box}${serial === undefined ? "" : `, serial ${serial}`}, power ${seen.power}`);
+  const reported = { uuid, serial, macs, address, isBmcOf };
+  const name = await nameOf(setup, reported, way.host);
+  const machine = findMachine(machinesIn(draft), reported, name);
+
+  const isOurs = !machine?.bmc || (isBmcOf(machine) && written?.kind === undefined);
+  const keys = present({
+    uuid: machine?.uuid ? undefined : uuid,
+    serial: machine?.serial ? undefined : serial,
+    macs: machine?.macs.length || macs.length === 0 ? undefined : macs,
+    bmc: isOurs ? written : undefined,
+  });
+  if (machine?.bmc && !isBmcOf(machine)) notes.push(`it keeps the bmc that the file has: ${machine.bmc.kind} at ${machine.bmc.address}`);
+  if ((uuid ?? serial) === undefined && !(machine && isIdentified(machine)))
+    notes.push("neither uuid nor serial identifies it: write one of them, or acts on it are refused");
+  const comment = `${box}${firmware === undefined ? "" : `, BMC firmware ${firmware}`}`.replace(/\s+/g, " ");
+  if (Object.keys(keys).length > 0) draft.enter({ name, comment, keys });
+  return {
+    name,
+    kind,
+    address,
+    ...present({ completed: machine && Object.keys(keys), fingerprint: certificate?.fingerprint }),
+    ...seen,
+    notes,
+  };
+}
+
+/** Finds the machine's name in the file, or gives it a new one. A person decides if it may be one that the file says too little about. */
+async function nameOf({ asked, draft }: Setup, reported: Reported, host: string): Promise<string> {
+  const machines = machinesIn(draft);
+  const known = asked.name ?? findMachine(machines, reported)?.name;
+  if (known !== undefined) return known;
+  const open = possibly(machines, reported);
+  const taken = machines.map(({ name }) => name);
+  if (open.length === 0) return askName(asked, nameFor(host, taken));
+  const listed = `${open.slice(0, 12).join(", ")}${open.length > 12 ? " and more" : ""}`;
+  if (asked.terminal) asked.say(`  It may be one of these in the file: ${listed}. Type that name, or a new one`);
+  const hint = `Say which it is, or give it a new name: lightsout init ${reported.address} --add --name <machine>`;
+  return askName(asked, "", noTerminal(`${reported.address} may be a new machine or ${listed}`, hint));
+}

@@ -1,0 +1,52 @@
+import { Failure, type InitAsked } from "#adapters/cli/mod.ts";
+import type { Misfit } from "#adapters/power/driver.ts";
+import type { Clock } from "#events";
+import type { MachineConfig } from "../schema.ts";
+import type { Draft } from "./file.ts";
+import type { Logins } from "./logins.ts";
+import { type Answer, driverOf, isPlain } from "./probe.ts";
+
+/** What the steps of one `init` share. */
+export interface Task {
+  readonly asked: InitAsked;
+  readonly draft: Draft;
+  readonly clock: Clock;
+}
+
+/** A task whose devices have been found. */
+export interface Setup extends Task {
+  readonly logins: Logins;
+}
+
+/** How long a device may take for everything that it is asked. */
+export const withinMs = 60_000;
+
+export const machinesIn = ({ config }: Draft): readonly MachineConfig[] => config?.machines ?? [];
+
+/** The keys for the file that say how a device is reached, with a login between them. */
+export function keysOf(device: Answer, legacy: boolean, login: object): Readonly<Record<string, unknown>> {
+  const { address, certificate, kind, port } = device;
+  const driver = driverOf(kind);
+  const usualPort = (isPlain(device) && "plainPort" in driver && driver.plainPort) || driver.port;
+  return {
+    ...{ kind, address, ...(port !== usualPort && { port: String(port) }), ...login },
+    ...(certificate && { tls: { pin: certificate.fingerprint, ...(legacy && { legacy: "true" }) } }),
+    ...(isPlain(device) && { tls: { plain: "true" } }),
+  };
+}
+
+/** Reads the keys of a device as the configuration would, before anything is sent. Keys that are missing stay so. */
+export function settingsOf<Settings>({ address, kind, port }: Answer, keys: Readonly<Record<string, unknown>>): Settings {
+  const driver = driverOf(kind);
+  const refuse = ({ fix, key, message }: Misfit) => new Failure("usage", `The ${key} for ${address}: ${message}`, { hint: fix });
+  const values = Object.entries(driver.keys).map(([key, reader]) => {
+    const { data, error } = reader.safeParse(keys[key]);
+    const [issue] = keys[key] === undefined ? [] : (error?.issues ?? []);
+    if (issue) throw refuse({ key, message: issue.message, fix: String(issue.code === "custom" ? issue.params?.fix : "Correct it") });
+    return [key, data];
+  });
+  const settings = { ...Object.fromEntries(values), kind, port };
+  const [misfit] = driver.misfits?.(settings, { macs: [] }) ?? [];
+  if (misfit) throw refuse(misfit);
+  return settings;
+}

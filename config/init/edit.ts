@@ -1,0 +1,93 @@
+import { type Document, isAlias, isMap, isSeq, parseDocument, type YAMLMap } from "yaml";
+import { LightsoutError } from "#events";
+
+/** Keys for one machine, which is added if the file does not have it. */
+export interface Entry {
+  readonly name: string;
+  /** The comment in the line above a new machine. */
+  readonly comment: string;
+  /** Every value is a text. A map is merged with the one in the file. Of a list, the items that the file already has stay as they are. */
+  readonly keys: Readonly<Record<string, unknown>>;
+}
+
+/** Parses a text as the configuration is parsed: every value stays the text that was written. */
+export const parseWritten = (text: string): Document => parseDocument(text, { schema: "failsafe", logLevel: "error" });
+
+/** Writes an entry into the text of a configuration. Keeps everything else in it, including comments. */
+export function withEntry(text: string, entry: Entry): string {
+  const document = parseWritten(text);
+  const machine = findWritten(document, entry.name);
+  if (machine) merge(document, machine, entry.keys, entry.name);
+  else addMachine(document, entry);
+  const indent = /^machines:.*\n(?:\s*#.*\n|\s*\n)*( +)/m.exec(text)?.[1]?.length ?? 2;
+  return withSpacingOf(text, document.toString({ lineWidth: 0, indent }));
+}
+
+function findWritten(document: Document, name: string): YAMLMap | undefined {
+  const machines = document.get("machines", true);
+  if (isSeq(machines)) return machines.items.filter((item) => isMap(item)).find((item) => item.get("name") === name);
+  return isMap(machines) && machines.has(name) ? mapAt(document, machines, name, name) : undefined;
+}
+
+/** The map below a key, which is created if the key has no value. */
+function mapAt(document: Document, parent: YAMLMap, key: string, machine: string): YAMLMap {
+  const found: unknown = parent.get(key, true);
+  refuseShared(found, machine);
+  if (isMap(found)) return found;
+  const map = document.createNode({});
+  map.commentBefore = (found as { comment?: string } | undefined)?.comment ?? null;
+  parent.set(key, map);
+  return map;
+}
+
+/** A change of an alias or of its anchor would change other machines too. */
+function refuseShared(node: unknown, machine: string): void {
+  const anchor = isAlias(node) ? node.source : (isMap(node) || isSeq(node)) && node.anchor;
+  if (!anchor) return;
+  throw new LightsoutError("LO_INIT_SHARED", `${machine} cannot be completed: it shares keys with others through the anchor &${anchor}`, {
+    hint: "Move the shared keys to defaults or to a pool",
+  });
+}
+
+function merge(document: Document, map: YAMLMap, keys: object, machine: string): void {
+  if (map.items.length === 0) map.flow = false;
+  for (const [key, value] of Object.entries(keys) as [string, unknown][]) {
+    const found: unknown = map.get(key, true);
+    if (Array.isArray(value) && (isSeq(found) || isMap(found) || isAlias(found))) {
+      refuseShared(found, machine);
+      const list = isSeq(found) ? found : document.createNode([found]);
+      for (const item of value.slice(list.items.length)) list.add(document.createNode(item));
+      map.set(key, list);
+    } else if (typeof value === "object" && value !== null && !Array.isArray(value)) {
+      merge(document, mapAt(document, map, key, machine), value, machine);
+    } else map.set(key, document.createNode(value));
+  }
+}
+
+function addMachine(document: Document, { comment, keys, name }: Entry): void {
+  const found = document.get("machines", true);
+  if (isSeq(found)) {
+    const item = document.createNode({ name, ...keys });
+    item.commentBefore = ` ${comment}`;
+    found.flow = false;
+    found.add(item);
+    return;
+  }
+  const machines = isMap(found) ? found : document.createNode({});
+  if (machines !== found) document.set("machines", machines);
+  const key = document.createNode(name);
+  key.commentBefore = ` ${comment}`;
+  key.spaceBefore = machines.items.length > 0;
+  machines.flow = false;
+  machines.items.push(document.createPair(key, keys));
+}
+
+/** Puts back the lines in which the YAML library has only changed spaces, such as those before aligned comments. */
+function withSpacingOf(before: string, after: string): string {
+  const squeezed = (line: string) => line.trimEnd().replace(/(?<=\S)\s+/g, "");
+  const written = Map.groupBy(before.split(/\r?\n/), squeezed);
+  return after
+    .split("\n")
+    .map((line) => written.get(squeezed(line))?.shift() ?? line)
+    .join(before.includes("\r\n") ? "\r\n" : "\n");
+}

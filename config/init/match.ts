@@ -1,0 +1,49 @@
+import { Failure } from "#adapters/cli/mod.ts";
+import { compareIdentity, type Identity } from "#events";
+import type { MachineConfig } from "../schema.ts";
+
+/** What a device has reported about a machine. */
+export interface Reported extends Identity {
+  readonly macs: readonly string[];
+  /** The device's own address. Intel AMT shares it with the machine. */
+  readonly address: string;
+  /** Whether the file already names this device as the machine's BMC. */
+  isBmcOf(machine: MachineConfig): boolean;
+}
+
+function recognised(machine: MachineConfig, reported: Reported): string | undefined {
+  if (compareIdentity(machine, { uuid: reported.uuid }).matches) return "uuid";
+  if (compareIdentity(machine, { serial: reported.serial }).matches) return "serial";
+  if (machine.macs.some((mac) => reported.macs.includes(mac))) return "MAC address";
+  if (reported.isBmcOf(machine)) return "BMC address";
+  return machine.address === reported.address ? "address" : undefined;
+}
+
+/**
+ * Finds the machine of the file that a device has reported. Returns `undefined` if it is none of them. Throws if there are signs of two
+ * machines, or if the one that fits has another uuid or serial.
+ *
+ * @param name the machine that a person says it is
+ */
+export function findMachine(machines: readonly MachineConfig[], reported: Reported, name?: string): MachineConfig | undefined {
+  const matches = machines.flatMap((machine) => {
+    const by = recognised(machine, reported) ?? (machine.name === name ? "name" : undefined);
+    return by === undefined ? [] : [{ machine, by }];
+  });
+  const [match, second] = matches;
+  if (!match) return undefined;
+  const refuse = (why: string, hint: string) => new Failure("failed", `${reported.address} ${why}`, { hint });
+  const described = matches.map(({ by, machine }) => `${machine.name} by its ${by}`).join(" and ");
+  if (second) throw refuse(`is ${described}, but it can only be one`, "Look at the machines, and correct the one that is wrong");
+  if (name !== undefined && name !== match.machine.name) throw refuse(`is ${described}, not ${name}`, "Leave out the name");
+  const { differs } = compareIdentity(match.machine, reported);
+  if (differs === undefined) return match.machine;
+  throw refuse(
+    `would be ${described}, but reports ${differs}`,
+    match.by === "name" ? "Give it another name" : `Look at the machine, and correct ${match.machine.name} in the file`,
+  );
+}
+
+/** The machines of the file that it may be, although nothing says so: they have no BMC, and nothing tells them from it. */
+export const possibly = (machines: readonly MachineConfig[], reported: Reported): readonly string[] =>
+  machines.filter((machine) => !machine.bmc && compareIdentity(machine, reported).differs === undefined).map(({ name }) => name);
