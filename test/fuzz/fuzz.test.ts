@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { fuzzAmt } from "./amt.ts";
 import { createApiFuzz } from "./api.ts";
 import { createConfigFuzz } from "./config.ts";
 import { growth } from "./growth.ts";
@@ -16,6 +17,11 @@ test.each([
 ])("mutated %s cause no crash", (_, one) => {
   const dice = createDice(42);
   for (let round = 0; round < rounds; round += 1) one(dice);
+});
+
+test("mutated answers of AMT cause no crash, no endless reading, and no false off", async () => {
+  const dice = createDice(42);
+  for (let round = 0; round < 600; round += 1) await fuzzAmt(dice);
 });
 
 test("requests generated from the OpenAPI document get documented answers, and change nothing unless the answer is 202", async () => {

@@ -1,4 +1,5 @@
 import { gzipSync } from "node:zlib";
+import { parseXml } from "@rgrove/parse-xml";
 import { readCsr } from "#adapters/cluster/kubernetes/csr.ts";
 import { podRead } from "#adapters/cluster/kubernetes/pods.ts";
 import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-load.ts";
@@ -12,6 +13,8 @@ import { readEvent } from "#adapters/os/talos/events.ts";
 import { unpackKubeconfig } from "#adapters/os/talos/kubeconfig.ts";
 import { parseSpec } from "#adapters/os/talos/spec.ts";
 import { parseTag } from "#adapters/os/talos/versions.ts";
+import { readEnvelope } from "#adapters/power/amt/xml.ts";
+import { digestParameters } from "#adapters/power/digest.ts";
 import { getUserName, parseCipherSuites } from "#adapters/power/ipmi/commands/app.ts";
 import { fruFields } from "#adapters/power/ipmi/commands/fru.ts";
 import { decodePacket } from "#adapters/power/ipmi/packet.ts";
@@ -147,6 +150,8 @@ export const readers: readonly Reader[] = [
     isPlaceholderSerial(hostile),
     sameSerial(hostile, `${hostile} `),
   ]),
+  text("an answer of AMT", (hostile) => readEnvelope(`<a:Envelope><a:Body><h:a>${hostile}</h:a></a:Body></a:Envelope>`, parseXml)),
+  text("a digest challenge", (hostile) => digestParameters(`Digest ${hostile}`)),
   text("IPMI data", (hostile) => {
     const bytes = Buffer.from(hostile, "latin1");
     decodePacket(bytes);

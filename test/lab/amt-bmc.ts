@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { digestParameters } from "#adapters/power/digest.ts";
 import type { Clock } from "#events";
-import type { AmtSettings } from "./amt-classes.ts";
+import { type AmtSettings, healthyAmt } from "./amt-classes.ts";
 import { type AmtAnswer, type AmtRequest, createAmtService, readRequest } from "./amt-service.ts";
 import { commonName, keyPem, makeCertificate } from "./certificate.ts";
 import type { Host } from "./host.ts";
@@ -61,11 +61,7 @@ export async function createAmtBmc(options: {
   settings?: Partial<AmtSettings>;
 }): Promise<AmtBmc> {
   const { address = "127.0.0.1", clock, host } = options;
-  const settings: AmtSettings = {
-    ...{ controlMode: "admin", deafWhileOff: undefined, wedged: false, standby: false, failsFirst: false, linkDropMs: 0 },
-    ...{ agent: false, redirecting: false, old: false, idleMinutes: 65_535, address },
-    ...options.settings,
-  };
+  const settings: AmtSettings = { ...healthyAmt(), address, ...options.settings };
   const realm = `Digest:${md5(host.name).toUpperCase()}`;
   const answer = createAmtService(host, clock, settings, realm);
   const login = createLogin({ ...options, realm });

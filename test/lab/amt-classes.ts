@@ -28,6 +28,12 @@ export interface AmtSettings {
   address: string;
 }
 
+/** An AMT without faults, in a machine that runs Talos. */
+export const healthyAmt = (): AmtSettings => ({
+  ...{ controlMode: "admin", deafWhileOff: undefined, wedged: false, standby: false, failsFirst: false, linkDropMs: 0 },
+  ...{ agent: false, redirecting: false, old: false, idleMinutes: 65_535, address: "127.0.0.1" },
+});
+
 const chassis = reference("CIM_Chassis", { CreationClassName: "CIM_Chassis", Tag: "CIM_Chassis" });
 const system = reference("CIM_ComputerSystem", { CreationClassName: "CIM_ComputerSystem", Name: "ManagedSystem" });
 const schemes = ["Desktop: ON in S0", "Desktop: ON in S0, ME Wake in S3, S4-5"];

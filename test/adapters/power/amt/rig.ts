@@ -1,3 +1,4 @@
+import { onTestFinished } from "vitest";
 import { createAmtPower } from "#adapters/power/amt/power.ts";
 import type { ActVerb } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
@@ -36,4 +37,11 @@ export async function makeRig(
     /** The requests so far that change something. */
     writes: () => bmc.requests.map(({ call }) => call).filter((call) => /\.(Put|Request|Change|Set)/.test(call)),
   };
+}
+
+/** A rig for one test, closed when it ends. */
+export async function useRig(options?: Parameters<typeof makeRig>[0]) {
+  const rig = await makeRig(options);
+  onTestFinished(() => rig.close());
+  return rig;
 }
