@@ -486,3 +486,24 @@ it("says what to write instead of a scale without a value", () => {
   expect(() => withScale("")).toThrow("Write scale: {}");
   expect(withScale("{}").scale).toHaveProperty("gpu");
 });
+
+describe("Intel AMT", () => {
+  const desks = (machine: string) =>
+    `pools: {desks: {bmc: {kind: amt, user: admin, password: "\${env:PW}"}}}\nmachines: {a: {pool: desks, ${machine}}}`;
+
+  it.each([
+    ["address: 10.0.20.11, alive: tcp:22", "10.0.20.11"],
+    ["address: 10.0.20.11, alive: ping, bmc: {address: 10.0.10.11}", "10.0.10.11"],
+  ])("is at the machine's own address unless another is named: %s", (machine, address) => {
+    expect(parse(desks(machine)).machines[0]?.bmc).toMatchObject({ kind: "amt", address, tls: { verify: "first-use" } });
+  });
+
+  it.each([
+    ["serial: X1", "Write bmc.address, or the machine's address"],
+    ["address: 10.0.20.11, alive: ping", "Intel AMT answers it while the machine is off"],
+    ["address: 10.0.20.11, alive: tcp:16993", "Intel AMT answers it while the machine is off"],
+    ['address: "fd00::11", alive: "http://[fd00::11]:16992/"', "Intel AMT answers it while the machine is off"],
+  ])("is refused with %s", (machine, why) => {
+    expect(problems(desks(machine))).toEqual([expect.stringContaining(why)]);
+  });
+});

@@ -60,7 +60,7 @@ export async function fuzzAmt(dice: Dice): Promise<void> {
     const { body, status } = service(readRequest(message));
     const text = dice(2) === 0 ? body : mutateXml(body, dice);
     if (answers.push(text) > mostRequests) throw new Error("it does not end");
-    return bodyOf({ status, text, header: () => undefined }, messages, { target: "m1", operation }, "none");
+    return bodyOf({ status, reason: "", text, header: () => undefined }, messages, { target: "m1", operation }, "none");
   };
   const power = async (reader: Reader) => {
     const { state } = (await readPower(reader)).status;

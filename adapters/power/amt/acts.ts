@@ -11,7 +11,7 @@ export const requests = { on: 2, cut: 8, reset: 10, shutDown: 12 } as const;
 const fullPower = 2;
 
 /** Intel's guide, "Change System Power State". */
-const whenRefused = "Close every KVM, serial and storage session with this AMT: it refuses to switch off while one is open";
+const whenRefused = "Try again in ten seconds. Close every KVM, serial and storage session first: AMT refuses to switch off during one";
 
 const isAwake = ({ status }: AmtPower) => status.state === "on" && !status.suspended;
 const isOff = ({ status }: AmtPower) => status.state === "off";
