@@ -10,6 +10,7 @@ import { capacityCommand } from "./commands/capacity.ts";
 import { clusterCommands } from "./commands/cluster.ts";
 import { completionCommands } from "./commands/completion.ts";
 import { configCommand } from "./commands/config.ts";
+import { consoleCommands } from "./commands/console.ts";
 import { deadCommand } from "./commands/dead.ts";
 import { doctorCommand } from "./commands/doctor.ts";
 import { emitCommand } from "./commands/emit.ts";
@@ -63,6 +64,7 @@ const commands = [
   notifyCommand,
   machinesCommand,
   identifyCommand,
+  consoleCommands,
   powerCommand,
   gpusCommand,
   capacityCommand,

@@ -6,8 +6,8 @@ export interface Client {
   get<Answer>(path: string): Promise<Answer>;
   post<Answer>(path: string, body?: unknown): Promise<Answer>;
   remove<Answer>(path: string, body?: unknown): Promise<Answer>;
-  /** The server-sent events after `lastId`. They end when the server ends the stream or the connection breaks. */
-  events(path: string, lastId: string): AsyncIterable<Sent>;
+  /** The server-sent events after `lastId`. They end when the server ends the stream or the connection breaks. With `post`, a POST asks for them, and its signal ends them. */
+  events(path: string, lastId: string, post?: { readonly body: unknown; readonly signal: AbortSignal }): AsyncIterable<Sent>;
 }
 
 const patienceMs = 40_000;
@@ -66,8 +66,8 @@ export function createClient(options: {
     get: (path) => call("GET", path),
     post: (path, body) => call("POST", path, body),
     remove: (path, body) => call("DELETE", path, body),
-    async *events(path, lastId) {
-      const reply = await send("GET", path, { headers: lastId === "" ? {} : { "last-event-id": lastId } });
+    async *events(path, lastId, post) {
+      const reply = await send(post ? "POST" : "GET", path, { ...post, headers: lastId === "" ? {} : { "last-event-id": lastId } });
       try {
         if (reply.body) yield* readEvents(reply.body);
       } catch {

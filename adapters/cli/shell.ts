@@ -34,6 +34,14 @@ export interface Terminal {
   ask(question: string): Promise<string>;
   /** Like `ask`, but does not show what is typed. */
   askSecret(question: string): Promise<string>;
+  /** Passes every key to `onKeys` without showing it, Ctrl+C too, until `restore` is called. */
+  raw?(onKeys: (keys: Uint8Array) => void): RawTerminal;
+}
+
+export interface RawTerminal {
+  /** Writes the text as it is, so the caller must make it safe. */
+  write(text: string): void;
+  restore(): void;
 }
 
 /** The result of one check. */

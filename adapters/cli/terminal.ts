@@ -42,5 +42,9 @@ export function processTerminal(): Terminal | undefined {
       output.write("\n");
       return answer;
     },
+    raw(onKeys) {
+      input.setRawMode(true).on("data", onKeys).resume();
+      return { write: (text) => void output.write(text), restore: () => void input.off("data", onKeys).setRawMode(false).pause() };
+    },
   };
 }

@@ -83,7 +83,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
       if (tokens.length > 0 && spec.needs !== "nobody" && who.session === undefined) options.onUse?.(who.name, from);
       const query = readQuery(spec, c.req.queries());
       const audit = (status: number) => {
-        if (spec.method !== "GET" && spec.needs !== "nobody")
+        if (spec.method !== "GET" && spec.needs !== "nobody" && !spec.unlogged)
           log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
       };
       const handled = async () => {

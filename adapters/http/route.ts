@@ -64,6 +64,8 @@ export interface RouteSpec {
   readonly answers: Readonly<Record<number, z.ZodType>>;
   /** The responses are streams of server-sent events, and `answers` describes each event's data. */
   readonly stream?: true;
+  /** Its requests are left out of the log, where they would show the rhythm of typing. */
+  readonly unlogged?: true;
   /** The media type of the responses, if it is not JSON. */
   readonly media?: string;
   /** Errors that this route can return, in addition to those that any request can get. */

@@ -1,6 +1,7 @@
 import type { Accepted, AttentionEntry, Entry, EventDefinition, Incoming, RunSummary, Stop, StoreHealth, Verdict } from "#events";
 import type { AuditFilter, AuditPage, Note } from "./audit.ts";
 import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
+import type { ConsoleApi } from "./console.ts";
 import type { Figures, Summary } from "./figures.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Why } from "./machines.ts";
@@ -9,6 +10,7 @@ import type { Way } from "./way.ts";
 
 export type * from "./audit.ts";
 export type * from "./capacity.ts";
+export type * from "./console.ts";
 export type * from "./figures.ts";
 export type * from "./gpus.ts";
 export type * from "./machines.ts";
@@ -17,7 +19,7 @@ export type * from "./screen.ts";
 export type { Way } from "./way.ts";
 
 /** What the HTTP API, and the CLI on top of it, can read and request. The composition root builds it from the worker and the ports. */
-export interface OperatorApi {
+export interface OperatorApi extends ConsoleApi {
   readonly site: string;
   readonly version: string;
   /** All known events: the built-in ones and those of the site's own functions. */

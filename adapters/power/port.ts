@@ -44,9 +44,26 @@ export interface Power {
   resetController(permit: Permit): Promise<Receipt>;
   /** Whether a firmware update or a boot is running. A machine is not recovered while this fails, so every driver must answer it. */
   activity(signal?: AbortSignal): Promise<Activity>;
+  /**
+   * Opens the serial console, after it has checked the identity. Absent if the protocol has none. It is for people: functions do not use it,
+   * because typing passes no guard. `signal` ends only the opening; `takeOver` disconnects whoever has the console.
+   */
+  openConsole?(listener: ConsoleListener, how: { readonly takeOver: boolean; readonly signal: AbortSignal }): Promise<SerialConsole>;
   /** Absent if the protocol cannot send events. */
   readonly events?: BmcEvents;
   /** Closes sessions and sockets. */
+  close(): Promise<void>;
+}
+
+export interface ConsoleListener {
+  output(bytes: Uint8Array): void;
+  /** Called once for a console that was open, whoever has closed it. */
+  ended(why: string): void;
+}
+
+export interface SerialConsole {
+  /** Resolves when the BMC has taken the keys. They arrive in order, and none twice. */
+  type(keys: Uint8Array): Promise<void>;
   close(): Promise<void>;
 }
 

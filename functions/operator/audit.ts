@@ -91,7 +91,12 @@ async function toldBy(runtime: Runtime, event: StoredCloudEvent): Promise<Told |
   const sender = { who: lsactor ?? source, door: doorOf(runtime.site, event) };
   if (type !== auditNoted.type) return { kind: "request", ...sender, what: type, data };
   const { what, ...rest } = data;
-  return { kind: what === "refused" ? "refusal" : what === "disarm" ? "request" : "access", ...sender, what: String(what), data: rest };
+  return {
+    kind: what === "refused" ? "refusal" : what === "disarm" || what === "console" ? "request" : "access",
+    ...sender,
+    what: String(what),
+    data: rest,
+  };
 }
 
 /** How a run has ended, with its acts. `undefined` if nobody ordered it and it sent nothing. */
@@ -134,7 +139,7 @@ export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: st
       since = clock.mono();
       counts.clear();
     }
-    const key = `${by} ${data.what} ${data.what === "disarm" ? data.machine : ""}`;
+    const key = `${by} ${data.what} ${data.what === "disarm" || data.what === "console" ? data.machine : ""}`;
     const count = (counts.get(key) ?? 0) + 1;
     counts.set(key, count);
     if (count > mostAnHour) return;

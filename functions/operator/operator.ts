@@ -22,6 +22,7 @@ import type { Ports } from "../define.ts";
 import type { StormLimits } from "../guards/mod.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
+import { createConsoles } from "./console.ts";
 import { createDeadLetters } from "./dead-letters.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
@@ -65,6 +66,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     if (file !== undefined) return { reason: `the file ${file} is there`, by: "STOP file", since: "" };
     return runtime.settings.freeze();
   };
+  const note = createNotes(runtime, ingress);
   const journalOf = async (summary: RunSummary) => (await readJournal(store, summary.subject)).entries;
   const find = async (id: string): Promise<RunSummary | undefined> => {
     const known = (await runs.get(encodeToken(id))) ?? (await runs.find(id));
@@ -118,7 +120,8 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
     audit: (filter) => readAudit(runtime, filter),
-    note: createNotes(runtime, ingress),
+    note,
+    ...createConsoles(runtime, ports, { frozen, note }),
     ...createFigures({ ...options, ...sources }),
     configs,
     netboot: options.netboot,

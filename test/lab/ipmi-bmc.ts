@@ -16,12 +16,14 @@ import {
 import type { Clock } from "#events";
 import type { Host } from "./host.ts";
 import { createIpmiCommands, type IpmiRequest, wireGuid } from "./ipmi-bmc-commands.ts";
+import { createSolServer, type SerialPort } from "./ipmi-bmc-sol.ts";
 
 /** A simulated BMC that speaks IPMI 2.0 over UDP on 127.0.0.1 and acts on a `Host`. */
 export interface IpmiBmc {
   readonly port: number;
   /** Every command it executed, in order. */
   readonly requests: readonly IpmiRequest[];
+  readonly serial: SerialPort;
   /** Sessions open or half open now. */
   sessions(): number;
   /** Forgets all sessions, as a BMC does that restarted. */
@@ -97,6 +99,8 @@ export async function createIpmiBmc(options: {
   });
   const socket = createSocket("udp4");
 
+  const sol = createSolServer(host, clock, () => socket.address().port);
+
   const dead = () => host.faults.bmcDead || host.faults.noMains;
   const send = (datagram: Buffer, to: RemoteInfo) => {
     if (!dead() && !lost(host.faults.loss)) socket.send(datagram, to.port, to.address, () => undefined);
@@ -166,30 +170,38 @@ export async function createIpmiBmc(options: {
     return encodeRakp(tag, 0, known.consoleId, rakp4Code(known, session.keys.sik));
   };
 
-  const inSession = (packet: Packet): Buffer | undefined => {
+  const inSession = (packet: Packet, from: RemoteInfo): Buffer | undefined => {
     expire();
     const session = sessions.get(packet.sessionId);
     if (!session?.keys) return undefined;
-    const plain = unseal(session.keys, packet);
+    const { keys } = session;
+    const isSol = packet.payloadType === payloadTypes.sol;
+    const plain = unseal(keys, packet, isSol ? payloadTypes.sol : payloadTypes.ipmi);
     const ahead = packet.sequence - session.inbound;
     if (!plain || packet.sequence === 0 || ahead < -16 || ahead > 15) return undefined;
     session.inbound = Math.max(session.inbound, packet.sequence);
     session.usedAt = clock.mono();
+    const { consoleId, bmcId } = session.known;
+    const sealed = (type: number, payload: Buffer) => {
+      session.outbound += 1;
+      return seal(keys, { type, sessionId: consoleId, sequence: session.outbound }, payload);
+    };
+    const sendSol = (payload: Buffer) => send(sealed(payloadTypes.sol, payload), from);
+    const forSol = { id: bmcId, privilege: session.privilege, isAlive: () => sessions.has(bmcId), send: sendSol };
+    if (isSol) return void sol.receive(plain, forSol);
     const request = decodeRequest(plain);
     if (!request) return undefined;
     const { netFn, cmd, sequence } = request;
     const data = Buffer.from(request.data);
-    const { consoleId, bmcId } = session.known;
     const refused = options.refuses?.({ netFn, cmd, data });
     if (refused === undefined) requests.push({ netFn, cmd, data });
     const answer =
       refused !== undefined
         ? { completion: refused, data: Buffer.alloc(0) }
-        : commands.run({ netFn, cmd, data }, { session, close: (id) => sessions.delete(id) });
+        : (sol.run({ netFn, cmd, data }, forSol) ?? commands.run({ netFn, cmd, data }, { session, close: (id) => sessions.delete(id) }));
     const message = encodeResponse({ netFn: netFn + 1, cmd, sequence, ...answer }, options.answersTo);
-    session.outbound += 1;
     if (!sessions.has(bmcId) && cmd !== 0x3c && cmd !== 0x02) return undefined;
-    return seal(session.keys, { sessionId: consoleId, sequence: session.outbound }, message);
+    return sealed(payloadTypes.ipmi, message);
   };
 
   const sessionless = (packet: Packet): Buffer | undefined => {
@@ -202,16 +214,16 @@ export async function createIpmiBmc(options: {
     return packet.format === "1.5" ? encodeSessionless(message) : encodeSetup(payloadTypes.ipmi, message);
   };
 
-  const answer = (packet: Packet, from: number): Buffer | undefined => {
+  const answer = (packet: Packet, from: RemoteInfo): Buffer | undefined => {
     const setUp = (type: number, payload: Buffer | undefined) => payload && encodeSetup(type, payload);
-    if (packet.authenticated) return inSession(packet);
+    if (packet.authenticated) return inSession(packet, from);
     switch (packet.payloadType) {
       case payloadTypes.openRequest:
-        return taken.has(from) ? undefined : setUp(payloadTypes.openResponse, openSession(packet.payload));
+        return taken.has(from.port) ? undefined : setUp(payloadTypes.openResponse, openSession(packet.payload));
       case payloadTypes.rakp1:
         return setUp(payloadTypes.rakp2, rakp1(packet.payload));
       case payloadTypes.rakp3:
-        if (options.oncePerPort) taken.add(from);
+        if (options.oncePerPort) taken.add(from.port);
         return setUp(payloadTypes.rakp4, rakp3(packet.payload));
       case payloadTypes.ipmi:
         return sessionless(packet);
@@ -223,7 +235,7 @@ export async function createIpmiBmc(options: {
   socket.on("message", (datagram, from) => {
     if (dead() || lost(host.faults.loss)) return;
     const packet = decodePacket(datagram);
-    const reply = packet && answer(packet, from.port);
+    const reply = packet && answer(packet, from);
     if (reply) send(reply, from);
   });
   socket.bind(options.port ?? 0, "127.0.0.1");
@@ -232,9 +244,13 @@ export async function createIpmiBmc(options: {
   return {
     port: socket.address().port,
     requests,
+    serial: sol.serial,
     sessions: () => sessions.size,
     forgetSessions: () => sessions.clear(),
-    close: () => new Promise((resolve) => socket.close(() => resolve())),
+    close() {
+      sol.close();
+      return new Promise((resolve) => socket.close(() => resolve()));
+    },
   };
 }
 

@@ -1,10 +1,13 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { createIpmiPower, createIpmiTransport, type IpmiPowerOptions, type IpmiTransport } from "#adapters/power/ipmi/mod.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { type DeviceError, systemClock, UnsupportedError } from "#events";
-import { permitFor } from "#test/adapters/power/ipmi/rig.ts";
+import { permitFor, watch } from "#test/adapters/power/ipmi/rig.ts";
 import type { PowerRig } from "#test/contracts/power/rig.ts";
 import { powerContract } from "#test/contracts/power.ts";
+import { eventually } from "#test/eventually.ts";
 import { ipmiRig, timeouts } from "#test/peers/ipmi-rig.ts";
 import { type IpmiSim, startIpmiSim, uuids } from "#test/peers/ipmi-sim.ts";
 import { peer } from "#test/peers/peer.ts";
@@ -23,6 +26,21 @@ async function makeRig(state: "on" | "off"): Promise<PowerRig> {
 describe.skipIf(!ipmiSim)("our client drives OpenIPMI's ipmi_sim", () => {
   // It reads boot flags back without their valid bit, and has no Cold Reset, which IPMI leaves open to a BMC.
   powerContract("OpenIPMI's ipmi_sim", makeRig, { bootOnce: "unmarked", lacks: ["reset-controller"] });
+
+  it("has a serial console: long texts both ways, busy for a second person, and free again", async () => {
+    const serialPort = createServer((socket) => socket.on("error", () => undefined).pipe(socket));
+    await once(serialPort.listen(0, "127.0.0.1"), "listening");
+    const rig = ipmiRig(await startIpmiSim(ipmiSim ?? "", { serialAt: (serialPort.address() as AddressInfo).port }), identity, login);
+    onTestFinished(async () => void (await Promise.all([rig.close(), serialPort.close()])));
+    const first = await watch(rig.power);
+    const long = "0123456789".repeat(120);
+    await first.type(Buffer.from(long));
+    await eventually(() => expect(first.shown()).toBe(long));
+    expect((await rig.power.state()).state).toBe("on");
+    await expect(watch(rig.client())).rejects.toThrow("somebody else has the console open");
+    await (await watch(rig.client(), true)).close();
+    await (await watch(rig.client())).close();
+  });
 
   let sim: IpmiSim;
   let simWithKg: IpmiSim;

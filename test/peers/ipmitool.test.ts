@@ -1,6 +1,8 @@
-import { execFile } from "node:child_process";
-import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import { systemClock } from "#events";
+import { eventually } from "#test/eventually.ts";
 import { createHost, type Host } from "#test/lab/host.ts";
 import { createIpmiBmc, type IpmiBmc } from "#test/lab/ipmi-bmc.ts";
 import { peer } from "#test/peers/peer.ts";
@@ -33,6 +35,27 @@ describe.skipIf(!ipmitool).each([17, 3])("ipmitool drives our BMC, cipher suite 
     return out;
   };
   const settled = (power: string) => vi.waitFor(() => expect(host.power()).toBe(power), { timeout: 10_000, interval: 5 });
+
+  it("sol: shows what the machine prints, types, and deactivates", async () => {
+    const all = ["-I", "lanplus", "-H", "127.0.0.1", "-p", String(bmc.port), "-U", "admin", "-P", "secret", "-C", String(suite)];
+    const child = spawn(ipmitool ?? "", [...all, "sol", "activate"], { stdio: ["pipe", "pipe", "ignore"] });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    const ended = once(child, "close");
+    let shown = "";
+    child.stdout.on("data", (text) => {
+      shown += text;
+    });
+    await eventually(() => expect(bmc.serial.isOpen()).toBe(true));
+    expect((await runAs("secret", "sol", "activate")).out).toContain("already active");
+    const long = "0123456789".repeat(120);
+    bmc.serial.print(long);
+    await eventually(() => expect(shown).toContain(long));
+    child.stdin.write("reboot\r");
+    await eventually(() => expect(bmc.serial.typed()).toBe("reboot\r"));
+    child.stdin.write("~.");
+    await ended;
+    expect(bmc.serial.isOpen()).toBe(false);
+  });
 
   it("power: status, off, on, cycle, reset, soft", async () => {
     expect(await run("power", "status")).toContain("Power is on");

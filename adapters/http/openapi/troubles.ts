@@ -40,6 +40,8 @@ export const troubles = {
   talos: { 502: ["LO_TALOS_*"], 504: ["LO_TALOS_TIMEOUT"] },
   /** It asks a machine's BMC. */
   bmc: { 409: ["LO_UNSUPPORTED"], 502: ["LO_BMC_*"], 504: ["LO_BMC_TIMEOUT"] },
+  /** It uses a serial console. */
+  console: { 403: ["LO_HTTP_FORBIDDEN"], 404: ["LO_CONSOLE_UNKNOWN"], 409: ["LO_REFUSED"] },
   /** It asks the storage for snapshots. */
   snapshots: { 409: ["LO_NOT_CONFIGURED"], 502: ["LO_SNAPSHOT"] },
   /** It logs a browser in. */

@@ -3,6 +3,7 @@ import { attentionRoutes, questionRoutes } from "./attention.ts";
 import { attestationRoutes } from "./attestation.ts";
 import { capacityRoutes } from "./capacity.ts";
 import { configRoutes } from "./config.ts";
+import { consoleRoutes } from "./console.ts";
 import { deadRoutes, eventRoutes } from "./events.ts";
 import { freezeRoutes } from "./freeze.ts";
 import { gpuRoutes } from "./gpus.ts";
@@ -34,6 +35,7 @@ export const routes: readonly Route[] = [
   ...gpuRoutes,
   ...recoverRoutes,
   ...identifyRoutes,
+  ...consoleRoutes,
   ...attestationRoutes,
   ...configRoutes,
   ...netbootRoutes,

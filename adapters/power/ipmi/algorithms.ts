@@ -74,7 +74,7 @@ const padding = Uint8Array.from({ length: 15 }, (_, index) => index + 1);
 /** Encodes a message as an encrypted, authenticated packet. `iv` is random; only tests pass one. */
 export function seal(
   keys: SessionKeys,
-  header: { sessionId: number; sequence: number },
+  { type = payloadTypes.ipmi, ...header }: { sessionId: number; sequence: number; type?: number },
   message: Uint8Array,
   iv: Buffer = freshBytes(16),
 ): Buffer {
@@ -84,14 +84,14 @@ export function seal(
   plain[plain.length - 1] = pad;
   // Without automatic padding, `update` returns every block.
   const payload = Buffer.concat([iv, cipher.update(plain)]);
-  const body = encodeBody({ type: 0xc0 | payloadTypes.ipmi, ...header }, payload);
+  const body = encodeBody({ type: 0xc0 | type, ...header }, payload);
   return encodeAuthenticated(body, (signed) => mac(keys.suite, keys.integrity, signed).subarray(0, keys.suite.codeLength));
 }
 
-/** Returns the message in a packet with a correct integrity code and correct padding, or `undefined` for any other packet. */
-export function unseal(keys: SessionKeys, packet: Packet): Buffer | undefined {
+/** Returns the message in a packet of this type with a correct integrity code and correct padding, or `undefined` for any other packet. */
+export function unseal(keys: SessionKeys, packet: Packet, type: number = payloadTypes.ipmi): Buffer | undefined {
   const { suite } = keys;
-  if (packet.format !== "2.0" || !packet.authenticated || !packet.encrypted || packet.payloadType !== payloadTypes.ipmi) return undefined;
+  if (packet.format !== "2.0" || !packet.authenticated || !packet.encrypted || packet.payloadType !== type) return undefined;
   const end = packet.body.length - suite.codeLength;
   if (end < 12 + packet.payload.length + 2) return undefined;
   const signed = packet.body.subarray(0, end);

@@ -22,6 +22,8 @@ export interface Link {
    * `ipmi_sim` accepts every sequence number from 16 behind the newest to 15 ahead of it.
    */
   act<T>(operation: string, privilege: number, signal: AbortSignal | undefined, work: (talk: Talk) => Promise<T>): Promise<T>;
+  /** Opens another session, which the caller must close. Conversations go on beside it. */
+  ownSession(operation: string, privilege: number, signal: AbortSignal): Promise<Session>;
   /** Drops the session after a request that ended it, such as a reset of the BMC. The next conversation opens a new session. */
   forget(): void;
   /** Aborts the running work and closes the session. All later calls are refused with effect none. */
@@ -129,6 +131,12 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
   return {
     use: (operation, privilege, signal, work) => turn(operation, privilege, signal, work, closeWhenIdle),
     act: (operation, privilege, signal, work) => turn(operation, privilege, signal, work, () => drop(timeouts.tries)),
+    ownSession(operation, privilege, callerSignal) {
+      const signal = AbortSignal.any([callerSignal, closing.signal]);
+      return governor
+        .turn(operation, () => connect.open(operation, privilege, signal))
+        .catch((error: unknown) => Promise.reject(error instanceof DeviceError ? error : givenUp(operation, signal)));
+    },
     forget: () => void drop(),
     async close() {
       closing.abort(closed);

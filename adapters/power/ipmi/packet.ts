@@ -1,8 +1,9 @@
 /** RMCP and RMCP+ framing (IPMI 2.0 §13). Decoders return `undefined` for anything that they do not understand. */
 
-/** The payload types of IPMI messages and of session set-up (IPMI 2.0 table 13-16). */
+/** The payload types of IPMI messages, of serial over LAN and of session set-up (IPMI 2.0 table 13-16). */
 export const payloadTypes = {
   ipmi: 0x00,
+  sol: 0x01,
   openRequest: 0x10,
   openResponse: 0x11,
   rakp1: 0x12,

@@ -13,6 +13,7 @@ import { readNewest } from "./eventlog.ts";
 import type { Expectation } from "./identity.ts";
 import { createInventory } from "./inventory.ts";
 import { createLink } from "./link.ts";
+import { createSol } from "./sol.ts";
 import type { Talk } from "./talk.ts";
 import { defaultTimeouts, type IpmiTimeouts } from "./timing.ts";
 import type { IpmiTransport } from "./transport.ts";
@@ -63,6 +64,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
   const user = bounded(machine, "the user name", options.user, 16);
   const password = secretKey(bounded(machine, "the password", options.password, 20));
   const kg = options.kg === undefined ? {} : { kg: secretKey(bounded(machine, "K_g", options.kg, 20)) };
+  const timeouts = { ...defaultTimeouts, ...options.timeouts };
   const link = createLink({
     machine,
     host,
@@ -70,12 +72,13 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     login: { user, password, ...kg },
     role: level,
     cipherSuite: options.cipherSuite,
-    timeouts: { ...defaultTimeouts, ...options.timeouts },
+    timeouts,
     clock,
     transport,
     spacingMs: options.spacingMs ?? 0,
   });
   const inventory = createInventory(expect);
+  const sol = createSol({ machine, port, link, level, timeouts, clock, checkIdentity: inventory.check });
   const read = <T>(operation: string, signal: AbortSignal | undefined, work: (talk: Talk) => Promise<T>) =>
     link.use(operation, level, signal, work);
   /**
@@ -190,7 +193,8 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
         throw talk.fail("LO_BMC_REFUSED", "none", raw);
       }),
     about: (signal) => read("read account", signal, (talk) => readAbout(talk, options.user)),
-    close: () => link.close(),
+    openConsole: sol.openConsole,
+    close: async () => void (await Promise.all([link.close(), sol.close()])),
   };
   return limitReads(power, options.readMs);
 }

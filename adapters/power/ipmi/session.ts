@@ -1,5 +1,6 @@
 import { type SessionKeys, seal, unseal } from "./algorithms.ts";
 import { decodeResponse, encodeRequest, type Response } from "./message.ts";
+import { type Packet, payloadTypes } from "./packet.ts";
 import type { Line } from "./transport.ts";
 
 /** Result of one request: the response, if any, and how often the request was sent. */
@@ -32,6 +33,10 @@ export interface Session {
     command: { netFn: number; cmd: number; data: Uint8Array },
     options: { waits: readonly number[]; signal: AbortSignal; gate?: () => Promise<void> },
   ): Promise<Answer>;
+  /** Sends a payload that is no request, once. */
+  send(type: number, payload: Uint8Array): void;
+  /** Passes every payload of this type to `listener`, until the session is closed. */
+  listen(type: number, listener: (payload: Buffer) => void): void;
   /** Closes the session to free its slot on the BMC. Sends one packet for each wait, until the BMC confirms. Never throws. */
   close(waits: readonly number[]): Promise<void>;
 }
@@ -49,9 +54,13 @@ export function createSession(options: { line: Line; bmcId: number; keys: Sessio
   let messages = 0;
   let closed = false;
 
-  const transmit = (message: Buffer) => {
+  const transmit = (type: number, payload: Uint8Array) => {
     outbound += 1;
-    line.send(seal(keys, { sessionId: bmcId, sequence: outbound }, message));
+    line.send(seal(keys, { type, sessionId: bmcId, sequence: outbound }, payload));
+  };
+  const received = (type: number, packet: Packet): Buffer | undefined => {
+    const plain = packet.sessionId === line.consoleId ? unseal(keys, packet, type) : undefined;
+    return plain && accept(packet.sequence) ? plain : undefined;
   };
 
   const session: Session = {
@@ -72,17 +81,15 @@ export function createSession(options: { line: Line; bmcId: number; keys: Sessio
       await gate?.();
       for (const wait of waits) {
         const send = () => {
-          transmit(message);
+          transmit(payloadTypes.ipmi, message);
           sent += 1;
         };
         try {
           const response = await line.exchange(
             send,
             (packet) => {
-              if (packet.sessionId !== line.consoleId) return undefined;
-              const plain = unseal(keys, packet);
-              if (plain === undefined || !accept(packet.sequence)) return undefined;
-              const found = decodeResponse(plain, true);
+              const plain = received(payloadTypes.ipmi, packet);
+              const found = plain && decodeResponse(plain, true);
               return found?.netFn === netFn + 1 && found.cmd === cmd && found.sequence === sequence ? found : undefined;
             },
             wait,
@@ -96,6 +103,12 @@ export function createSession(options: { line: Line; bmcId: number; keys: Sessio
       }
       return { response: undefined, sent };
     },
+    send: transmit,
+    listen: (type, listener) =>
+      line.listen((packet) => {
+        const payload = received(type, packet);
+        if (payload) listener(payload);
+      }),
     async close(waits) {
       if (closed) return;
       closed = true;

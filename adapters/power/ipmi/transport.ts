@@ -24,6 +24,8 @@ export interface Line {
    * with the signal's reason, or with the error that `send` threw.
    */
   exchange<T>(send: () => void, pick: (packet: Packet) => T | undefined, ms: number, signal: AbortSignal): Promise<T | undefined>;
+  /** Passes every packet from this BMC to `listener`, until the line is closed. */
+  listen(listener: Listener): void;
   close(): void;
 }
 
@@ -114,6 +116,7 @@ export function createIpmiTransport({ clock }: { clock: Clock }): IpmiTransport 
           }
         },
         exchange: (send, pick, ms, signal) => exchange(after, waiting, send, pick, ms, signal),
+        listen: (listener) => void waiting.add(listener),
         close() {
           byId.delete(consoleId);
           sameAddress.delete(deliver);

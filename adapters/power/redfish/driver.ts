@@ -2,6 +2,7 @@ import { milliseconds } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { choice, text } from "../../values.ts";
 import { login, network, powerDriver } from "../driver.ts";
+import { ipmi } from "../ipmi/driver.ts";
 import { lifeOf } from "../life.ts";
 import { fetchBmcCertificate, tls, tlsCheck } from "../tls.ts";
 import { createRedfishPower, redfishCan } from "./power.ts";
@@ -32,14 +33,20 @@ export const redfish = powerDriver({
     const root = await probeRedfish({ target: host, address: authority(host, port), tls: check, signal });
     return root && { version: root.version, certificate, ...(root.maker !== "" && { maker: root.maker }) };
   },
-  open: ({ clock, os, pins }) => ({
-    create: (machine, { address, auth, password, port, spacing, system, tls, user }) =>
-      createRedfishPower({
-        ...{ machine: machine.name, address: authority(address, port), user, password: password.reveal(), auth, clock },
-        expect: { uuid: machine.uuid, serial: machine.serial, system },
-        life: lifeOf(machine, os),
-        tls: tlsCheck(tls, pins),
-        ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
-      }),
-  }),
+  open(options) {
+    const { clock, os, pins } = options;
+    const consoles = ipmi.open(options);
+    return {
+      create: (machine, { address, auth, password, port, spacing, system, tls, user }) =>
+        createRedfishPower({
+          ...{ machine: machine.name, address: authority(address, port), user, password: password.reveal(), auth, clock },
+          expect: { uuid: machine.uuid, serial: machine.serial, system },
+          life: lifeOf(machine, os),
+          tls: tlsCheck(tls, pins),
+          overIpmi: (port) => consoles.create(machine, { address, port, user, password }),
+          ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
+        }),
+      close: async () => consoles.close?.(),
+    };
+  },
 });

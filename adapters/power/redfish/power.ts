@@ -3,6 +3,7 @@ import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
+import { createConsole } from "./console.ts";
 import { idOf, type Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
 import { at, fields } from "./fields.ts";
@@ -19,6 +20,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
   const session = createSession(options);
   const { reads } = session;
   const acts = createActs({ machine, session, clock, expect, life });
+  const serial = createConsole(options, session);
   const light = createLight({ machine, client: reads, clock });
 
   const power: Power & SelfDescribing = {
@@ -62,11 +64,12 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const { service, system } = await session.system(reads, signal);
       return readActivity(reads, service, system, signal);
     },
+    openConsole: serial.openConsole,
     events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(reads, await session.service(reads, signal), options.user, signal),
     async close() {
       light.close();
-      await session.close();
+      await Promise.all([session.close(), serial.close()]);
     },
   };
   return limitReads(power, options.readMs);

@@ -2,6 +2,7 @@ import { type Clock, DeviceError } from "#events";
 import { createGovernor } from "../governor.ts";
 import type { Timeouts } from "../http.ts";
 import type { Life } from "../life.ts";
+import type { Power } from "../port.ts";
 import type { TlsCheck } from "../tls.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
@@ -25,6 +26,8 @@ export interface RedfishOptions {
   readonly expect: Expected;
   /** Asked only where the BMC reads the power from an LED. */
   readonly life?: Life;
+  /** Creates the IPMI client for the same BMC and login, which carries the serial console. */
+  readonly overIpmi?: (port: number) => Power;
   readonly clock: Clock;
   /** Minimum pause between two requests, in milliseconds; default 0. */
   readonly spacingMs?: number;

@@ -39,6 +39,9 @@ const matrix: readonly {
   { route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },
   { route: "GET /v1/machines/:name/why", path: "/v1/machines/r740-01/why", least: "viewer" },
   { route: "POST /v1/machines/:name/power", path: "/v1/machines/r740-01/power", body: { action: "on" }, least: "operator", status: 202 },
+  { route: "GET /v1/machines/:name/log", path: "/v1/machines/r740-01/log", least: "viewer" },
+  { route: "POST /v1/machines/:name/console", path: "/v1/machines/r740-01/console", body: {}, least: "operator" },
+  { route: "POST /v1/machines/:name/console/keys", path: "/v1/machines/r740-01/console/keys", body: { id: "1", data: "" }, least: "admin" },
   { route: "POST /v1/notify/test", path: "/v1/notify/test", body: {}, least: "operator", status: 200 },
   {
     route: "POST /v1/machines/:name/identify",

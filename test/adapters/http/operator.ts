@@ -178,6 +178,17 @@ export function createFakeOperator(): FakeOperator {
       known(machine);
       lit.push({ machine, seconds, actor });
     },
+    async eventLog(machine) {
+      known(machine);
+      return [{ at: "2026-01-01T00:00:00Z", severity: "critical", message: "AC lost", power: "ac-lost" }];
+    },
+    async openConsole({ machine }, { ended, output }) {
+      known(machine);
+      output(Buffer.from("POST\r\n"));
+      ended("the BMC has closed it");
+      return { id: "console-1", close: async () => undefined };
+    },
+    typeOnConsole: async ({ machine }) => void known(machine),
     dead: async () => ({
       dead: [{ seq: 7, at: "2026-01-01T00:00:00Z", reason: "no such machine", event: { type: "node-lost" } }],
       older: true,

@@ -98,3 +98,12 @@ export const settled = (host: Host, power: string) => vi.waitFor(() => expect(ho
 
 /** How many Chassis Control commands the BMC executed. */
 export const controls = (rig: Rig): number => rig.commands().filter((command) => command === "0/2").length;
+
+/** Opens the serial console, and keeps what it shows and why it has ended. */
+export async function watch(power: Power, takeOver = false) {
+  const [output, ends]: [Uint8Array[], string[]] = [[], []];
+  const listener = { output: (bytes: Uint8Array) => void output.push(bytes), ended: (why: string) => void ends.push(why) };
+  const serial = await power.openConsole?.(listener, { takeOver, signal: AbortSignal.timeout(30_000) });
+  if (!serial) throw new Error("it has no console");
+  return { ...serial, ends, shown: () => Buffer.concat(output).toString() };
+}

@@ -1,0 +1,99 @@
+import { z } from "zod";
+import { ProblemError } from "../problem.ts";
+import { type Ask, answer, type Route, route } from "../route.ts";
+
+const logEntry = z.strictObject({
+  at: z.string().exactOptional().describe("by the BMC's clock; absent if that was not set"),
+  severity: z.enum(["ok", "warning", "critical", "unknown"]),
+  message: z.string(),
+  power: z.enum(["ac-lost", "ac-restored", "turned-off", "turned-on", "button"]).exactOptional(),
+  opened: z.literal(true).exactOptional().describe("somebody has opened the chassis"),
+});
+
+const consoleEvent = z.union([
+  z.strictObject({ is: z.literal("open"), id: z.string() }),
+  z.strictObject({ is: z.literal("output"), data: z.string().describe("base64") }),
+  z.strictObject({ is: z.literal("ended"), why: z.string() }),
+]);
+
+/** One event in the stream of a console. */
+export type ConsoleEvent = z.output<typeof consoleEvent>;
+
+const opening = z.strictObject({
+  write: z.boolean().optional().describe("allows typing; needs the role admin, and a hold on the machine"),
+  takeOver: z.boolean().optional().describe("disconnects whoever has the console open; needs the role admin"),
+});
+
+/** What a machine's BMC shows of it: the event log and the serial console. */
+export const consoleRoutes: readonly Route[] = [
+  route({
+    id: "readEventLog",
+    tag: "machines",
+    method: "GET",
+    path: "/v1/machines/:name/log",
+    needs: "viewer",
+    summary: "the event log of its BMC, the newest entry last",
+    query: z.strictObject({ limit: z.int().min(1).max(1000).optional().describe("default 32") }),
+    answers: { 200: z.strictObject({ machine: z.string(), entries: z.array(logEntry) }) },
+    troubles: ["machine", "bmc"],
+    handle: async ({ operator, param, query }) =>
+      answer({ machine: param("name"), entries: await operator.eventLog(param("name"), query.limit ?? 32) }),
+  }),
+  route({
+    id: "openConsole",
+    tag: "machines",
+    method: "POST",
+    path: "/v1/machines/:name/console",
+    needs: "operator",
+    summary: "its serial console as server-sent events",
+    notes: "The console closes with the connection.",
+    body: opening,
+    answers: { 200: consoleEvent },
+    stream: true,
+    troubles: ["machine", "bmc", "console", "stream"],
+    handle: openConsole,
+  }),
+  route({
+    id: "typeOnConsole",
+    tag: "machines",
+    method: "POST",
+    path: "/v1/machines/:name/console/keys",
+    needs: "admin",
+    summary: "types on a console that is open with `write`",
+    notes: "Send it to the worker that serves the stream, and never twice.",
+    body: z.strictObject({ id: z.string().describe("of the event `open`"), data: z.base64().max(2048) }),
+    answers: { 200: z.strictObject({ typed: z.int() }) },
+    troubles: ["machine", "bmc", "console"],
+    unlogged: true,
+    async handle({ body, operator, param, who }) {
+      const keys = Buffer.from(body.data, "base64");
+      await operator.typeOnConsole({ machine: param("name"), id: body.id, by: who.name }, keys);
+      return answer({ typed: keys.length });
+    },
+  }),
+];
+
+async function openConsole({ body, from, note, operator, param, streams, who }: Ask<unknown, z.output<typeof opening>>): Promise<Response> {
+  const { takeOver = false, write = false } = body;
+  const machine = param("name");
+  if ((write || takeOver) && who.role !== "admin") {
+    const detail = `Only an admin may type on a console or take it over, and ${who.name} is ${who.role}`;
+    note({ what: "refused", by: who.name, machine, detail });
+    throw new ProblemError(403, "LO_HTTP_FORBIDDEN", detail, { hint: "Ask an admin, or only watch it" });
+  }
+  return streams.send(async (pipe, end) => {
+    const send = (event: ConsoleEvent) => pipe(`event: ${event.is}\ndata: ${JSON.stringify(event)}\n\n`);
+    const { close, id } = await operator.openConsole(
+      { machine, by: who.name, from, write, takeOver },
+      {
+        output: (bytes) => send({ is: "output", data: Buffer.from(bytes).toString("base64") }),
+        ended(why) {
+          send({ is: "ended", why });
+          end();
+        },
+      },
+    );
+    send({ is: "open", id });
+    return close;
+  }, who);
+}
