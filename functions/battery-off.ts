@@ -4,10 +4,11 @@ import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { switchOutletsOff } from "./fragments/mains.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
-import { channelOf, haltOs, haltTakes } from "./fragments/switch-off.ts";
+import { haltOs, haltTakes, whoShutsDown } from "./fragments/switch-off.ts";
 import { shutdownOs } from "./fragments/talos.ts";
 import { unprovenNow } from "./mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
+import { wakesOnly } from "./rules/ways.ts";
 
 /**
  * Shut a machine down before its battery is empty: through Talos, else with the power button, else by cutting its power. Nothing is drained
@@ -25,14 +26,15 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    const channel = await step.read("who can ask it to shut down", (signal) => channelOf(machine, ports, signal));
+    const channel = await step.read("who can ask it to shut down", (signal) => whoShutsDown(machine, ports, signal));
     const facts = ports.inventory.machine(machine);
     const ways = {
       ...(channel === "Talos" && { "shut down": hasOnlyOutlets(facts) ? haltOs(machine, ports) : throughTalos(machine, ports) }),
-      ...(facts.bmc && {
-        "press the power button": gracefulOff(machine, ports, "3m"),
-        "cut the power": forceOff(machine, ports),
-      }),
+      ...(facts.bmc &&
+        !wakesOnly(facts) && {
+          "press the power button": gracefulOff(machine, ports, "3m"),
+          "cut the power": forceOff(machine, ports),
+        }),
     };
     // The ledger is written after the guards have agreed and before anything is sent, so the machine never counts as lost.
     const shedding = (act: Act): Act => ({ ...act, perform: (permit) => ports.shed.begin(event.data).then(() => act.perform(permit)) });

@@ -10,6 +10,7 @@ import { empty, noteBefore, proveReturned, takeOutOfService, uncordon } from "./
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
+import { demandWayOff } from "./fragments/wake-only.ts";
 
 /**
  * After a person has agreed, drain a machine, switch it off and on, and measure how long that takes. This shows that the machine can be
@@ -32,6 +33,7 @@ export default defineFunction(
     const { machine } = event.data;
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
     await demandSign(machine, first, ports);
+    await demandWayOff(machine, false, first, ports);
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
     const outlets = await agreeToDrill(machine, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
     const sleep = await noteSleep(machine, first, ports);

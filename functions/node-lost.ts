@@ -7,6 +7,7 @@ import { stayOff } from "./fragments/power.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
+import { wakeLost } from "./fragments/wake-only.ts";
 
 /**
  * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it. If that is not
@@ -35,6 +36,7 @@ export default defineFunction(
     if (await step.waitFor("give it a chance to return", nodeReady, { within: ports.inventory.patience(machine) }))
       return returnToService(machine, step, ports);
     if ((await verifyLoss(machine, incident, step, ports)) === "returned") return returnToService(machine, step, ports);
+    if (await wakeLost(machine, step, ports)) return;
 
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);
@@ -45,7 +47,7 @@ export default defineFunction(
     await proveReturned(machine, step, ports, before.bootId, before.system);
     await uncordon(machine, step, ports);
 
-    const message = `fenced, brought back and proven by run ${step.self.run}`;
+    const message = `brought back and proven by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
     if (isRevival) await untilBmcAnswers(machine, step, ports);
   },

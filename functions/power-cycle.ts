@@ -9,6 +9,7 @@ import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
+import { demandWayOff } from "./fragments/wake-only.ts";
 import { restoreIfAsleep } from "./fragments/waking.ts";
 
 /**
@@ -68,6 +69,7 @@ interface Cycled {
 }
 
 async function cycle(machine: string, hard: boolean, since: StartedSince, step: Step, ports: Switching): Promise<Cycled> {
+  await demandWayOff(machine, hard, step, ports);
   const { power, undone } = await takeOutOfService(machine, step, ports, hard);
   if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {

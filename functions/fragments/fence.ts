@@ -15,7 +15,7 @@ import { askBmc, bmcAnswers, hasNoMains, unprovenNow } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { untilItAnswers } from "./arm.ts";
 import { agreeToCut, type Cut, type Cutting, cutMains, demandOutlets } from "./mains.ts";
-import { mustBeOff } from "./off.ts";
+import { mustBeOff, offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -39,7 +39,7 @@ const patience: Duration = "5m";
  * off and untainted. It may then be switched on, since its storage has not moved.
  *
  * Its outlets cut a machine without a BMC, and after a person's yes one whose BMC fails: then `isRevival` is true. Outlets that no drill has
- * proven may feed another machine, so this one ends untainted too.
+ * proven may feed another machine, so this one ends untainted too. So does one that only seems off.
  */
 export async function fence(
   machine: string,
@@ -74,11 +74,12 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
     }));
   // Some BMCs report Off seconds before the power is gone. The taint detaches storage by force, so it must not come before that.
   await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
-  await step.run("read Off a second time", (signal) => mustBeOff(machine, ports, signal), {
+  const reading = await step.run("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal), {
     // This is not marked as a read: a plan switches nothing off, so it must not run this step.
     attempts: untilItAnswers,
   });
   if (others && !(renewals && (await onlyItWentSilent(machine, renewals, step, ports)))) return false;
+  if (typeof reading === "string") return false;
   if (!ports.inventory.machine(machine).mains) return true;
   const isProven = async (signal: AbortSignal) =>
     !(await hasNoMains(machine, ports, signal)) || (await unprovenNow(machine, ports, signal)) === undefined;

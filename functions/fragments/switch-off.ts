@@ -1,5 +1,6 @@
 import { type Act, type ActOutcome, type Duration, LightsoutError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { ofBmc } from "../lost.ts";
 import { hasNoMains, lifeOf } from "../mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
@@ -84,7 +85,7 @@ export async function shutDownIf(
 }
 
 async function shutdown(machine: string, step: Step, ports: Asking): Promise<Act> {
-  const asked = await step.read("who can ask it to shut down", (signal) => channelOf(machine, ports, signal));
+  const asked = await step.read("who can ask it to shut down", (signal) => whoShutsDown(machine, ports, signal));
   return asked === "Talos" ? shutdownOs(machine, ports) : gracefulOff(machine, ports);
 }
 
@@ -96,6 +97,13 @@ const unlessStarted = (act: Act, since: StartedSince): Act => ({
     return seen === undefined ? now : { is: "done", seen };
   },
 });
+
+/** Like `channelOf`, but the BMC if that would restart the machine after a shutdown through Talos. */
+export async function whoShutsDown(machine: string, ports: Asking, signal: AbortSignal): Promise<"Talos" | "BMC"> {
+  const mayKeepOn = ports.inventory.machine(machine).bmc?.can?.includes("keeps-on");
+  const can = mayKeepOn ? await ofBmc(() => ports.power.of(machine).capabilities(signal)) : undefined;
+  return typeof can === "object" && can.has("keeps-on") ? "BMC" : channelOf(machine, ports, signal);
+}
 
 /** The Talos roles that may shut a machine down. */
 const roles = ["os:admin", "os:operator"];

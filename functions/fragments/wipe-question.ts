@@ -3,6 +3,7 @@ import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Json, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { isOlder } from "../rules/versions.ts";
+import { wakesOnly } from "../rules/ways.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
 import { type Checked, demandAccepted, hasNoNewRisk } from "./dry-run.ts";
@@ -57,6 +58,8 @@ export const reports = (node: NodeView | undefined): boolean => node?.ready === 
 
 /** Looks at a machine. Refuses a machine that must not be wiped, or that is no longer declared as it was `agreed`. */
 export async function lookBeforeWiping(machine: string, ports: Looking, signal: AbortSignal, agreed?: DiskPlan): Promise<Found> {
+  if (wakesOnly(ports.inventory.machine(machine)))
+    throw new RefusedError(`${machine} cannot be rebuilt: that needs a BMC which can cut its power`, { hint: "Reinstall it by hand" });
   // If the BMC does not answer, the machine could be taken down but not brought back.
   await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
   const disks = await (agreed ? demandAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));

@@ -34,6 +34,8 @@ type RecoveryOutcome = { readonly lostTogether: boolean } & (
  */
 export function burstGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
+  /** A machine that cannot be cut waits for a person, and shows nothing about a power cycle. So it neither waits nor holds others back. */
+  cannotBeCut: (machine: string) => boolean;
   reservations: Reservations;
   runs: Runs;
   store: EventStore;
@@ -99,14 +101,14 @@ export function burstGuard(options: {
     return { answer: wait(`${first.why}. To recover ${machine} anyway: lightsout recover ${machine}`, first.behind), known };
   };
 
-  const begins = (intent: ActIntent) => intent.function.recovery && mayStopWork(intent);
+  const begins = (intent: ActIntent) => intent.function.recovery && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
   return {
     name: "burst",
     reserves: true,
     preview: async (intent) => (begins(intent) ? (await judge(intent)).answer : allow("no new recovery")),
     giveBack: ({ run }) => reservations.giveBack(begun, run),
     async check(intent) {
-      if (intent.function.on.type === recoveryRequested.type) {
+      if (intent.function.on.type === recoveryRequested.type && !options.cannotBeCut(intent.machine)) {
         await reservations.reserve(begun, intent.run, clock.now(), () => true, intent.machine);
       }
       if (!begins(intent)) return allow("no new recovery");

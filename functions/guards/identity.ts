@@ -16,6 +16,7 @@ import {
 } from "#events";
 import { disrupts, isHardOrder, isNonDisruptive, isShedding } from "../rules/acts.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
+import { wakesOnly } from "../rules/ways.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -28,6 +29,7 @@ export function judgeIdentity(
   node: Pick<NodeView, "name" | "systemUUID"> | undefined,
 ): Answer {
   const { name, uuid, serial } = machine;
+  if (bmc.configured !== undefined) return judgeNode(machine, node, `only the configuration ties ${bmc.configured} to it`);
   const bmcUuid = bmc.uuids.find(isUsable);
   const bmcSerial = bmc.serial !== undefined && !isPlaceholderSerial(bmc.serial) ? bmc.serial : undefined;
   if (uuid !== undefined && bmcUuid !== undefined && !bmc.uuids.some((item) => sameUuid(item, uuid))) {
@@ -86,6 +88,9 @@ const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgr
 /** More such acts, for a machine whose outlets show that it is off. */
 const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service"];
 
+/** Acts by which a BMC takes down whatever it is wired to. If it cannot tell which machine that is, only a drill shows it. */
+const buttons: readonly ActVerb[] = ["power-off", "force-off", "reset"];
+
 /** Whether the act leaves the BMC alone, which may have no mains or be the reason for the act. */
 function needsNoBmc(machine: Machine, { observed, verb }: ActIntent): boolean {
   if (isCutByOutlets(machine)) return !["os-reset", "etcd-remove-member", "boot-once"].includes(verb);
@@ -113,14 +118,22 @@ async function bmcIdentity(
   }
 }
 
-/** Checks the identity without a BMC: the Node must still belong to this machine. */
-export function judgeNode({ name, uuid }: Pick<Machine, "name" | "uuid">, node: Pick<NodeView, "name" | "systemUUID"> | undefined): Answer {
-  if (!node) return allow("there is no Node to compare, and no BMC answers");
-  if (uuid === undefined) return untied(node, name, "no BMC answers, and the inventory has no uuid");
-  if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, "no BMC answers, and the Node reports no usable uuid");
+/**
+ * Checks the identity without a BMC: the Node must still belong to this machine.
+ *
+ * @param without why no BMC tells the identity
+ */
+export function judgeNode(
+  { name, uuid }: Pick<Machine, "name" | "uuid">,
+  node: Pick<NodeView, "name" | "systemUUID"> | undefined,
+  without = "no BMC answers",
+): Answer {
+  if (!node) return allow(`there is no Node to compare, and ${without}`);
+  if (uuid === undefined) return untied(node, name, `${without}, and the inventory has no uuid`);
+  if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${without}, and the Node reports no usable uuid`);
   if (!sameUuid(node.systemUUID, uuid))
     return refuse(`Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${uuid}: the Node names are swapped`);
-  return allow("Node and inventory agree by uuid; no BMC answers");
+  return allow(`Node and inventory agree by uuid; ${without}`);
 }
 
 /**
@@ -133,6 +146,8 @@ export function identityGuard(options: {
   node: (machine: string) => Promise<NodeView | undefined>;
   /** Whether a person has attested that the machine is off. */
   attested: (machine: string) => Promise<boolean>;
+  /** Why the machine has no valid drill; `undefined` if it has one. */
+  undrilled: (machine: string) => Promise<string | undefined>;
 }): Guard {
   return {
     name: "identity",
@@ -152,7 +167,12 @@ export function identityGuard(options: {
       // No kubelet has reported to the restored Node of a sleeper yet, so there is nothing to compare.
       const isBlank = node?.bootID === "" && node.systemUUID === "";
       const reported = isBlank ? undefined : node;
-      return settled(bmc ? judgeIdentity(machine, bmc, reported) : judgeNode(machine, reported), intent);
+      const answer = settled(bmc ? judgeIdentity(machine, bmc, reported) : judgeNode(machine, reported), intent);
+      const isBlind = bmc?.configured !== undefined && !wakesOnly(machine) && buttons.includes(intent.verb) && disrupts(intent);
+      const undrilled = isBlind && answer.says !== "refuse" ? await options.undrilled(machine.name) : undefined;
+      if (undrilled === undefined) return answer;
+      const doubt = `its BMC cannot tell whether ${bmc?.configured} is ${machine.name}, and ${undrilled}`;
+      return ask(answer.says === "ask" ? `${answer.reason}. Also, ${doubt}` : doubt);
     },
   };
 }

@@ -1,6 +1,7 @@
 import { type Clock, createStorms, type Guard, type GuardSources } from "#events";
 import type { Ports } from "../define.ts";
 import type { StormLimits } from "../rules/storms.ts";
+import { cannotBeCut } from "../rules/ways.ts";
 import { againGuard } from "./again.ts";
 import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
@@ -83,6 +84,7 @@ export function createGuards(
       inventory: ports.inventory,
       power: ports.power,
       node,
+      undrilled: (machine) => drillLapsed(machine, settings, ports),
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),
@@ -110,7 +112,15 @@ export function createGuards(
     ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
     budgetGuard({ reservations, now }),
-    burstGuard({ incident, reservations, runs, store: runtime.store, clock, windowMs: options.storm.windowMs }),
+    burstGuard({
+      cannotBeCut: (machine) => cannotBeCut(ports.inventory.machine(machine)),
+      incident,
+      reservations,
+      runs,
+      store: runtime.store,
+      clock,
+      windowMs: options.storm.windowMs,
+    }),
     capacityGuard({ runtime, ports }),
     storageGuard({ storage: ports.storage, node, nodes: () => ports.cluster.nodes(), reservations, runs, clock }),
     // Reserves last: a run that waits for a budget must not occupy the only control-plane slot.

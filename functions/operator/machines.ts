@@ -27,7 +27,7 @@ import {
 } from "../guards/mod.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
 import { whyUnproven } from "../rules/mains.ts";
-import { waysOf } from "../rules/ways.ts";
+import { wakesOnly, waysOf } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 
 /** How many machines are judged at the same time. */
@@ -85,7 +85,7 @@ async function rowOf(
   const { nodes, runtime } = look;
   const { bmc, gpus, name, node: nodeName, pool, role } = machine;
   const node = nodes?.get(name);
-  const [ledger, holder, incident, trusted, { seen, isRead, seemsOff }, drill, holds, against, ways] = await Promise.all([
+  const [ledger, holder, incident, trusted, { seen, isRead, isConfigured, seemsOff }, drill, holds, against, ways] = await Promise.all([
     runtime.ledger.of(name),
     runtime.claims.holder(name),
     runtime.incidents.of(name),
@@ -123,7 +123,7 @@ async function rowOf(
     ...(holder && { run: holder.run }),
     ...(pinned && { pinned }),
     objections: [
-      ...ofBmc(machine, isRead && !seen.canProveOff),
+      ...ofBmc(machine, isRead && !seen.canProveOff && !isConfigured),
       ...(bmc || machine.mains ? against : against.filter(({ guard }) => guard !== "identity")),
     ],
   };
@@ -138,15 +138,10 @@ function ofBmc({ bmc, mains }: Machine, cannotProveOff: boolean): Objection[] {
     const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
     return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", reason }];
   }
+  if (wakesOnly({ bmc })) return [{ against: ["recovery"], guard: "bmc", says: "ask", reason: "Lightsout can only wake it" }];
   if (!cannotProveOff) return [];
-  return [
-    {
-      against: ["recovery"],
-      guard: "bmc",
-      says: "refuse",
-      reason: "its BMC cannot prove that the machine is off, so Lightsout cannot fence it",
-    },
-  ];
+  const reason = "its BMC cannot prove that the machine is off, so Lightsout cannot fence it";
+  return [{ against: ["recovery"], guard: "bmc", says: "refuse", reason }];
 }
 
 /** `isRead`: the BMC has told both its power state and what it can do. */
@@ -154,7 +149,7 @@ async function askBmc(
   machine: Machine,
   node: NodeView | undefined,
   { ports, silent }: FleetView,
-): Promise<{ seen: Seen; isRead: boolean; seemsOff: boolean }> {
+): Promise<{ seen: Seen; isRead: boolean; isConfigured: boolean; seemsOff: boolean }> {
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
@@ -175,13 +170,19 @@ async function askBmc(
     witnesses: witnessesOf(machine, told, node),
     canProveOff: isRead && capabilities.value.has("prove-off"),
   };
-  return { seen, isRead, seemsOff: state.status === "fulfilled" && state.value.seems === "off" };
+  return {
+    seen,
+    isRead,
+    isConfigured: told?.configured !== undefined,
+    seemsOff: state.status === "fulfilled" && state.value.seems === "off",
+  };
 }
 
 type Identity = Pick<MachineRow, "identity" | "identityDetail">;
 
 function judged(machine: Machine, bmc: BmcIdentity, node: NodeView | undefined): Identity {
   const { reason, says } = judgeIdentity(machine, bmc, node);
+  if (bmc.configured !== undefined && says !== "refuse") return { identity: "cannot-tell", identityDetail: reason };
   const unproven = says === "ask" || reason.includes("cannot be proven");
   return { identity: says === "allow" ? "agrees" : unproven ? "cannot-tell" : "contradicts", identityDetail: reason };
 }

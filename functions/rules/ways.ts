@@ -5,6 +5,9 @@ import type { Capability } from "#adapters/power/port.ts";
 /** Whether the machine's `bmc` can switch it on, but neither cut nor read its power. */
 export const wakesOnly = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can !== undefined && !bmc.can.includes("off");
 
+/** Whether Lightsout can wake the machine, and nothing can cut its power. */
+export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean => wakesOnly(machine) && !machine.mains;
+
 /** What is known of a machine's ways beyond its configuration. */
 export interface WayFacts {
   /** What its `bmc` has said that it can do; `undefined` if it has not been read. */

@@ -93,7 +93,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     machine: name,
     async capabilities() {
       answered("capabilities");
-      return new Set(everything);
+      return new Set(facts.bmc?.can ?? everything);
     },
     async state(signal) {
       await slow(signal);

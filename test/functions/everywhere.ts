@@ -10,6 +10,7 @@ import {
 } from "#events";
 import { createIncidents } from "#events/incidents.ts";
 import { createLedger } from "#events/ledger.ts";
+import type { FakeMachineOptions } from "#functions/testing/fakes.ts";
 import { type BmcFaults, crashEverywhere, createFakeWorld, type FakeWorld, type History, type Point } from "#functions/testing/mod.ts";
 import { guardsOf } from "./rig.ts";
 
@@ -29,6 +30,7 @@ export interface Story {
   /** What sets it apart from another story of the same function. */
   readonly where?: string;
   readonly data: unknown;
+  readonly facts?: Partial<FakeMachineOptions>;
   readonly prepare?: (world: FakeWorld) => void;
   /** What people do while it runs. */
   readonly meanwhile?: typeof agreeing;
@@ -65,7 +67,7 @@ export function tellEverywhere(
 }
 
 async function everywhere(
-  { spec, data, prepare, meanwhile, looks }: Story,
+  { spec, data, facts, prepare, meanwhile, looks }: Story,
   faults: Partial<BmcFaults>,
   how: "crash" | "stop",
 ): Promise<History<Scene>[]> {
@@ -78,7 +80,7 @@ async function everywhere(
         return store;
       },
       world(clock, store) {
-        const world = createFakeWorld(clock, { machines: ["gpu-01", machine, "gpu-03"], patience: "60s" });
+        const world = createFakeWorld(clock, { machines: ["gpu-01", { ...facts, name: machine }, "gpu-03"], patience: "60s" });
         const box = world.machine(machine);
         Object.assign(box.bmc, faults);
         box.pods = [{ name: "train-0", owner: "StatefulSet/train" }];

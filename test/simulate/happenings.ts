@@ -60,8 +60,9 @@ export function historyOf(seed: number, days: number, scales = seed % 4 === 3): 
   const dice = createDice(seed);
   const processes = 1 + dice(3);
   const site = { seed, days, processes, machines: scales ? besidePool : sizeOf(seed), maintenance: seed % 4 === 0 || seed % 32 === 31 };
+  const ways = seed >= firstWithWol && seed % 8 === 2 && { wol: true };
   const from = { ...everyDay, ...(site.maintenance && inMaintenance), ...(scales && onDemand) };
-  if (!scales) return withPhones({ ...site, happenings: draw(dice, days, machineNames(site.machines), from) });
+  if (!scales) return withPhones({ ...site, ...ways, happenings: draw(dice, days, machineNames(site.machines), from) });
   const capacity = { min: dice(2), drain: dice(3) === 0, ups: dice(3) === 0, ...(dice(3) === 0 && { node: "keep" as const }) };
   // Most things happen to the pool.
   const names = [...machineNames(site.machines), ...gpuMachines.flatMap(({ name }) => [name, name, name])];
@@ -70,6 +71,7 @@ export function historyOf(seed: number, days: number, scales = seed % 4 === 3): 
 
 /** Tests name lower seeds, so those must stay as they are. */
 const firstWithPhones = 10_000;
+const firstWithWol = 30_000;
 
 /** Gives one seed in four phones. What happens on them has its own dice, and follows soon after every second other happening. */
 function withPhones(history: History): History {

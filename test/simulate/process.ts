@@ -39,26 +39,34 @@ const largestUniformSite = 10;
 /** What is special about the machine with this number. */
 const specialOf = (index: number) => ({ gpus: index % 5 === 4 ? 4 : 0, pet: index % 9 === 8, bmc: index < 3 || index % 7 !== 6 });
 
+/** The workers that have only Wake-on-LAN in a site with `wol`. */
+const wakeOnly = ["worker-2", "worker-5"];
+
 const known = new Map<string, Config>();
 
 /**
  * Returns the configuration of a site with three control planes, and workers on two switches. Each increment of `changes` alters a harmless
  * setting, to simulate an edit of the file.
  */
-export function configOf({ capacity, machines }: { readonly machines: number; readonly capacity?: Capacity }, changes = 0): Config {
+export function configOf(
+  { capacity, machines, wol = false }: { readonly machines: number; readonly capacity?: Capacity; readonly wol?: boolean },
+  changes = 0,
+): Config {
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity]);
-  const config = known.get(key) ?? parse(machines, soak, capacity);
+  const key = JSON.stringify([machines, soak, capacity, wol]);
+  const config = known.get(key) ?? parse(machines, soak, capacity, wol);
   known.set(key, config);
   return config;
 }
 
-function parse(machines: number, soak: string, capacity: Capacity | undefined): Config {
+function parse(machines: number, soak: string, capacity: Capacity | undefined, wol: boolean): Config {
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const written = names.map((name, index) => {
     const ofPool = gpuMachines[index - machines];
     const controlPlane = index < 3;
     const { bmc, gpus, pet } = machines > largestUniformSite ? specialOf(index) : { bmc: true, gpus: 0, pet: false };
+    const redfish = `kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}"`;
+    const way = wol && wakeOnly.includes(name) ? "kind: wol, address: 10.0.20.255" : redfish;
     return `
   ${name}:
     role: ${controlPlane ? "control-plane" : "worker"}
@@ -70,7 +78,7 @@ function parse(machines: number, soak: string, capacity: Capacity | undefined): 
     rack: ${index % 2 ? "b" : "a"}
     domains: [switch:${index % 2 ? "b" : "a"}]
     gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : gpus}
-    pet: ${pet}${bmc ? `\n    bmc: { kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}" }` : ""}`;
+    pet: ${pet}${bmc ? `\n    bmc: { ${way} }` : ""}`;
   });
   const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
   return parseConfig(text + (capacity ? poolYaml(capacity, machines) : ""), {

@@ -13,6 +13,7 @@ import {
   runCancelRequested,
 } from "#events";
 import { createClaims } from "#events/claims.ts";
+import { cannotBeCut } from "#functions/rules/ways.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
 import { clearEtcd, controlPlanesIn, declareSystemDisk, firstSnapshot } from "./maintenance.ts";
 import { answer, reportOutcome } from "./people.ts";
@@ -117,6 +118,8 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     .filter(({ name }) => !sleepers.has(name) && !runs.some(({ guard, key }) => key === name && guard === "watts"))
     .filter(({ name, node, up }) => !world.etcd.replaced.has(name) && (!up() || node.unschedulable || !node.exists));
   for (const { facts, name, press, up } of world.machines()) {
+    // Nothing else switches off a machine that hangs, and that Lightsout can only wake.
+    if (cannotBeCut(facts) && !up()) press("off");
     if (facts.bmc || (up() && !advised.includes(`talosctl -n ${name} reboot`))) continue;
     press("off");
     press("on", 3000);

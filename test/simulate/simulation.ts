@@ -32,6 +32,8 @@ export interface History {
   readonly maintenance?: boolean;
   /** The site also has a pool of GPU machines that scales, and a limit of watts. */
   readonly capacity?: Capacity;
+  /** Two of its workers have only Wake-on-LAN. */
+  readonly wol?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */

@@ -1,0 +1,66 @@
+import { RefusedError, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { cannotBeCut } from "../rules/ways.ts";
+import { powerOn } from "./power.ts";
+import { nodeIfReachable } from "./restarted.ts";
+import { cordon, orBackInService, proveReturned, uncordon } from "./service.ts";
+import { channelOf } from "./switch-off.ts";
+import { prefixed } from "./wake-first.ts";
+
+// What runbooks do differently for a machine that Lightsout can only wake: nothing cuts its power, and nothing proves that it is off.
+
+/**
+ * Refuses, before anything is drained, an order to switch off a machine that nothing can switch off now. Returns a warning if the machine
+ * is silent already.
+ */
+export async function demandWayOff(
+  machine: string,
+  hard: boolean,
+  step: Step,
+  ports: Pick<Ports, "inventory" | "power" | "talos">,
+): Promise<string | undefined> {
+  if (!cannotBeCut(ports.inventory.machine(machine))) return undefined;
+  const hint = "Switch it off by hand, or plug it into an outlet under mains: in lightsout.yaml";
+  const warning = await step.read("see that it can be switched off", async (signal) => {
+    const { state } = await ports.power.of(machine).state(signal);
+    if (state === "off") return null;
+    if (hard) throw new RefusedError(`Nothing can cut the power of ${machine}: Lightsout can only wake it`, { hint });
+    if (state === "unknown") return `${machine} gave no sign of life, so it was not shut down. It may be off, or hang`;
+    if ((await channelOf(machine, ports, signal)) === "Talos") return null;
+    throw new RefusedError(`Only Talos can shut ${machine} down, and its Talos cannot be asked`, { hint });
+  });
+  return warning ?? undefined;
+}
+
+/**
+ * Brings back a lost machine that cannot be fenced: cordon it, ask a person to look at it, wake it, and check that it serves. Its storage is
+ * left alone. Returns false if the machine is to be fenced after all: it can be cut, or a person attests that it is off.
+ */
+export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "inventory" | "power" | "cluster">): Promise<boolean> {
+  const facts = ports.inventory.machine(machine);
+  if (!cannotBeCut(facts)) return false;
+  const step = prefixed(run, "without a fence: ");
+  const look = async (signal: AbortSignal) => {
+    if ((await nodeIfReachable(machine, ports, signal))?.ready === "true") return "back";
+    return (await ports.power.of(machine).state(signal)).state === "off" ? "attested" : null;
+  };
+  if ((await step.read("see whether it is attested off", look)) === "attested") return false;
+  await cordon(machine, step, ports);
+
+  // Somebody may have their hands in a silent machine, so only its owner can allow a start without a question.
+  const unasked = { ...powerOn(machine, ports), within: "1m" } as const;
+  if (facts.foundOff !== "power-on" || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
+    const ask =
+      `${machine} is lost, and Lightsout can only wake it: silence does not prove that it is off, so its volumes stay attached. ` +
+      `If it hangs, switch it off by hand. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;
+    const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
+    await orBackInService(machine, step, ports, () => step.approve("look at it", question));
+    const found = await step.read("see what has become of it", look);
+    if (found === "attested") return false;
+    if (found !== "back") await step.act("power on", powerOn(machine, ports));
+  }
+  // It may only have been cut off from the network, so a new boot is not demanded.
+  await proveReturned(machine, step, ports, null);
+  await uncordon(machine, step, ports);
+  return true;
+}
