@@ -1,11 +1,14 @@
 import { createHash, generateKeyPairSync, randomBytes, X509Certificate } from "node:crypto";
+import { once } from "node:events";
 import { createServer as createPlainServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createServer } from "node:https";
-import type { AddressInfo, Socket } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { createServer as createTlsServer } from "node:tls";
 import { digestParameters } from "#adapters/power/digest.ts";
 import type { Clock } from "#events";
 import { type AmtSettings, healthyAmt } from "./amt-classes.ts";
+import { type AmtSerial, createRedirection, type RedirectionLogin } from "./amt-redirection.ts";
 import { type AmtAnswer, type AmtRequest, createAmtService, readRequest } from "./amt-service.ts";
 import { commonName, keyPem, makeCertificate } from "./certificate.ts";
 import type { Host } from "./host.ts";
@@ -16,6 +19,8 @@ export interface AmtBmc {
   /** SHA-256 of its certificate. */
   fingerprint(): string;
   readonly settings: AmtSettings;
+  /** Its serial console, which is two ports above `port`. */
+  readonly serial: AmtSerial;
   /** Every request with a valid login, oldest first. */
   readonly requests: readonly AmtRequest[];
   /** How many requests came with a wrong password. */
@@ -63,8 +68,9 @@ export async function createAmtBmc(options: {
   const { address = "127.0.0.1", clock, host } = options;
   const settings: AmtSettings = { ...healthyAmt(), address, ...options.settings };
   const realm = `Digest:${md5(host.name).toUpperCase()}`;
-  const answer = createAmtService(host, clock, settings, realm);
   const login = createLogin({ ...options, realm });
+  const serial = createRedirection(host, { ...options, realm, expected: login.expected });
+  const answer = createAmtService(host, clock, settings, realm, serial.isOpen);
   const requests: AmtRequest[] = [];
   const sockets = new Set<Socket>();
   let lastAsked = Number.NEGATIVE_INFINITY;
@@ -104,30 +110,52 @@ export async function createAmtBmc(options: {
 
   shared ??= createCertificate();
   const { cert, key } = shared;
-  const listening = options.tls === "plain" ? createPlainServer(listener) : createServer({ cert, key, ...offered }, listener);
-  listening.on("connection", (socket: Socket) => {
-    sockets.add(socket);
-    socket.on("close", () => sockets.delete(socket)).on("error", () => undefined);
-    if (silent()) socket.destroy();
-  });
-  await new Promise<void>((ready, failed) => listening.once("error", failed).listen(options.port ?? 0, address, ready));
+  const redirect = (socket: Socket) => serial.serve(socket.on("error", () => undefined));
+  const tls = { cert, key, ...offered };
+  const servers =
+    options.tls === "plain"
+      ? ([createPlainServer(listener), createTcpServer(redirect)] as const)
+      : ([createServer(tls, listener), createTlsServer(tls, redirect)] as const);
+  for (const one of servers as readonly Server[]) {
+    one.on("connection", (socket) => {
+      sockets.add(socket);
+      socket.on("close", () => sockets.delete(socket)).on("error", () => undefined);
+      if (silent()) socket.destroy();
+    });
+  }
+  const port = await listenOnPair(servers, address, options.port);
 
   const bmc: AmtBmc = {
-    port: (listening.address() as AddressInfo).port,
+    port,
     fingerprint: () => new X509Certificate(cert).fingerprint256,
     settings,
+    serial,
     requests,
     failedLogins: login.failed,
     expireNonce: login.expire,
     intercept: undefined,
-    close: () =>
-      new Promise((closed) => {
-        stopWatching();
-        listening.close(() => closed());
-        for (const socket of sockets) socket.destroy();
-      }),
+    async close() {
+      stopWatching();
+      serial.stop();
+      for (const socket of sockets) socket.destroy();
+      await Promise.all(servers.map((one) => new Promise((closed) => one.close(closed))));
+    },
   };
   return bmc;
+}
+
+/** Listens on a port and two above it. Without a port, tries until both are free. */
+async function listenOnPair([first, second]: readonly [Server, Server], address: string, port = 0): Promise<number> {
+  await once(first.listen(port, address), "listening");
+  const taken = (first.address() as AddressInfo).port;
+  try {
+    await once(second.listen(taken + 2, address), "listening");
+    return taken;
+  } catch (error) {
+    await once(first.close(), "close");
+    if (port !== 0) throw error;
+    return await listenOnPair([first, second], address);
+  }
 }
 
 const md5 = (...parts: (string | undefined)[]) => createHash("md5").update(parts.join(":")).digest("hex");
@@ -136,7 +164,10 @@ const md5 = (...parts: (string | undefined)[]) => createHash("md5").update(parts
 function createLogin({ password, realm, user }: { user: string; password: string; realm: string }) {
   let nonce = randomBytes(24).toString("base64");
   let failed = 0;
+  const expected: RedirectionLogin["expected"] = (given, method, uri) =>
+    md5(md5(user, realm, password), given.nonce, given.nc, given.cnonce, "auth", md5(method, uri));
   return {
+    expected,
     failed: () => failed,
     expire() {
       nonce = randomBytes(24).toString("base64");
@@ -144,8 +175,8 @@ function createLogin({ password, realm, user }: { user: string; password: string
     /** The header for a 401, or `undefined` if the request may pass. */
     challenge({ headers: { authorization }, method, url }: IncomingMessage): string | undefined {
       const given = Object.fromEntries(digestParameters(authorization ?? ""));
-      const expected = md5(md5(user, realm, password), given.nonce, given.nc, given.cnonce, "auth", md5(method, url));
-      const right = given.username === user && given.response === expected && /^[0-9a-f]{8}$/i.test(given.nc ?? "");
+      const right =
+        given.username === user && given.response === expected(given, method ?? "", url ?? "") && /^[0-9a-f]{8}$/i.test(given.nc ?? "");
       if (right && given.nonce === nonce) return undefined;
       if (!right && authorization !== undefined) failed += 1;
       return `Digest realm="${realm}", nonce="${nonce}",stale="${right}",qop="auth"`;

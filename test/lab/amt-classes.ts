@@ -19,8 +19,10 @@ export interface AmtSettings {
   linkDropMs: number;
   /** The operating system runs Intel's agent, so AMT can ask it to shut down. */
   agent: boolean;
-  /** Somebody has a KVM or serial session open, so AMT refuses to switch off. */
+  /** Somebody has a KVM session open, so AMT refuses to switch off. */
   redirecting: boolean;
+  /** Its redirection port is turned on. */
+  listens: boolean;
   /** Older firmware: shows the power state only in a list, and knows no modern standby. */
   old: boolean;
   idleMinutes: number;
@@ -31,7 +33,7 @@ export interface AmtSettings {
 /** An AMT without faults, in a machine that runs Talos. */
 export const healthyAmt = (): AmtSettings => ({
   ...{ controlMode: "admin", deafWhileOff: undefined, wedged: false, standby: false, failsFirst: false, linkDropMs: 0 },
-  ...{ agent: false, redirecting: false, old: false, idleMinutes: 65_535, address: "127.0.0.1" },
+  ...{ agent: false, redirecting: false, listens: true, old: false, idleMinutes: 65_535, address: "127.0.0.1" },
 });
 
 const chassis = reference("CIM_Chassis", { CreationClassName: "CIM_Chassis", Tag: "CIM_Chassis" });
@@ -97,6 +99,7 @@ export function createClasses(
     ],
     CIM_OrderedComponent: boot.order,
     AMT_BootSettingData: () => [boot.settings()],
+    AMT_RedirectionService: () => [{ EnabledState: 32_771, ListenerEnabled: settings.listens }],
     AMT_BootCapabilities: () => [{ BIOSSetup: true, ForceCDorDVDBoot: true, ForceHardDriveBoot: true, ForcePXEBoot: true, SOL: true }],
   };
 }

@@ -33,7 +33,13 @@ export const readRequest = (xml: string): AmtRequest => ({
 });
 
 /** The WS-Management service of one machine. */
-export function createAmtService(host: Host, clock: Clock, settings: AmtSettings, realm: string): (request: AmtRequest) => AmtAnswer {
+export function createAmtService(
+  host: Host,
+  clock: Clock,
+  settings: AmtSettings,
+  realm: string,
+  hasConsole = () => false,
+): (request: AmtRequest) => AmtAnswer {
   const boot = createBoot(host, () => settings.controlMode === "admin");
   const classes = createClasses(host, settings, boot, realm);
 
@@ -43,7 +49,7 @@ export function createAmtService(host: Host, clock: Clock, settings: AmtSettings
     if (!reference(input, "ManagedElement").keys.includes("ManagedSystem")) return 5;
     if (action === "on" && settings.standby) return 0;
     if (!action || !offeredStates(host, settings).includes(Number(state))) return notReady;
-    if (settings.redirecting && (action === "force-off" || action === "cycle")) return notReady;
+    if ((settings.redirecting || hasConsole()) && (action === "force-off" || action === "cycle")) return notReady;
     host.press(action, "amt");
     return 0;
   };

@@ -1,12 +1,12 @@
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { fingerprintOf } from "#adapters/power/tls.ts";
 import { useRig } from "#test/adapters/power/amt/rig.ts";
 import { eventually } from "#test/eventually.ts";
-import { missing } from "./peer.ts";
+import { missing, peer } from "./peer.ts";
 
 const module = "github.com/device-management-toolkit/go-wsman-messages/v2@v2.52.2";
 const client =
@@ -51,6 +51,22 @@ describe.skipIf(!client)("Intel's Go client, with digest and TLS", () => {
     await expect(run("off", "wrong")).rejects.toThrow("401");
     expect(pressed()).toEqual([]);
   });
+});
+
+const amtterm = peer("amtterm");
+
+test.skipIf(!amtterm)("amtterm shows the simulator's serial console, and types on it", async () => {
+  const { bmc } = await useRig({ tls: "plain" });
+  const child = spawn(amtterm ?? "", ["-q", "-u", "admin", "127.0.0.1", String(bmc.port + 2)], { env: { AMT_PASSWORD: "Secret-1" } });
+  onTestFinished(() => void child.kill());
+  let shown = "";
+  child.stdout.on("data", (chunk: Buffer) => {
+    shown += chunk.toString();
+  });
+  await eventually(() => expect(bmc.serial.isOpen()).toBe(true));
+  bmc.serial.print("login: ");
+  child.stdin.write("root");
+  await eventually(() => expect([shown, bmc.serial.typed()]).toEqual(["login: root", "root"]));
 });
 
 describe.skipIf(!sources)("our driver, answered by Intel's recordings of real hardware", () => {

@@ -5,7 +5,8 @@ import { basicPower } from "../unsupported.ts";
 import { readAbout } from "./about.ts";
 import { requests, reset, switchOff, switchOn } from "./acts.ts";
 import { readOverride, setOverride, whyNoOverride } from "./boot.ts";
-import { createLink, type LinkOptions, type Writer } from "./link.ts";
+import { type AmtConsole, demandConsole, openConsole } from "./console.ts";
+import { createLink, type LinkOptions, type Reader, type Writer } from "./link.ts";
 import { readLog } from "./log.ts";
 import { readBootReason, readIdentity, readPower, versionIn } from "./readings.ts";
 
@@ -19,16 +20,25 @@ export function createAmtPower(options: LinkOptions & { readonly expect: Identit
   const { address, expect, machine } = options;
   const link = createLink(options);
 
+  let serial: AmtConsole | undefined;
+
+  const checkIdentity = async (reader: Reader, operation: string) => {
+    const reported = await readIdentity(reader);
+    const { differs } = compareIdentity(expect, { uuid: reported.uuids[0], serial: reported.serial });
+    if (differs === undefined) return;
+    const about = { target: machine, operation, effect: "none" } as const;
+    throw new DeviceError("LO_BMC_IDENTITY", about, `this AMT belongs to another machine: it reports ${differs}`, {
+      hint: "Check the address, uuid and serial of this machine in lightsout.yaml, and what DHCP has given out",
+    });
+  };
+
   const act = async (permit: Permit, verb: ActVerb, work: (writer: Writer) => Promise<Receipt>): Promise<Receipt> => {
     admit(permit, machine, verb);
+    // Otherwise a console that somebody has left open would keep a lost machine from being fenced.
+    if (verb === "force-off") await serial?.end("Lightsout cuts the power, which AMT refuses while a console is open");
     return await link.act(permit, async (writer) => {
-      const { serial, uuids } = await readIdentity(writer);
-      const { differs } = compareIdentity(expect, { uuid: uuids[0], serial });
-      if (differs === undefined) return await work(writer);
-      const about = { target: machine, operation: verb, effect: "none" } as const;
-      throw new DeviceError("LO_BMC_IDENTITY", about, `this AMT belongs to another machine: it reports ${differs}`, {
-        hint: "Check the address, uuid and serial of this machine in lightsout.yaml, and what DHCP has given out",
-      });
+      await checkIdentity(writer, verb);
+      return await work(writer);
     });
   };
 
@@ -56,6 +66,17 @@ export function createAmtPower(options: LinkOptions & { readonly expect: Identit
     // AMT reports neither a firmware update nor the end of a boot.
     activity: async (signal) => ({ firmwareUpdate: false, raw: (await readBootReason(await link.reader(signal))) ?? "no boot reason" }),
     about: async (signal) => await readAbout(await link.reader(signal), hostOf(new URL(`http://${address}`))),
-    close: async () => link.close(),
+    async openConsole(listener, { signal, takeOver }) {
+      const reader = await link.reader(signal);
+      await checkIdentity(reader, "open the console");
+      await demandConsole(reader);
+      if (takeOver) await serial?.end("somebody has taken it over");
+      serial = await openConsole(options, listener, signal);
+      return serial;
+    },
+    async close() {
+      link.close();
+      await serial?.end("the connection to AMT was closed");
+    },
   });
 }

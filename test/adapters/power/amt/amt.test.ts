@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { amt } from "#adapters/power/amt/driver.ts";
+import type { Power } from "#adapters/power/port.ts";
 import { fingerprintOf } from "#adapters/power/tls.ts";
 import { GateClosedError } from "#events";
 import { failure } from "#test/contracts/power/rig.ts";
@@ -187,6 +188,57 @@ describe("one boot from the network", () => {
     expect(await power.capabilities()).not.toContain("boot-once");
     expect(await failure(power.bootOnce(permit("boot-once"), "pxe"))).toMatchObject({ message: saying("Client Control Mode") });
     expect(writes()).toEqual([]);
+  });
+});
+
+describe("the serial console", () => {
+  async function open(power: Power, takeOver = false) {
+    const seen = { output: "", ended: [] as string[] };
+    const output = (bytes: Uint8Array) => {
+      seen.output += Buffer.from(bytes).toString();
+    };
+    const serial = await power.openConsole?.(
+      { output, ended: (why) => seen.ended.push(why) },
+      { takeOver, signal: AbortSignal.timeout(30_000) },
+    );
+    return { seen, serial };
+  }
+
+  test.each([undefined, "plain"] as const)("shows what the machine prints, and carries keys in order (tls: %s)", async (tls) => {
+    const { bmc, power } = await useRig(tls && { tls });
+    const { seen, serial } = await open(power);
+    const long = "0123456789".repeat(3000);
+    bmc.serial.print("login: ");
+    await Promise.all([serial?.type(Buffer.from(long)), serial?.type(Buffer.from("\r"))]);
+    await eventually(() => expect(seen.output).toBe(`login: ${long}\r`));
+    await serial?.close();
+    expect([bmc.serial.isOpen(), seen.ended]).toEqual([false, ["it was closed"]]);
+  });
+
+  test("that was left open does not keep the machine from being fenced", async () => {
+    const { permit, power, pressed } = await useRig();
+    const { seen } = await open(power);
+    await power.off(permit("force-off"), "hard");
+    expect([pressed(), seen.ended]).toEqual([["force-off"], [saying("Lightsout cuts the power")]]);
+  });
+
+  test("has one user, and can be taken over from a user of the same worker", async () => {
+    const { client, power } = await useRig();
+    const first = await open(power);
+    expect(await failure(open(power))).toMatchObject({ code: "LO_BMC_BUSY" });
+    expect(await failure(open(client(), true))).toMatchObject({ code: "LO_BMC_BUSY" });
+    await open(power, true);
+    expect(first.seen.ended).toEqual(["somebody has taken it over"]);
+  });
+
+  test("is refused for another machine, and if it is turned off; and ends when AMT goes away", async () => {
+    const { bmc, client, power } = await useRig();
+    expect(await failure(open(client({ expect: { serial: "OTHER" } })))).toMatchObject({ code: "LO_BMC_IDENTITY" });
+    const { seen } = await open(power);
+    bmc.settings.listens = false;
+    expect(await failure(open(power))).toMatchObject({ code: "LO_UNSUPPORTED" });
+    await bmc.close();
+    await eventually(() => expect(seen.ended).toHaveLength(1));
   });
 });
 
