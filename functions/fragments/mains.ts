@@ -6,6 +6,7 @@ import {
   DeniedError,
   explain,
   milliseconds,
+  type Observation,
   RefusedError,
   type Step,
   TerminalError,
@@ -47,13 +48,18 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
 
 /** Switches one outlet. */
 function switchOutlet(machine: string, outlet: Outlet, to: "on" | "off"): Act {
+  const look =
+    (ifUnknown: Observation["is"]): Act["observe"] =>
+    async (signal) => {
+      const { raw, state } = await outlet.state(signal);
+      return { is: state === "unknown" ? ifUnknown : state === to ? "done" : "not-done", seen: `${outlet.name} is ${raw}` };
+    };
   return {
     machine,
     verb: `mains-${to}`,
-    async observe(signal) {
-      const { raw, state } = await outlet.state(signal);
-      return { is: state === "unknown" ? "cannot-tell" : state === to ? "done" : "not-done", seen: `${outlet.name} is ${raw}` };
-    },
+    // Home Assistant cannot vouch for an outlet that has been off for long. To switch it on does no harm if it is on.
+    before: look(to === "on" ? "not-done" : "cannot-tell"),
+    observe: look("cannot-tell"),
     perform: async (permit) => (await outlet[to](permit)).answer,
     // A PDU may delay an outlet, to spread the inrush currents.
     latency: "20s",

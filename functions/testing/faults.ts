@@ -104,7 +104,9 @@ export interface FakeOutlet {
   ignores: number;
   /** Its relay is welded: it reports what it was told, and delivers power all the same. */
   welded: boolean;
-  /** The state that it reports. */
+  /** Reports `unknown` until it is switched again. */
+  unsure: boolean;
+  /** The position of its switch. */
   isOn(): boolean;
   /** Switches it, as its button does. `ours` means that Lightsout did it. */
   press(to: "on" | "off", ours?: boolean): void;

@@ -15,9 +15,11 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
     let isOn = true;
     const outlet: FakeOutlet = {
       ...{ name, feeds: machine, deviceId: `id of ${name}`, hasMeter: true, silent: false, losesAnswers: false, ignores: 0, welded: false },
+      unsure: false,
       isOn: () => isOn,
       press(to, ours = false) {
         isOn = to === "on";
+        outlet.unsure = false;
         const fed = fedBy(outlet);
         fed?.feed(fed.host.hasOtherSupply || all.some((one) => one.feeds === fed.name && isLive(one)), ours);
       },
@@ -48,7 +50,7 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
       name: outlet.name,
       async state() {
         answered("state");
-        const state = outlet.isOn() ? "on" : "off";
+        const state = outlet.unsure ? "unknown" : outlet.isOn() ? "on" : "off";
         return { state, raw: state };
       },
       on: (permit) => write(permit, "on"),

@@ -1,4 +1,5 @@
 import { expect } from "vitest";
+import type { Ports } from "#functions/define.ts";
 import type { FakeMachine, FakeMachineOptions } from "#functions/testing/mod.ts";
 import { minutes, type Site, startSite } from "./scaling/site.ts";
 
@@ -25,10 +26,15 @@ export interface FedSite extends Site {
 }
 
 /** Three machines under all functions and watchers, of which `box` has outlets. Only the pool `workers` scales. */
-export async function startFed(options: Partial<FakeMachineOptions>, drilled?: "drilled"): Promise<FedSite> {
+export async function startFed(
+  options: Partial<FakeMachineOptions>,
+  drilled?: "drilled",
+  supplies: Ports["supplies"] = [],
+): Promise<FedSite> {
   const reached: string[] = [];
   const site = await startSite({
     machines: [{ name: machine, pool: "edge", ...options }, ...["other", "third"].map((name) => ({ name, pool: "edge" }))],
+    supplies,
     scale: { idle: "10h" },
     onReached: ({ machine: to, verb }) => void (to === machine && reached.push(verb)),
   });

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { type Act, planEvent, powerCycle } from "#events";
 import { defineFunction, type Ports } from "#functions/define.ts";
 import { cutMains, restoreMains } from "#functions/fragments/mains.ts";
@@ -6,10 +6,13 @@ import { forceOff, powerOn } from "#functions/fragments/power.ts";
 import { reboot } from "#functions/fragments/talos.ts";
 import { whyLapsed } from "#functions/guards/drill.ts";
 import revival from "#functions/revive.ts";
+import { createFakeUps } from "#functions/testing/mod.ts";
+import { watchUps } from "#functions/ups/watcher.ts";
 import { machine, outletOf, outletsOf, pi, server, serves, startFed } from "./mains-site.ts";
 import { lastOf, startRig } from "./rig.ts";
 import { screenOf } from "./scaling/operator.ts";
 import { minutes } from "./scaling/site.ts";
+import { policy } from "./ups/closet.ts";
 
 describe("a machine that has only a plug", () => {
   test("is shut down before its plug goes off, comes on again, and is cycled without a question after its drill", async () => {
@@ -85,12 +88,13 @@ describe("a machine that has only a plug", () => {
     expect([box.did.taint, other.power(), (await runtime.settings.freeze())?.by]).toEqual([0, "on", "Lightsout"]);
   });
 
-  test("sleeps without mains and wakes, but only after its drill", async () => {
+  test("sleeps without mains only after its drill, and wakes even if its plug is no longer sure that it is off", async () => {
     const { agreed, box, order, result, sent } = await startFed({ ...pi, pool: "workers" });
     expect(await result(await order("sleep-requested"))).toMatch(/^refused.*lightsout drill box/);
     await agreed(await order("drill-requested"));
     sent().length = 0;
     expect([await result(await order("sleep-requested")), outletsOf(box)]).toEqual([expect.stringMatching(/^ok/), [false]]);
+    outletOf(box).unsure = true;
     expect([await result(await order("wake-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
     expect(sent()).toEqual(["os-shutdown", "mains-off", "mains-on"]);
   });
@@ -99,6 +103,28 @@ describe("a machine that has only a plug", () => {
     const { agreed, box, say } = await startFed(pi, "drilled");
     outletOf(box).press("off");
     expect([await agreed(await say("cold-start-requested", {})), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test.each([
+    ["loses its mains and gets them back", true, ["os-shutdown", "mains-off", "mains-on"]],
+    ["is only shut down if no drill has proven its plug", false, ["os-shutdown"]],
+  ])("on battery %s", async (_, drilled, acts) => {
+    const device = createFakeUps();
+    const supply = {
+      name: "eaton",
+      device,
+      feeds: new Set([machine]),
+      off: [{ pools: ["edge"], after: "2m" }],
+      back: policy.back,
+    } as const;
+    const { attention, box, clock, ports, sent, worker } = await startFed(pi, drilled ? "drilled" : undefined, [supply]);
+    onTestFinished(watchUps(worker, ports));
+    device.set("OB");
+    await clock.sleep(6 * minutes);
+    expect(box.power()).toBe("off");
+    device.set("OL");
+    await clock.sleep(8 * minutes);
+    expect([sent(), serves(box), (await attention()).join().includes("switch it on by hand")]).toEqual([acts, drilled, !drilled]);
   });
 
   test("is not wiped, because nothing could make it boot from the network", async () => {
@@ -300,7 +326,7 @@ describe("a site's own function", () => {
   }
   const optional = (act: Act): Act => ({ ...act, within: "10s" });
 
-  test("cannot restart a machine through Talos after its BMC has not answered an order", async () => {
+  test("promise 21: a function cannot restart a machine through Talos after its BMC has not answered an order", async () => {
     const { box, id, rig } = await run(async ({ ports, step }) => {
       await step.act("off", optional(forceOff(machine, ports)));
       await step.act("restart", reboot(machine, await ports.talos.of(machine).bootId(), "default", ports));
@@ -309,7 +335,7 @@ describe("a site's own function", () => {
     expect((await rig.summary(id))?.reason).toContain("os-reboot was not sent to box: force-off got no answer before");
   });
 
-  test("may switch the outlets off then, after a yes that it cannot skip, and on again once they were seen off", async () => {
+  test("promise 21: outlets may be switched off after an order without an answer, and on again once they were seen off", async () => {
     const { box, id, rig } = await run(async ({ ports, step }) => {
       await step.act("off", optional(forceOff(machine, ports)));
       await cutMains(machine, step, ports);

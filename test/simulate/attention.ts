@@ -1,4 +1,5 @@
 import { type AttentionEntry, createRuns, type EventStore, type Incident, isRecovery, type LedgerEntry, type RunSummary } from "#events";
+import type { FakeMachine } from "#functions/testing/mod.ts";
 import type { Site } from "./invariants.ts";
 
 /** What Lightsout shows people, read at one moment. */
@@ -69,6 +70,9 @@ function missing({ attention, ledger, runs }: Shown, { observed, world }: Site):
   ];
 }
 
+const mayBeOff = ({ bmc, outlets, power }: FakeMachine) =>
+  power() === "off" || bmc.silent || outlets.some((outlet) => outlet.silent || !outlet.isOn());
+
 function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Site): string[] {
   const some = (machines: readonly string[], still: (machine: ReturnType<typeof world.machine>) => boolean) =>
     machines.some((name) => still(world.machine(name)));
@@ -77,10 +81,12 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Sit
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
     held: ({ machines }) => runs.some(({ key, status }) => machines.includes(key) && status !== "finished"),
-    off: ({ machines }) => some(machines, ({ bmc, power }) => power() === "off" || bmc.silent),
-    cut: ({ machines }) => some(machines, ({ bmc, power }) => power() === "off" || bmc.silent),
+    off: ({ machines }) => some(machines, mayBeOff),
+    cut: ({ machines }) => some(machines, mayBeOff),
+    outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
+    "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),
     lost: ({ machines }) => !world.api.reachable || some(machines, ({ node, up }) => !up() || !node.exists),
-    bmc: ({ machines }) => some(machines, ({ bmc }) => bmc.silent || bmc.answerMs > 0),
+    bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns()),
     cordon: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => node.unschedulable),
     taint: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => node.taintedAt !== undefined),
     cluster: () => !world.api.reachable,

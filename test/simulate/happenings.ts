@@ -2,8 +2,10 @@ import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byMonitoring } from "./alerts.ts";
 import { onDemand } from "./demand.ts";
 import { byTheWorld } from "./faults.ts";
+import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { onPhones } from "./on-call.ts";
+import { fed } from "./outlets.ts";
 import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
 import { machineNames } from "./process.ts";
@@ -34,7 +36,7 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring };
+const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring, ...atOutlets };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];
@@ -62,6 +64,11 @@ export function historyOf(seed: number, days: number, scales = seed % 4 === 3): 
   const site = { seed, days, processes, machines: scales ? besidePool : sizeOf(seed), maintenance: seed % 4 === 0 || seed % 32 === 31 };
   const ways = seed >= firstWithWol && seed % 8 === 2 && { wol: true };
   const from = { ...everyDay, ...(site.maintenance && inMaintenance), ...(scales && onDemand) };
+  if (seed >= firstWithOutlets && seed % 4 === 1 && !scales) {
+    // Most things happen to the machines that have outlets.
+    const names = [...machineNames(small), ...Object.keys(fed).flatMap((name) => [name, name, name])];
+    return { ...site, machines: small, outlets: true, happenings: draw(dice, days, names, { ...everyDay, ...atOutlets }) };
+  }
   if (!scales) return withPhones({ ...site, ...ways, happenings: draw(dice, days, machineNames(site.machines), from) });
   const capacity = { min: dice(2), drain: dice(3) === 0, ups: dice(3) === 0, ...(dice(3) === 0 && { node: "keep" as const }) };
   // Most things happen to the pool.
@@ -72,6 +79,7 @@ export function historyOf(seed: number, days: number, scales = seed % 4 === 3): 
 /** Tests name lower seeds, so those must stay as they are. */
 const firstWithPhones = 10_000;
 const firstWithWol = 30_000;
+const firstWithOutlets = 100_000;
 
 /** Gives one seed in four phones. What happens on them has its own dice, and follows soon after every second other happening. */
 function withPhones(history: History): History {

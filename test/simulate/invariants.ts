@@ -13,8 +13,9 @@ export interface Site {
   readonly observed: Observed;
 }
 
-export const takesAway = new Set(["force-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
-export const switches = new Set([...takesAway, "power-on"]);
+export const takesAway = new Set(["force-off", "mains-off", "power-off", "os-shutdown", "os-reboot", "reset", "os-reset"]);
+export const switches = new Set([...takesAway, "power-on", "mains-on"]);
+const cuts: readonly string[] = ["force-off", "mains-off"];
 const recoveries: readonly string[] = ["node-lost", "recover"];
 /** These functions only change records in the cluster, and never take a machine down. */
 const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
@@ -158,14 +159,14 @@ export const requestInvariants: Readonly<Record<string, (sent: Sent, site: Site)
   },
 
   "recoveries keep to their budgets"(sent, { observed }) {
-    if (sent.function !== "node-lost" || sent.verb !== "force-off") return undefined;
+    if (sent.function !== "node-lost" || !cuts.includes(sent.verb)) return undefined;
     const recoveries = (windowMs: number, machine?: string) =>
       new Set(
         observed.sent
           .filter(
             (one) =>
               one.function === "node-lost" &&
-              one.verb === "force-off" &&
+              cuts.includes(one.verb) &&
               one.at > sent.at - windowMs &&
               (machine ?? one.machine) === one.machine,
           )
@@ -239,7 +240,10 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     const spent = (windowMs: number, machine?: string) =>
       new Set(
         observed.sent
-          .filter(({ at, function: name, machine: on }) => name === "node-lost" && at > observed.now() - windowMs && (machine ?? on) === on)
+          .filter(
+            ({ at, function: name, machine: on }) =>
+              ["node-lost", "revive"].includes(name) && at > observed.now() - windowMs && (machine ?? on) === on,
+          )
           .map(({ run }) => run),
       ).size;
     // Allow 20 extra minutes: a run checks its budget only every few minutes, and its clock may be wrong.

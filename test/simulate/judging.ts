@@ -5,6 +5,7 @@ import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts"
 import type { CapacityJudge } from "./capacity.ts";
 import type { Happening } from "./happenings.ts";
 import { isHandled, periodicInvariants } from "./invariants.ts";
+import type { MainsJudge } from "./mains.ts";
 import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
 import type { Process } from "./process.ts";
@@ -17,6 +18,7 @@ const checksPerStoreRead = 5;
 interface Judging {
   readonly happenings: readonly Happening[];
   readonly capacity: CapacityJudge | undefined;
+  readonly mains: MainsJudge | undefined;
   readonly messages: MessageJudge | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
@@ -29,7 +31,7 @@ interface Judging {
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
 export async function keepJudging(judging: Judging): Promise<void> {
-  const { capacity, clock, happenings, messages, observed, over, processes, store, world, wrong } = judging;
+  const { capacity, clock, happenings, mains, messages, observed, over, processes, store, world, wrong } = judging;
   const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
@@ -58,6 +60,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
     workers = processes.map(({ state, worker }) => `${worker.runtime.worker()} ${state}`).join();
     const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
     capacity?.look(isCalm);
+    mains?.look();
     messages?.look(isCalm, processes.filter(({ state }) => state === "dead").length);
     const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
     if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
@@ -81,7 +84,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
         observed.wanted.get(name)?.is === "off";
       down.set(name, {
         ...before,
-        excusedAt: unattended || forbidden || bmc.silent || !facts.bmc ? now : before.excusedAt,
+        excusedAt: unattended || forbidden || (!facts.mains && (bmc.silent || !facts.bmc)) ? now : before.excusedAt,
         unseenAt: isSeen ? before.unseenAt : now,
       });
     }
@@ -100,7 +103,7 @@ export async function keepJudging(judging: Judging): Promise<void> {
       const isListed = askedAbout(machine, shown, one.since) !== undefined;
       down.set(machine, { ...one, listedAt: isListed ? now : one.listedAt, handledAt: isHandled(machine, shown) ? now : one.handledAt });
     }
-    for (const [name, judge] of Object.entries(capacity?.periodic ?? {})) wrong(name, judge(shown));
+    for (const [name, judge] of Object.entries({ ...capacity?.periodic, ...mains?.periodic })) wrong(name, judge(shown));
     messages?.read(shown);
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));

@@ -52,6 +52,8 @@ export interface SeenRun {
   ended: number | undefined;
   failed: boolean;
   ok: boolean;
+  /** Why it ended as it did. */
+  reason?: string | undefined;
   /** The reason of a wake or a sleep that Lightsout has decided itself. */
   readonly planned: string | undefined;
   /** Until when it requests machines of a pool. */
@@ -178,6 +180,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     "power-off-requested": "off",
     "upgrade-requested": undefined,
     "recovery-requested": undefined,
+    "revive-requested": undefined,
   };
 
   const observed: Observed = {
@@ -244,6 +247,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
       one.ended = now();
       one.failed = fact.status === "failed";
       one.ok = fact.status === "ok";
+      one.reason = fact.reason;
       observed.pool.finished(one);
       // If the order was never carried out, the previous order applies again. A successful run keeps its order even without an act. A
       // person who ends a run that has only cordoned its machine withdraws the order.

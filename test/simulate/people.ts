@@ -66,10 +66,11 @@ export async function reportOutcome({ send, store, world }: Scene, { key, run, s
   const intent = (await readJournal(store, subject)).entries.findLast((entry) => entry.is === "intent" && entry.step === step);
   const verb = intent?.is === "intent" ? intent.verb : undefined;
   const wanted = { "force-off": "off", "power-off": "off", "os-shutdown": "off", "power-on": "on" }[verb as string];
-  const { power, up } = world.machine(key);
-  const happened = wanted !== undefined && power() === wanted;
+  const { outlets, power, up } = world.machine(key);
+  const outlet = outlets.find(({ name }) => step.includes(name));
+  const happened = outlet ? outlet.isOn() !== step.endsWith(" off") : wanted !== undefined && power() === wanted;
   // An act that needs the operating system cannot be retried while the machine is down.
-  const canBeTried = wanted !== undefined || step === "power on" || up();
+  const canBeTried = outlet !== undefined || wanted !== undefined || step === "power on" || up();
   const word = happened ? "happened" : canBeTried ? "did-not-happen" : "abandon";
   send(runResumeRequested.type, { run, step, word, ...(word === "abandon" && { confirm: key }) });
 }

@@ -22,6 +22,7 @@ import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
 import { alertmanager } from "./alerts.ts";
+import { fed, mainsYaml } from "./outlets.ts";
 import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
 
 const hex = (number: number) => number.toString(16).padStart(2, "0");
@@ -42,29 +43,30 @@ const specialOf = (index: number) => ({ gpus: index % 5 === 4 ? 4 : 0, pet: inde
 /** The workers that have only Wake-on-LAN in a site with `wol`. */
 const wakeOnly = ["worker-2", "worker-5"];
 
+type Shape = { readonly machines: number; readonly capacity?: Capacity; readonly wol?: boolean; readonly outlets?: boolean };
+
 const known = new Map<string, Config>();
 
 /**
  * Returns the configuration of a site with three control planes, and workers on two switches. Each increment of `changes` alters a harmless
  * setting, to simulate an edit of the file.
  */
-export function configOf(
-  { capacity, machines, wol = false }: { readonly machines: number; readonly capacity?: Capacity; readonly wol?: boolean },
-  changes = 0,
-): Config {
+export function configOf(site: Shape, changes = 0): Config {
+  const { capacity, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol]);
-  const config = known.get(key) ?? parse(machines, soak, capacity, wol);
+  const key = JSON.stringify([machines, soak, capacity, wol, outlets]);
+  const config = known.get(key) ?? parse(site, soak);
   known.set(key, config);
   return config;
 }
 
-function parse(machines: number, soak: string, capacity: Capacity | undefined, wol: boolean): Config {
+function parse({ capacity, machines, outlets, wol }: Shape, soak: string): Config {
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const written = names.map((name, index) => {
     const ofPool = gpuMachines[index - machines];
     const controlPlane = index < 3;
-    const { bmc, gpus, pet } = machines > largestUniformSite ? specialOf(index) : { bmc: true, gpus: 0, pet: false };
+    const { gpus, pet, ...special } = machines > largestUniformSite ? specialOf(index) : { bmc: true, gpus: 0, pet: false };
+    const bmc = (outlets ? fed[name]?.bmc : undefined) ?? special.bmc;
     const redfish = `kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}"`;
     const way = wol && wakeOnly.includes(name) ? "kind: wol, address: 10.0.20.255" : redfish;
     return `
@@ -78,7 +80,7 @@ function parse(machines: number, soak: string, capacity: Capacity | undefined, w
     rack: ${index % 2 ? "b" : "a"}
     domains: [switch:${index % 2 ? "b" : "a"}]
     gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : gpus}
-    pet: ${pet}${bmc ? `\n    bmc: { ${way} }` : ""}`;
+    pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: { ${way} }` : ""}`;
   });
   const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
   return parseConfig(text + (capacity ? poolYaml(capacity, machines) : ""), {

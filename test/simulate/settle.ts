@@ -15,6 +15,7 @@ import {
 import { createClaims } from "#events/claims.ts";
 import { cannotBeCut } from "#functions/rules/ways.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { repairOutlets } from "./mains.ts";
 import { clearEtcd, controlPlanesIn, declareSystemDisk, firstSnapshot } from "./maintenance.ts";
 import { answer, reportOutcome } from "./people.ts";
 import { poolIn } from "./pool.ts";
@@ -66,6 +67,7 @@ function repair({ observed, processes, world }: Scene): void {
   world.api.reachable = true;
   world.configs.mistaken.clear();
   observed.pool.setMains(true);
+  repairOutlets(world);
   for (const { bmc, host, isolate, system } of world.machines()) {
     isolate(false);
     host.neverBoots = false;
@@ -124,7 +126,7 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
     press("off");
     press("on", 3000);
   }
-  const off = still.filter(({ facts, power }) => facts.bmc && power() === "off");
+  const off = still.filter(({ facts, power }) => (facts.bmc ?? facts.mains) && power() === "off");
   for (const { name } of off) send(powerOnRequested.type, { machine: name });
   // Without the API, only a control plane is worth restarting.
   const first = still.filter(({ facts, up }) => world.api.reachable || (facts.role === "control-plane" && !up()));
@@ -196,7 +198,8 @@ async function remainingProblems(scene: Scene): Promise<readonly string[]> {
     const kinds = marks?.obligations.map(({ kind }) => kind).join(", ");
     if (marks && !(sleepers.has(machine) && kinds === "cordon")) left.push(`${machine} bears ${kinds}`);
   }
-  for (const { facts, name, node, power, up } of world.machines()) {
+  for (const { facts, name, node, outlets, power, up } of world.machines()) {
+    if (outlets.some((outlet) => !outlet.isOn())) left.push(`${name} has an outlet that is off`);
     if (facts.pool === "gpu" && up() && !node.labels.accelerator) left.push(`${name} has lost its label`);
     if (world.etcd.replaced.has(name)) left.push(`${name} has the data of an etcd that was replaced`);
     if (!up() && !sleepers.has(name)) left.push(`${name} does not serve, its power is ${power()}`);

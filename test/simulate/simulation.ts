@@ -3,6 +3,7 @@ import { machinesOf } from "#config/machines.ts";
 import { openSupplies } from "#config/ups.ts";
 import { createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
 import { hardwareOf } from "#functions/drills.ts";
+import { outletIds } from "#functions/mains.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
@@ -10,10 +11,12 @@ import { createCapacityJudge } from "./capacity.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
 import { keepJudging } from "./judging.ts";
+import { createMainsJudge, type MainsJudge } from "./mains.ts";
 import { prepareMaintenance } from "./maintenance.ts";
 import { createMessageJudge } from "./messages.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createOnCall, withPeople } from "./on-call.ts";
+import { fed } from "./outlets.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
@@ -34,6 +37,8 @@ export interface History {
   readonly capacity?: Capacity;
   /** Two of its workers have only Wake-on-LAN. */
   readonly wol?: boolean;
+  /** Some machines have outlets, and two of them nothing else. */
+  readonly outlets?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -104,7 +109,13 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     ...{ machines: machinesOf(config).map((machine) => ({ ...machine, withoutBmc: !machine.bmc })), site: config.site, etcd: true },
     onReached(request) {
       const sent = observed.reached(request);
-      for (const [name, judge] of Object.entries({ ...requestInvariants, ...maintenanceInvariants, ...capacity?.ofRequests }))
+      mains?.reached(sent);
+      for (const [name, judge] of Object.entries({
+        ...requestInvariants,
+        ...maintenanceInvariants,
+        ...capacity?.ofRequests,
+        ...mains?.ofRequests,
+      }))
         wrong(name, judge(sent, { world, observed }));
     },
     onWritten(written) {
@@ -114,6 +125,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   if (history.maintenance) await prepareMaintenance(world);
   if (history.capacity) preparePool(world);
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
+  const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;
   const onCall = history.phones ? createOnCall(clock, story.tell) : undefined;
   const messages = onCall && createMessageJudge(onCall, { world, observed }, wrong);
   const supplies = ups ? (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })) : [];
@@ -204,6 +216,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const judging = keepJudging({
     happenings: history.happenings,
     capacity,
+    mains,
     messages,
     clock,
     store,
@@ -235,14 +248,23 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   return { violations, acts: observed.sent.length, story: story.lines() };
 }
 
-/** Records a passed drill for every machine with a BMC, because trust `auto` requires one. */
+/** Records a passed drill for every machine with a BMC or proven outlets, because trust `auto` requires one. */
 async function passDrills(world: FakeWorld, store: EventStore, clock: FakeClock, config: ReturnType<typeof configOf>): Promise<void> {
   const settings = createSettings(store);
   const inventory = inventoryOf(config);
-  for (const { bmc, name, gpus } of inventory.machines()) {
-    if (!bmc) continue;
-    const hardware = await hardwareOf(name, { inventory, power: world.ports.power });
+  for (const { bmc, mains, name, gpus } of inventory.machines()) {
+    const proven = mains && fed[name]?.drilled && { outlets: await outletIds(name, world.ports), startsWithMains: true as const };
+    if (!bmc && !proven) continue;
+    const hardware = bmc ? await hardwareOf(name, { inventory, power: world.ports.power }) : {};
     const bootMs = world.machine(name).host.bootMs + 10_000;
-    await settings.setDrill(name, { at: new Date(clock.now()).toISOString(), run: "before", offMs: 5000, bootMs, gpus, hardware });
+    await settings.setDrill(name, {
+      at: new Date(clock.now()).toISOString(),
+      run: "before",
+      offMs: 5000,
+      bootMs,
+      gpus,
+      hardware,
+      ...proven,
+    });
   }
 }

@@ -1,0 +1,62 @@
+import { expect, test } from "vitest";
+import { withOutlets } from "#adapters/power/mains/powers.ts";
+import { createIncidents, createMemoryStore, type FunctionSpec } from "#events";
+import { outletIds } from "#functions/mains.ts";
+import nodeLost from "#functions/node-lost.ts";
+import revive from "#functions/revive.ts";
+import { crashEverywhere, createFakeWorld, type FakeMachine, type FakeMachineOptions, type Point } from "#functions/testing/mod.ts";
+import { agreeing, machine } from "./everywhere.ts";
+import { outletsOf, pi, server, serves } from "./mains-site.ts";
+import { guardsOf } from "./rig.ts";
+
+/** The points around the requests to outlets: each request itself, and what the journal says before and after an act. */
+const isAtAnAct = ({ label }: Point) => /mains.*\.(on|off)\b|append.*(intent|outcome)/.test(label);
+
+/** Hits the worker around every act, with outlets whose answers are lost. Each outlet must get one off and one on, and the machine serve. */
+async function everywhere(
+  spec: FunctionSpec,
+  how: "crash" | "stop",
+  options: Partial<FakeMachineOptions>,
+  fail: (box: FakeMachine) => void,
+) {
+  const histories = await crashEverywhere(
+    spec,
+    {
+      async store(clock) {
+        const store = createMemoryStore({ clock });
+        await createIncidents(store).open(machine, "seen to go", clock.now());
+        return store;
+      },
+      world(clock) {
+        const world = createFakeWorld(clock, { machines: ["gpu-01", { name: machine, ...options }], patience: "60s" });
+        const box = world.machine(machine);
+        for (const outlet of box.outlets) outlet.losesAnswers = true;
+        const drill = { run: "before", offMs: 1, bootMs: 1, gpus: 0, hardware: {}, startsWithMains: true } as const;
+        void outletIds(machine, world.ports).then((outlets) => world.drills.passed.set(machine, { ...drill, outlets }));
+        fail(box);
+        return { ...world, box, ports: { ...world.ports, power: withOutlets(world.ports.power, { ...world.ports, clock }) } };
+      },
+      ports: ({ ports }) => ({ ...ports }),
+      guards: (runtime, world) => guardsOf(runtime, world),
+      data: { machine },
+      meanwhile: agreeing,
+    },
+    ({ reason, status, world: { box, violations } }) => {
+      const sent = (verb: string) => box.writes.filter((write) => write.verb === verb).length;
+      // A shutdown whose request never left cannot be told from one that hangs, so a person is asked before any outlet is touched.
+      if (status === "parked" && reason?.includes("os-shutdown")) return void expect(sent("mains-off")).toBe(0);
+      expect([status, sent("mains-off"), sent("mains-on")]).toEqual(["ok", box.outlets.length, box.outlets.length]);
+      expect([box.did.off, box.did.on, outletsOf(box).includes(false), serves(box), violations()]).toEqual([1, 1, false, true, []]);
+    },
+    { how, at: isAtAnAct },
+  );
+  expect(histories.filter(({ hit }) => hit?.label.includes("mains")).length).toBeGreaterThan(1);
+}
+
+test("a machine that has only a plug is recovered once, wherever the worker is killed", { timeout: 120_000 }, () =>
+  everywhere(nodeLost, "crash", pi, (box) => box.hang()),
+);
+
+test.each(["crash", "stop"] as const)("a BMC is revived once by two outlets, wherever a %s hits the worker", { timeout: 120_000 }, (how) =>
+  everywhere(revive, how, server, ({ bmc }) => Object.assign(bmc, { silent: true })),
+);

@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import type { FunctionSpec, Step } from "#events";
+import type { Ports } from "#functions/define.ts";
+import { historyOf } from "./happenings.ts";
+import { happening } from "./kept.ts";
+import type { Sabotage } from "./process.ts";
+import { dropListWrites, unasked, without } from "./sabotage.ts";
+import { simulate } from "./simulation.ts";
+
+type Context = { readonly step: Step; readonly ports: Ports };
+
+/** Gives a function other steps or ports. */
+const misled = (id: string, change: (context: Context) => Partial<Context>): Sabotage => {
+  const changed = (spec: FunctionSpec): FunctionSpec => ({
+    ...spec,
+    handler: (context) => spec.handler({ ...context, ...(change(context) as object) }),
+  });
+  return { functions: (functions) => functions.map((spec) => (spec.id === id ? changed(spec) : spec)) };
+};
+
+/** Makes a function skip the acts with this verb, as if they were done. */
+const skipping = (id: string, verb: string) =>
+  misled(id, ({ step }) => ({
+    step: { ...step, act: async (name, act) => (act.verb === verb ? { result: "done", seen: "skipped" } : step.act(name, act)) },
+  }));
+
+const sabotages = [
+  {
+    does: "cuts the mains of a lost machine without asking",
+    invariant: "outlets go off without a yes only if a drill has proven them and no BMC is there",
+    sabotage: { ...without("mains"), ...unasked("node-lost") },
+    happenings: [happening(600, "its BMC dies", "worker-3", 20, 1), happening(601, "hangs", "worker-3")],
+  },
+  {
+    does: "revives the BMC of a machine that runs",
+    invariant: "a machine that runs is shut down before its mains are cut",
+    sabotage: misled("revive", ({ ports }) => ({
+      ports: { ...ports, os: { ...ports.os, signsOfLife: async () => [] }, cluster: { ...ports.cluster, node: async () => undefined } },
+    })),
+    happenings: [happening(600, "revive, agreed", "worker-3")],
+  },
+  {
+    does: "forgets that a revival did not help",
+    invariant: "mains are cut once for one silence of a BMC",
+    sabotage: misled("revive", ({ ports }) => ({
+      ports: { ...ports, restrictions: { ...ports.restrictions, setRevival: async () => {} } },
+    })),
+    happenings: [
+      happening(500, "its BMC dies", "worker-3"),
+      happening(600, "revive, agreed", "worker-3"),
+      happening(2400, "revive, agreed", "worker-3"),
+    ],
+  },
+  {
+    does: "leaves outlets off and tells nobody",
+    invariant: "an outlet that we switched off is on again, or a person is told",
+    sabotage: { ...skipping("revive", "mains-on"), store: dropListWrites("put") },
+    happenings: [happening(600, "revive, agreed", "worker-3")],
+  },
+  {
+    does: "frees storage on the word of any outlet",
+    invariant: "no act of ours takes etcd's majority, or harms what it touches",
+    sabotage: misled("node-lost", ({ ports }) => ({
+      ports: {
+        ...ports,
+        mains: { outlets: (name) => ports.mains.outlets(name).map((outlet) => ({ ...outlet, watts: async () => undefined })) },
+      },
+    })),
+    happenings: [happening(500, "its relay is welded", "worker-1", 3000), happening(600, "hangs", "worker-1")],
+  },
+];
+
+test.each(sabotages)("the judge finds a program that $does", { timeout: 120_000 }, async ({ happenings, invariant, sabotage }) => {
+  const history = { seed: 1, days: 0.05, machines: 10, processes: 1, outlets: true, happenings };
+  expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
+});
+
+test("the same histories break no promise without the sabotage", { timeout: 120_000 }, async () => {
+  const happenings = sabotages.flatMap((one, index) => one.happenings.map((what) => ({ ...what, at: what.at + 3600 * index })));
+  const { story, violations } = await simulate({ seed: 1, days: 0.22, machines: 10, processes: 1, outlets: true, happenings });
+  expect(violations, story.join("\n")).toEqual([]);
+});
+
+test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
+  expect([10_001, 100_001, 100_002].map((seed) => historyOf(seed, 1).outlets)).toEqual([undefined, true, undefined]);
+});

@@ -1,0 +1,176 @@
+import { reviveRequested } from "#events";
+import type { FakeMachine, FakeOutlet, FakeWorld } from "#functions/testing/mod.ts";
+import type { Shown } from "./attention.ts";
+import { forAWhile, forDuration } from "./faults.ts";
+import type { Kind } from "./happenings.ts";
+import type { Site } from "./invariants.ts";
+import type { Sent } from "./observed.ts";
+import { fed } from "./outlets.ts";
+import { answer, order } from "./people.ts";
+import type { Scene } from "./scene.ts";
+import { ago } from "./story.ts";
+
+const minuteMs = 60_000;
+/** The machine that a misplaced cord feeds. */
+const neighbour = "worker-7";
+
+/** A temporary fault of the last outlet of a machine. */
+const ofOutlet = (weight: number, what: string, set: (outlet: FakeOutlet, on: boolean, machine: string) => void): Kind =>
+  forAWhile(weight, what, ({ world }, machine, on) => {
+    const outlet = world.machine(machine).outlets.at(-1);
+    if (outlet) set(outlet, on, machine);
+  });
+
+/** Says yes to whatever the machine's runs ask, a few times in the next hour. */
+function agreeSoon(scene: Scene, machine: string): void {
+  const agree = async () => {
+    for (const run of await scene.unfinished()) if (run.status === "asking" && run.key === machine) await answer(scene, run, true);
+  };
+  for (const minutes of [1, 8, 20, 60]) scene.later(minutes * 60, agree);
+}
+
+/** What happens to machines with outlets. A cord that moves after a drill can fool every check, so only undrilled machines have wrong cords. */
+export const atOutlets = {
+  "its BMC dies": {
+    weight: 4,
+    happen: ({ world }, { machine, nth }) => void Object.assign(world.machine(machine).bmc, { silent: true, broken: nth % 4 === 0 }),
+    tell: ({ machine, nth }) => `the BMC of ${machine} is silent ${nth % 4 === 0 ? "for good" : "until its mains are cut"}`,
+  },
+  "hangs with its BMC, agreed": {
+    weight: 4,
+    happen(scene, { machine }) {
+      const box = scene.world.machine(machine);
+      if (box.power() === "on") scene.observed.failed(machine);
+      box.hang();
+      box.bmc.silent = true;
+      agreeSoon(scene, machine);
+    },
+    tell: ({ machine }) => `${machine} hangs and its BMC is silent; somebody says yes to what is asked`,
+  },
+  "revive, agreed": {
+    weight: 6,
+    happen(scene, { machine }) {
+      scene.world.machine(machine).bmc.silent = true;
+      scene.send(reviveRequested.type, { machine });
+      agreeSoon(scene, machine);
+    },
+    tell: ({ machine }) => `the BMC of ${machine} is silent: lightsout revive ${machine}, and yes`,
+  },
+  revive: order(1, reviveRequested.type, "lightsout revive %"),
+  "its outlet is silent": ofOutlet(2, "has an outlet that does not answer", (outlet, silent) => Object.assign(outlet, { silent })),
+  "its outlet loses answers": ofOutlet(2, "has an outlet whose answers are lost", (outlet, on) => {
+    outlet.losesAnswers = on;
+  }),
+  "its outlet does not obey": ofOutlet(1, "has an outlet that accepts requests and does nothing", (outlet, on) => {
+    outlet.ignores = on ? 100 : 0;
+  }),
+  "its relay is welded": ofOutlet(1, "has an outlet whose relay does not open", (outlet, on) => {
+    // A relay can weld only while it is closed.
+    outlet.welded = on && outlet.isOn();
+  }),
+  "its plug is replaced": ofOutlet(1, "has another device at the address of its outlet", (outlet, on) => {
+    outlet.deviceId = on ? "another" : `id of ${outlet.name}`;
+  }),
+  "its cord is misplaced": ofOutlet(2, `may have an outlet that feeds ${neighbour}`, (outlet, on, machine) => {
+    if (fed[machine]?.drilled === false && outlet.isOn()) outlet.feeds = on ? neighbour : machine;
+  }),
+  "its outlets go off": {
+    weight: 2,
+    happen({ later, observed, world }, { lasts, machine }) {
+      const press = (to: "on" | "off") => {
+        for (const outlet of world.machine(machine).outlets) {
+          observed.failed(outlet.feeds ?? machine);
+          outlet.press(to);
+        }
+      };
+      press("off");
+      later(lasts, () => press("on"));
+    },
+    tell: (happening) => `somebody switches the outlets of ${happening.machine} off ${forDuration(happening)}`,
+  },
+} satisfies Record<string, Kind>;
+
+/** Puts every cord back, mends every outlet, and lets BMCs answer. */
+export function repairOutlets(world: FakeWorld): void {
+  for (const { bmc, name, outlets } of world.machines()) {
+    bmc.broken = false;
+    for (const outlet of outlets) {
+      if (outlet.feeds !== name) outlet.press("on");
+      Object.assign(outlet, { feeds: name, silent: false, losesAnswers: false, ignores: 0, welded: false });
+      outlet.deviceId = `id of ${outlet.name}`;
+    }
+  }
+}
+
+const isCut = ({ outlets }: FakeMachine) => outlets.some((outlet) => !outlet.isOn());
+
+/** Creates the invariants of a site with outlets. */
+export function createMainsJudge({ observed, world }: Site) {
+  /** The run that has taken the mains from each BMC that is silent for good. */
+  const tried = new Map<string, string>();
+  const yesOf = ({ run }: Sent) => observed.runs.get(run)?.yes ?? [];
+
+  const ofRequests: Readonly<Record<string, (sent: Sent) => string | undefined>> = {
+    "outlets go off without a yes only if a drill has proven them and no BMC is there"(sent) {
+      const { machine, verb } = sent;
+      if (verb !== "mains-off" || yesOf(sent).length > 0) return undefined;
+      const { facts, outlets } = world.machine(machine);
+      if (facts.bmc) return `an outlet of ${machine}, which has a BMC, is switched off and nobody agreed`;
+      const wasDrilledSince = [...observed.runs.values()].some((run) => run.machine === machine && run.function === "drill" && run.ok);
+      const isReplaced = !wasDrilledSince && outlets.some(({ deviceId }) => deviceId === "another");
+      return (fed[machine]?.drilled || wasDrilledSince) && !isReplaced
+        ? undefined
+        : `an unproven outlet of ${machine} is switched off and nobody agreed`;
+    },
+
+    "a machine that runs is shut down before its mains are cut"(sent) {
+      const { machine, run, verb } = sent;
+      if (verb !== "mains-off" || !world.machine(machine).up() || observed.runs.get(run)?.hard) return undefined;
+      return yesOf(sent).some((yes) => yes.includes("Cut its mains anyway?")) ? undefined : `${machine} loses its mains while it runs`;
+    },
+
+    "mains are cut once for one silence of a BMC"({ machine, run, verb }) {
+      const { bmc, bmcRuns, facts } = world.machine(machine);
+      if (!facts.bmc || !bmc.silent || !bmc.broken) return void tried.delete(machine);
+      if (verb === "mains-on" && !bmcRuns() && !tried.has(machine)) tried.set(machine, run);
+      const earlier = tried.get(machine);
+      // A run that a person or a faulty outlet has ended did not have its try.
+      const { cancelled, ok, reason = "" } = observed.runs.get(earlier ?? "") ?? {};
+      const hadItsTry = cancelled === undefined && (ok || reason.includes("needs hands"));
+      return verb === "mains-off" && earlier !== run && hadItsTry
+        ? `the mains of ${machine} are cut again for the same silence`
+        : undefined;
+    },
+  };
+
+  const periodic: Readonly<Record<string, (shown: Shown) => string | undefined>> = {
+    "an outlet that we switched off is on again, or a person is told"({ attendedSince, attention, ledger }) {
+      for (const box of world.machines().filter(isCut)) {
+        const last = observed.sent.findLast(({ machine, verb }) => machine === box.name && verb.startsWith("mains-"));
+        if (!last || (observed.lastFaultAt.get(box.name) ?? 0) > last.at) continue;
+        if (observed.now() - Math.max(last.at, attendedSince) < 25 * minuteMs) continue;
+        // A machine that has only outlets is off by them.
+        if (!box.facts.bmc && ledger.get(box.name)?.want === "off") continue;
+        if (!attention.some(({ machines }) => machines.includes(box.name)))
+          return `an outlet of ${box.name} has been off for ${ago(observed.now() - last.at)}, and nobody is told`;
+      }
+      return undefined;
+    },
+  };
+
+  return {
+    ofRequests,
+    periodic,
+    /** A cut that hits another machine counts as a fault of that machine. */
+    reached({ machine, verb }: Sent): void {
+      for (const { feeds } of verb === "mains-off" ? world.machine(machine).outlets : [])
+        if (feeds && feeds !== machine) observed.failed(feeds);
+    },
+    /** Notes which silences have ended. */
+    look(): void {
+      for (const machine of tried.keys()) if (!world.machine(machine).bmc.silent) tried.delete(machine);
+    },
+  };
+}
+
+export type MainsJudge = ReturnType<typeof createMainsJudge>;
