@@ -1,5 +1,5 @@
+import { pathOf } from "#adapters/power/fields.ts";
 import { overrideOf, planBoot } from "#adapters/power/redfish/boot.ts";
-import { pathOf } from "#adapters/power/redfish/fields.ts";
 import { contradiction, identityOf } from "#adapters/power/redfish/identity.ts";
 import { entryOf } from "#adapters/power/redfish/log.ts";
 import { statusOf } from "#adapters/power/redfish/readings.ts";

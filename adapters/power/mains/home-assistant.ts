@@ -1,7 +1,7 @@
 import { humanDuration } from "#events";
 import { authorizationOf } from "../../authorization.ts";
 import { like, Refused, secret, value } from "../../values.ts";
-import { at, numeric, text } from "../redfish/fields.ts";
+import { at, numeric, text } from "../fields.ts";
 import { tlsCheck, verifiedTls } from "../tls.ts";
 import { device, outletDriver, statusOf } from "./driver.ts";
 import { accepted, type Call, createCaller } from "./http.ts";

@@ -1,6 +1,6 @@
 import { DeviceError } from "#events";
 import { choice, secret } from "../../values.ts";
-import { text } from "../redfish/fields.ts";
+import { text } from "../fields.ts";
 import { countedFromOne, direct, outletDriver, statusOf } from "./driver.ts";
 import type { OutletAbout } from "./port.ts";
 import type { Agent } from "./snmp.ts";

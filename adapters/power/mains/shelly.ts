@@ -1,7 +1,7 @@
 import { DeviceError } from "#events";
 import { authorizationOf } from "../../authorization.ts";
 import { createDigest } from "../digest.ts";
-import { at, numeric, text } from "../redfish/fields.ts";
+import { at, numeric, text } from "../fields.ts";
 import { direct, outletDriver, statusOf } from "./driver.ts";
 import { accepted, type Call, createCaller } from "./http.ts";
 import type { OutletAbout } from "./port.ts";

@@ -1,6 +1,6 @@
 import { DeviceError } from "#events";
 import { hostInUrl } from "../../url-host.ts";
-import { at, fields, numeric, text } from "../redfish/fields.ts";
+import { at, fields, numeric, text } from "../fields.ts";
 import { countedFromOne, direct, outletDriver, statusOf, wrongLogin } from "./driver.ts";
 import { accepted, type Call, createCaller } from "./http.ts";
 import type { OutletAbout } from "./port.ts";

@@ -1,5 +1,5 @@
+import { fields } from "../fields.ts";
 import type { BmcAbout, BmcCheck } from "../port.ts";
-import { fields } from "../redfish/fields.ts";
 import { overrideOf } from "./boot.ts";
 import { cardsOf, haState } from "./vm.ts";
 

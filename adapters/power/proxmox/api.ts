@@ -1,8 +1,8 @@
 import { type Clock, DeviceError, type DeviceErrorCode, type Permit } from "#events";
 import { jsonOf } from "../../json-of.ts";
+import { at, type Fields, text } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type Timeouts } from "../http.ts";
-import { at, type Fields, text } from "../redfish/fields.ts";
 import type { TlsCheck } from "../tls.ts";
 
 /** How to reach one node of a Proxmox cluster. It passes requests on to the others. */

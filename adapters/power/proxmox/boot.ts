@@ -1,5 +1,5 @@
+import { at, type Fields, text } from "../fields.ts";
 import type { BootOverride } from "../port.ts";
-import { at, type Fields, text } from "../redfish/fields.ts";
 import { cardsOf, devicesOf, property } from "./vm.ts";
 
 // A VM has no override for one start, only its boot order. The request that changes the order also writes the old one into the VM's notes.

@@ -1,6 +1,6 @@
 import { type Clock, DeviceError } from "#events";
 import { raceAbort } from "../../race-abort.ts";
-import { numeric, text } from "../redfish/fields.ts";
+import { numeric, text } from "../fields.ts";
 import { type Api, isElsewhere } from "./api.ts";
 
 /** A VM in the cluster's list. Its state is seconds old there, so it is only shown to people. */

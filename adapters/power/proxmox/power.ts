@@ -1,7 +1,7 @@
 import { type ActVerb, admit, compareIdentity, DeviceError, type DeviceErrorCode, explain, type Permit, UnsupportedError } from "#events";
 import type { DrivenMachine } from "../driver.ts";
+import { type Fields, text } from "../fields.ts";
 import type { BootTarget, Capability, Power, Receipt, SelfDescribing } from "../port.ts";
-import { type Fields, text } from "../redfish/fields.ts";
 import { basicPower } from "../unsupported.ts";
 import { aboutVm, maySetBoot, rightsOf } from "./about.ts";
 import { type ApiOptions, changedNothing, createApi, isLocked } from "./api.ts";

@@ -1,6 +1,6 @@
 import { uuidByteOrders } from "#events";
+import { fields, numeric, text } from "../fields.ts";
 import type { BmcIdentity, PowerStatus } from "../port.ts";
-import { fields, numeric, text } from "../redfish/fields.ts";
 
 // Reads what Proxmox reports about a VM in `status/current` and `config`.
 

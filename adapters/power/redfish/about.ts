@@ -1,7 +1,7 @@
+import { type Fields, link, links, text, texts } from "../fields.ts";
 import type { BmcAbout } from "../port.ts";
 import { type Client, optional } from "./client.ts";
 import type { Service } from "./discovery.ts";
-import { type Fields, link, links, text, texts } from "./fields.ts";
 
 /** Most accounts to read: an iDRAC lists 17 slots. */
 const mostAccounts = 32;

@@ -1,7 +1,7 @@
 import { DeviceError } from "#events";
+import { link, pathOf, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
-import { link, pathOf, pathWithin } from "./fields.ts";
 import type { Http, JsonExchange } from "./http.ts";
 import { accepted, notesOf, type Reply } from "./reply.ts";
 

@@ -1,6 +1,6 @@
 import { UnsupportedError } from "#events";
+import { at, type Fields, fields, link, text, texts } from "../fields.ts";
 import type { BootOverride, BootTarget } from "../port.ts";
-import { at, type Fields, fields, link, text, texts } from "./fields.ts";
 import type { Quirks } from "./vendors.ts";
 
 const enabledName = "BootSourceOverrideEnabled";

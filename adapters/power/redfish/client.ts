@@ -1,8 +1,8 @@
 import { type Clock, DeviceError } from "#events";
+import { type Fields, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
 import type { Auth } from "./auth.ts";
-import { type Fields, pathWithin } from "./fields.ts";
 import type { Http } from "./http.ts";
 import { accepted, objectOf, type Reply } from "./reply.ts";
 

@@ -1,6 +1,6 @@
 import { DeviceError } from "#events";
+import { at, type Fields, link, pathOf } from "../fields.ts";
 import type { Client } from "./client.ts";
-import { at, type Fields, link, pathOf } from "./fields.ts";
 
 /** Most pages to read from one collection. */
 const mostPages = 100;

@@ -1,8 +1,8 @@
 import { DeviceError, UnsupportedError } from "#events";
 import { hostOf } from "../../url-host.ts";
+import { at, link, numeric, text, texts } from "../fields.ts";
 import type { Power } from "../port.ts";
 import { optional } from "./client.ts";
-import { at, link, numeric, text, texts } from "./fields.ts";
 import type { createSession, RedfishOptions } from "./session.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { DeviceError } from "#events";
+import { at, type Fields, fields, link, links, list, pathOf, text, texts } from "../fields.ts";
 import { type Client, optional } from "./client.ts";
 import { members } from "./collection.ts";
-import { at, type Fields, fields, link, links, list, pathOf, text, texts } from "./fields.ts";
 import { contradiction, type Expected } from "./identity.ts";
 import type { Quirks } from "./vendors.ts";
 import { quirksFor, unnamedVendor } from "./vendors.ts";

@@ -1,6 +1,6 @@
+import type { Fields } from "../fields.ts";
+import { text } from "../fields.ts";
 import type { Client } from "./client.ts";
-import type { Fields } from "./fields.ts";
-import { text } from "./fields.ts";
 import type { Reply } from "./reply.ts";
 
 /** The ETag of a resource that was just read: the header, or `@odata.etag` if the header is missing or empty. */

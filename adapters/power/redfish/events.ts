@@ -1,7 +1,7 @@
 import { DeviceError, UnsupportedError } from "#events";
+import { at, type Fields, isFields, link, list, text, texts } from "../fields.ts";
 import type { BmcEvent, BmcEvents, Subscription } from "../port.ts";
 import { members } from "./collection.ts";
-import { at, type Fields, isFields, link, list, text, texts } from "./fields.ts";
 import { parse } from "./http.ts";
 import { assertIdentity, type Expected } from "./identity.ts";
 import { entryOf } from "./log.ts";

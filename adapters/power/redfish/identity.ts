@@ -1,6 +1,6 @@
 import { DeviceError, isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, uuidByteOrders } from "#events";
+import { type Fields, text } from "../fields.ts";
 import type { BmcIdentity } from "../port.ts";
-import { type Fields, text } from "./fields.ts";
 
 /** The machine's identity in the inventory. */
 export interface Expected {

@@ -1,8 +1,8 @@
 import { type Clock, UnsupportedError } from "#events";
+import { at, type Fields, texts } from "../fields.ts";
 import type { Client } from "./client.ts";
 import type { Service } from "./discovery.ts";
 import { etagOf, patch } from "./etag.ts";
-import { at, type Fields, texts } from "./fields.ts";
 import { accepted } from "./reply.ts";
 
 /** The locator light. Redfish has no duration for it, so Lightsout turns it off itself. */

@@ -1,9 +1,9 @@
 import { UnsupportedError } from "#events";
+import { type Fields, link, text } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
 import type { Client } from "./client.ts";
 import { members, pagesOf } from "./collection.ts";
 import type { Service } from "./discovery.ts";
-import { type Fields, link, text } from "./fields.ts";
 
 /** Most entries to read from one log: BMCs keep some thousands. */
 const mostEntries = 10_000;

@@ -1,10 +1,10 @@
 import { type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
+import { at, type Fields, fields, pathOf, text, texts } from "../fields.ts";
 import type { BootTarget } from "../port.ts";
 import { type Client, optional } from "./client.ts";
 import { members } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { etagOf, patch } from "./etag.ts";
-import { at, type Fields, fields, pathOf, text, texts } from "./fields.ts";
 import { readBack } from "./read-back.ts";
 import { accepted, notesOf, type Reply } from "./reply.ts";
 import { follow } from "./task.ts";

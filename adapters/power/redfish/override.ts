@@ -1,9 +1,9 @@
 import { DeviceError, type DeviceErrorCode, explain } from "#events";
+import { type Fields, fields } from "../fields.ts";
 import type { BootOverride, BootTarget, Receipt } from "../port.ts";
 import { isArmed, overrideOf, planBoot, settingsOf } from "./boot.ts";
 import { type Client, optional } from "./client.ts";
 import { etagOf, patch } from "./etag.ts";
-import { type Fields, fields } from "./fields.ts";
 import type { Writing } from "./media.ts";
 import { changeImage } from "./media.ts";
 import { readBack } from "./read-back.ts";

@@ -1,3 +1,4 @@
+import { at, fields } from "../fields.ts";
 import type { Capability, Power, SelfDescribing } from "../port.ts";
 import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
@@ -6,7 +7,6 @@ import { offersHttp } from "./boot.ts";
 import { createConsole } from "./console.ts";
 import { idOf, type Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
-import { at, fields } from "./fields.ts";
 import { identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";

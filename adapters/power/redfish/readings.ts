@@ -1,9 +1,9 @@
 import { UnsupportedError } from "#events";
+import { at, type Fields, link, links, list, numeric, text } from "../fields.ts";
 import type { Life } from "../life.ts";
 import type { Activity, PowerStatus } from "../port.ts";
 import { type Client, optional } from "./client.ts";
 import type { Service } from "./discovery.ts";
-import { at, type Fields, link, links, list, numeric, text } from "./fields.ts";
 
 /** Only `On` and `Off` are states. Transitional, unfamiliar and missing values are `unknown`. */
 export function statusOf(system: Fields): PowerStatus {

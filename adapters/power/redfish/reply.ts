@@ -1,5 +1,5 @@
 import { DeviceError, type DeviceErrorCode } from "#events";
-import { at, isFields, list, text, texts } from "./fields.ts";
+import { at, isFields, list, text, texts } from "../fields.ts";
 
 /** One response of the BMC, whatever its status. */
 export interface Reply {

@@ -1,5 +1,5 @@
+import { at, fields, text } from "../fields.ts";
 import type { TlsCheck } from "../tls.ts";
-import { at, fields, text } from "./fields.ts";
 import { createHttp } from "./http.ts";
 import { unnamedVendor } from "./vendors.ts";
 

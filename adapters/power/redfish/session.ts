@@ -1,4 +1,5 @@
 import { type Clock, DeviceError } from "#events";
+import type { Fields } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
 import type { Timeouts } from "../http.ts";
 import type { Life } from "../life.ts";
@@ -7,7 +8,6 @@ import type { TlsCheck } from "../tls.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
 import { discover, type Service } from "./discovery.ts";
-import type { Fields } from "./fields.ts";
 import { createHttp } from "./http.ts";
 import type { Expected } from "./identity.ts";
 import type { Reply } from "./reply.ts";

@@ -1,6 +1,6 @@
 import { type Clock, DeviceError, explain } from "#events";
+import { pathOf, text } from "../fields.ts";
 import { type Client, retryAfter } from "./client.ts";
-import { pathOf, text } from "./fields.ts";
 import type { Reply } from "./reply.ts";
 
 /** Most requests to one task monitor. */

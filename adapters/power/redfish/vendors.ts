@@ -1,5 +1,5 @@
+import { type Fields, link, text } from "../fields.ts";
 import type { Capability } from "../port.ts";
-import { type Fields, link, text } from "./fields.ts";
 
 /** What one vendor's firmware does differently. Data only: the code that uses it is the same for all vendors. */
 export interface Quirks {

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { pathOf } from "#adapters/power/fields.ts";
 import { overrideOf, planBoot } from "#adapters/power/redfish/boot.ts";
-import { pathOf } from "#adapters/power/redfish/fields.ts";
 import { contradiction, identityOf } from "#adapters/power/redfish/identity.ts";
 import { entryOf } from "#adapters/power/redfish/log.ts";
 import { statusOf } from "#adapters/power/redfish/readings.ts";
