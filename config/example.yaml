@@ -192,5 +192,7 @@ machines:                        # or, for many, a CSV file with these keys as c
     macs: [52:54:00:aa:05:01]
     address: 10.0.20.51
     bootTime: 2m
+    # bmc: { kind: proxmox, address: 10.0.10.50, vmid: 101, user: "lightsout@pve!power", password: "${env:PROXMOX_TOKEN}" }
+    # bmc: { kind: wol, address: 10.0.20.255 }     # for a box that has only Wake-on-LAN (docs/power.md)
     # alive: tcp:22              # without a cluster, this proves that it is back; or ping, or a URL
     disposable: true             # may be wiped without asking

@@ -4,7 +4,7 @@ import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
 import { createMains } from "../mains.ts";
-import { createOs } from "../os.ts";
+import { addressesOf, createOs } from "../os.ts";
 import { createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
@@ -102,9 +102,18 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),
       ...of("snapshots", snapshots),
-      ...(await checkMachines(machines, { pinned, cluster, sleepers, events, talos: talos.talos, withinMs, now })).flatMap(
-        ({ found, name }) => of(name, found),
-      ),
+      ...(
+        await checkMachines(machines, {
+          addressOf: options.osAddress ?? addressesOf(inventory, () => undefined),
+          pinned,
+          cluster,
+          sleepers,
+          events,
+          talos: talos.talos,
+          withinMs,
+          now,
+        })
+      ).flatMap(({ found, name }) => of(name, found)),
     ];
   } finally {
     await talos.talos?.close();
@@ -125,6 +134,7 @@ async function checkMachines(
   scene: {
     pinned: ReadonlyMap<string, string> | undefined;
     cluster: ClusterSeen;
+    addressOf: NonNullable<DoctorOptions["osAddress"]>;
     sleepers: ReadonlyMap<string, Finding>;
     events: SubscriptionCheck;
     talos: ReturnType<typeof openTalosFor>["talos"];
@@ -136,8 +146,7 @@ async function checkMachines(
   const seen = new Map<string, string>();
   // Only send the password to a BMC that shows the certificate that was just checked. Nothing is stored.
   const pins = { get: (machine: string) => seen.get(machine), set: () => undefined };
-  const addresses = new Map(machines.map(({ address, name }) => [name, address === undefined ? undefined : { host: address }]));
-  const powers = createPowers({ machines, clock: systemClock, pins, os: createOs((name) => addresses.get(name), systemClock) });
+  const powers = createPowers({ machines, clock: systemClock, pins, os: createOs(scene.addressOf, systemClock) });
   const mains = createMains({ machines, clock: systemClock });
   const states: BmcScene["states"] = new Map();
   const bmcs = {

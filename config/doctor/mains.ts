@@ -1,6 +1,9 @@
+import { wayText } from "#adapters/operator/way.ts";
+import { outletName } from "#adapters/power/mains/drivers.ts";
 import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import type { OutletAbout } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
+import { waysOf } from "#functions/rules/ways.ts";
 import type { MachineConfig } from "../schema.ts";
 import { broken, type Finding, failure, ok, tryWithin, warning } from "./check.ts";
 
@@ -25,7 +28,11 @@ export async function checkMains(
   withinMs: number,
 ): Promise<readonly Finding[]> {
   const seen = await Promise.all(outlets.map((outlet, index) => checkOutlet(outlet, "id" in (mains[index] ?? {}), withinMs)));
-  return [...seen.flatMap(({ findings }) => findings), ...(seen.length === 0 ? [] : compare(name, seen, byBmc))];
+  if (seen.length === 0) return [];
+  const abilities = waysOf({ mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }, { can: undefined }).map(
+    wayText,
+  );
+  return [...seen.flatMap(({ findings }) => findings), ...compare(name, seen, byBmc), ok("abilities of mains", abilities.join())];
 }
 
 async function checkOutlet(outlet: OpenOutlet, hasId: boolean, withinMs: number): Promise<Seen> {

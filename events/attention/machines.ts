@@ -201,6 +201,8 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
     ...found,
     severity: severityOfDown(found.machines, site),
     what: `${who} ${unproven ? "silent or off" : "off"}, but nobody requested it: somebody may be working there`,
+    // A machine that restarts is silent too.
+    ...(unproven && { afterMs: patienceMs }),
     commands: [`lightsout power on ${machine}`, `lightsout power off ${machine}`],
   }));
   return [...ours, ...theirs];

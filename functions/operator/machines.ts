@@ -213,7 +213,10 @@ function identifiers(uuid: string | undefined, serial: string | undefined): stri
 export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
   const read = async () => ports.power.of(machine.name).capabilities();
   const drill = machine.mains && (await runtime.settings.drill(machine.name));
-  const outlets = drill && { outletsProven: whyUnproven(machine, drill) === undefined, startsWithMains: drill.startsWithMains === true };
+  const outlets = machine.mains && {
+    outletsProven: whyUnproven(machine, drill) === undefined,
+    startsWithMains: drill?.startsWithMains === true,
+  };
   return waysOf(machine, { can: machine.bmc && (await read().catch(() => undefined)), ...outlets });
 }
 

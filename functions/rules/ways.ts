@@ -12,7 +12,7 @@ export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean =>
 export interface WayFacts {
   /** What its `bmc` has said that it can do; `undefined` if it has not been read. */
   readonly can: Iterable<string> | undefined;
-  /** Whether a drill has shown that these outlets feed it. */
+  /** Whether a drill has shown that these outlets feed it; absent if its drills cannot be read. */
   readonly outletsProven?: boolean;
   /** Whether it started at that drill when its mains returned. */
   readonly startsWithMains?: boolean;
@@ -53,9 +53,11 @@ function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: W
 }
 
 function mainsWay(mains: NonNullable<Machine["mains"]>, { outletsProven, startsWithMains }: WayFacts): Way {
+  const way = { key: "mains", name: mains.map(({ name }) => name).join(" and ") } as const;
+  if (outletsProven === undefined)
+    return { ...way, can: ["cut power", "switch on (after a drill)"], proves: ["off (after a drill)"], limits: [] };
   return {
-    key: "mains",
-    name: mains.map(({ name }) => name).join(" and "),
+    ...way,
     can: those(outletsProven && startsWithMains && "switch on", "cut power"),
     proves: those(outletsProven && "off"),
     limits: those(

@@ -154,6 +154,19 @@ describe("a machine with only Wake-on-LAN", () => {
     expect((await site.runsOf(machine)).map((run) => run.event.type)).not.toContain("machine-found-off");
   });
 
+  test("that is silent is reported only after the time that a restart may take", async () => {
+    const site = await startSite({ machines: [{ name: machine, ...wol }, "a", "b"], scale: { min: 3 } });
+    await site.clock.sleep(2 * minutes);
+    const box = site.world.machine(machine);
+    // Without the cluster, only the power watcher sees the silence.
+    site.world.api.reachable = false;
+    box.press("off");
+    await site.clock.sleep(4 * minutes);
+    expect((await site.attention()).join()).not.toContain("silent or off");
+    await site.clock.sleep(4 * minutes);
+    expect((await site.attention()).join()).toContain("box is silent or off");
+  });
+
   test("is shut down on battery, and woken when mains are back", async () => {
     const closet = await startCloset(wol);
     await closet.report("OB", 6);
@@ -203,7 +216,7 @@ test("each way says what it can do and prove, and claims no proof that it has no
   const bmc = { kind: "redfish", address: "10.0.10.9", can: ["on", "off", "prove-off", "identity"] } as const;
   const mains = [{ kind: "shelly", name: "shelly 10.0.30.13" }];
   const says = (...given: Parameters<typeof waysOf>) => waysOf(...given).map(wayText);
-  expect(says({ bmc, mains }, { can: undefined })).toEqual([
+  expect(says({ bmc, mains }, { can: undefined, outletsProven: false })).toEqual([
     "can switch on, cut power; proves nothing; it has not been read yet",
     "can cut power; proves nothing; no drill has shown that it feeds the machine, so a cut asks first",
   ]);

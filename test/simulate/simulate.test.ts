@@ -13,7 +13,7 @@ const timeout = 240_000;
 /** Random histories may violate an invariant as long as a known defect violates it too. */
 const brokenToday = new Set(known.map(({ invariant }) => invariant));
 
-test.each([301, 313, 2012])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
+test.each([301, 313, 2012, 30_058])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
   const { story, violations } = await simulate(withAlerts(historyOf(seed, 1)));
   const broken = violations.filter(({ invariant }) => !brokenToday.has(invariant));
   expect(broken, story.join("\n")).toEqual([]);

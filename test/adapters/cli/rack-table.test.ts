@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
 import { rackLines } from "#adapters/cli/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
+import { drivers } from "#adapters/power/drivers.ts";
+import { waysOf } from "#functions/rules/ways.ts";
 import { machineRow } from "../http/operator.ts";
 
 const drill = { at: "2026-01-31T10:00:00.000Z", run: "r", offMs: 21_000, bootMs: 127_000, gpus: 2 };
@@ -101,4 +103,11 @@ test("reasons that differ only in the name of the machine are shown once", () =>
 test("a healthy rack shows no reasons, and an empty one says where to add machines", () => {
   expect(rackLines([row("gpu-01", { drill })])).toHaveLength(2);
   expect(rackLines([])).toEqual(["The inventory is empty; add machines to lightsout.yaml"]);
+});
+
+test("says once for all machines that are alike what a lesser way can do and prove", () => {
+  const [wol, redfish] = [drivers.wol, drivers.redfish].map(({ can, name }) => waysOf({ bmc: { kind: name, address: "", can } }, { can }));
+  const machines = [row("mini-01", { ways: wol ?? [] }), row("mini-02", { ways: wol ?? [] }), row("gpu-01", { ways: redfish ?? [] })];
+  expect(rackLines(machines).at(-1)).toMatch(/^ {2}mini-01, mini-02: Wake-on-LAN can switch on; .*silence does not prove off/);
+  expect(rackLines(machines, { wide: true }).at(-1)).toMatch(/gpu-01: Redfish can .*; proves on, off, identity$/);
 });

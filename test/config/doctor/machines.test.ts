@@ -8,6 +8,8 @@ import { createPins } from "#config/pins.ts";
 import { systemClock } from "#events";
 import { commonName, keyPem, makeCertificate } from "#test/lab/certificate.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
+import { createPikvm } from "#test/lab/pikvm.ts";
+import { createProxmox } from "#test/lab/proxmox.ts";
 import { createRedfishBmc, type RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { complaints, type Examined, examine, one } from "./examined.ts";
 
@@ -180,4 +182,27 @@ test("reports a BMC of another kind than the configured one", async () => {
     todo: expect.stringContaining("It speaks IPMI: write kind: ipmi"),
   });
   expect(one(checks, "cp-01", "BMC")).toMatchObject({ result: "failure", todo: expect.stringContaining("It speaks Redfish (Dell") });
+});
+
+test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is wrong with them", async () => {
+  const { ask, rack, write } = await examine(["vm", "kvm", "mini"].map((name) => ({ name, bmc: "none", model: "Box" })));
+  const { password } = login(rack);
+  const proxmox = await createProxmox({ hosts: [rack.host("vm")], user: "lightsout@pve!power", password });
+  const pikvm = await createPikvm({ host: rack.host("kvm"), user: "admin", password });
+  onTestFinished(async () => void (await Promise.all([proxmox.close(), pikvm.close()])));
+  proxmox.rights.delete("VM.PowerMgmt");
+  const at = { address: "127.0.0.1", password: `\${env:LAB_BMC_PASSWORD}` };
+  const bmcs: Record<string, object> = {
+    vm: { kind: "proxmox", ...at, port: proxmox.port, user: "lightsout@pve!power", vmid: 100 },
+    kvm: { kind: "redfish", ...at, port: pikvm.port, user: "admin" },
+    mini: { kind: "wol" },
+  };
+  write({ moreOf: ({ name }) => ({ bmc: bmcs[name] }) });
+  const checks = await ask();
+  expect(one(checks, "vm", "abilities").seen).toContain("proves on, off, identity");
+  expect(one(checks, "vm", "account")).toMatchObject({ result: "failure", todo: expect.stringContaining("VM.PowerMgmt") });
+  expect(one(checks, "kvm", "abilities").seen).toContain("its reading does not prove off");
+  expect(one(checks, "kvm", "identity").seen).toContain("only a drill shows");
+  expect(one(checks, "mini", "BMC").seen).toContain("power on (");
+  expect(complaints(checks).filter((line) => / (kvm|mini)\//.test(line))).toEqual([expect.stringContaining("mini/magic packets")]);
 });
