@@ -49,6 +49,8 @@ export interface Power {
    * because typing passes no guard. `signal` ends only the opening; `takeOver` disconnects whoever has the console.
    */
   openConsole?(listener: ConsoleListener, how: { readonly takeOver: boolean; readonly signal: AbortSignal }): Promise<SerialConsole>;
+  /** The GPUs that the BMC knows both the uuid and the serial of. Many list none. Absent if the protocol cannot tell. */
+  gpus?(signal?: AbortSignal): Promise<readonly { readonly uuid: string; readonly serial: string }[]>;
   /** Absent if the protocol cannot send events. */
   readonly events?: BmcEvents;
   /** Closes sessions and sockets. */

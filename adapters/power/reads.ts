@@ -12,6 +12,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
+  const { gpus } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -57,6 +58,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     eventLog: (options, signal) => read("read event log", signal, (within) => power.eventLog(options, within)),
     powerReading: (signal) => read("read power draw", signal, power.powerReading),
     activity: (signal) => read("read activity", signal, power.activity),
+    ...(gpus && { gpus: (signal?: AbortSignal) => read("read GPUs", signal, gpus) }),
     about: (signal) => read("read account", signal, power.about),
     identify: (seconds, signal) => read("identify", signal, (within) => power.identify(seconds, within), "unknown"),
     async close() {

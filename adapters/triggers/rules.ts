@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { type EventDefinition, LightsoutError, reservedField } from "#events";
+import { type EventDefinition, gpuFault, LightsoutError, reservedField } from "#events";
 import { shown } from "../values.ts";
 import { labelOf, type MachineLabels } from "./labels.ts";
 import type { Labels, Match } from "./port.ts";
@@ -38,6 +38,13 @@ export function dataProblems(rule: Rule, event: EventDefinition): string[] {
     .map(({ message, path }) => [...path, message].join(": "));
 }
 
+/** The GPU and the Xid in the labels of NVIDIA's dcgm-exporter. Its label `gpu` is only an index. */
+function ofDcgm(labels: Labels): Record<string, string> {
+  const gpu = labelOf(labels, "UUID") || labelOf(labels, "pci_bus_id");
+  const xid = labelOf(labels, "xid") || labelOf(labels, "err_code");
+  return { ...(/^\S{1,100}$/.test(gpu) && { gpu }), ...(/^[1-9]\d{0,3}$/.test(xid) && { xid }) };
+}
+
 function unusable(why: string): never {
   throw new LightsoutError("LO_EVENT_INVALID", why);
 }
@@ -50,6 +57,7 @@ export function createDataOf(rule: Rule, event: EventDefinition, machines: Machi
     if (found && "why" in found) unusable(found.why);
     const fill = (_: string, name: string) => labelOf(labels, name) || unusable(`it has no label ${name}`);
     const own = Object.fromEntries(Object.entries(rule.data).map(([key, text]) => [key, text.replace(placeholder, fill)]));
-    return typed({ ...found, ...(reason && { reason: `the alert ${shown(labelOf(labels, "alertname"))} fires` }), ...own }, event);
+    const known = { ...found, ...(event.type === gpuFault.type && ofDcgm(labels)) };
+    return typed({ ...known, ...(reason && { reason: `the alert ${shown(labelOf(labels, "alertname"))} fires` }), ...own }, event);
   };
 }

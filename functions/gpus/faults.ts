@@ -6,6 +6,7 @@ import type { Reports } from "./reports.ts";
 /** Signs of one GPU that are closer than this have one cause. */
 const burstMs = 3 * 60_000;
 const mostSigns = 12;
+const mostHints = 3;
 /** A fault that needs no repair ends when it has shown no sign for this long. */
 const quietMs = 86_400_000;
 /** A fault that Lightsout may not repair ends when a new boot has shown no sign of it for this long. */
@@ -14,7 +15,8 @@ const soakMs = 10 * 60_000;
 /** A sighting with its time and boot. */
 type Dated = Sighting & Pick<GpuSign, "bootId" | "heard" | "key"> & { readonly at: number };
 
-const lastAtOf = ({ signs }: GpuFault) => Math.max(...signs.map(({ lastAt }) => lastAt));
+/** When the fault last showed a sign. */
+export const lastAtOf = ({ signs }: GpuFault): number => Math.max(...signs.map(({ lastAt }) => lastAt));
 
 /** Whether a sign repeats another one. */
 const isSameSign = (one: Omit<Sighting, "text">, other: Omit<Sighting, "text">): boolean =>
@@ -32,6 +34,8 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
     const asked = sign.asks === "reboot" ? open.findLast((fault) => fault.bootId === sign.bootId && isSerious(fault)) : undefined;
     return sameCause ?? ofBoot.findLast(isSerious) ?? own.findLast(isRecent) ?? asked;
   }
+  // Anybody may send hints, so they open one fault for each GPU at most.
+  if (sign.source === "hint") return sameCause ?? own.findLast(isSerious) ?? own.at(-1);
   // A sign without a code adds to what is known of the GPU, and a sign with a code explains a fault that had none.
   const hasCode = ({ code, kind }: Omit<Sighting, "text">) => code !== undefined || kind === "fallen-off";
   if (!hasCode(sign)) return own.findLast(isSerious) ?? sameCause ?? ofBoot.at(-1);
@@ -43,6 +47,7 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
 function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): readonly GpuSign[] {
   const before = signs.find((one) => isSameSign(one, sign));
   if (!before) {
+    if (sign.source === "hint" && signs.filter(({ source }) => source === "hint").length >= mostHints) return signs;
     // A flood of codes must not keep out the one that decides.
     const added = [...signs, { ...sign, firstAt: at, lastAt: at, count: 1 }];
     const needless = added.length > mostSigns && added.findLast((one) => !isDriversWord(one) && !needsRepair(judgeFault({ signs: [one] })));
@@ -143,6 +148,16 @@ export function withNames(record: MachineGpus): MachineGpus {
     const card = record.gpus.find(({ address, uuid }) => (fault.uuid ? uuid === fault.uuid : address === fault.gpu));
     return { ...namesOf(card), ...fault };
   });
+}
+
+/** Adds the serials that a BMC knows. It writes a uuid without NVIDIA's prefix. */
+export function withSerials(record: MachineGpus, known: readonly { readonly uuid: string; readonly serial: string }[]): MachineGpus {
+  const bare = (uuid = "") => uuid.toLowerCase().replace(/^gpu-/, "");
+  const gpus = record.gpus.map((gpu) => {
+    const serial = known.find(({ uuid }) => gpu.uuid && bare(uuid) === bare(gpu.uuid))?.serial;
+    return serial ? { serial, ...gpu } : gpu;
+  });
+  return withNames({ ...record, gpus });
 }
 
 const namesOf = (gpu: Gpu | undefined) => ({ ...(gpu?.uuid && { uuid: gpu.uuid }), ...(gpu?.serial && { serial: gpu.serial }) });

@@ -2,10 +2,10 @@ import type { Talos } from "#adapters/os/port.ts";
 import { type Clock, createGpuRecords, DeviceError, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
 import { judgeFault } from "../rules/gpu-verdict.ts";
-import { addSign, changeFaults, endByThemselves, rememberGpus, withNames, withReports } from "./faults.ts";
+import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
 import type { Gpus } from "./port.ts";
-import { countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
+import { bmcMs, countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
 
 export type LookPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 
@@ -74,9 +74,10 @@ export function createLook({ clock, ports, store }: { store: EventStore; clock: 
   /** Adds what only matters beside a fault, so that a healthy machine costs neither its BMC nor the cluster anything. */
   const describe = async ({ boot, faults, machine }: MachineGpus, signal: AbortSignal | undefined) => {
     const from = Math.max(boot?.at ?? 0, ...faults.map(({ ended }) => ended?.at ?? 0));
+    const withLog = faults.some((fault) => !fault.ended && fault.repairs.length === 0 && clock.now() - lastAtOf(fault) < bmcMs);
     const [bmc, pods] = await Promise.all([
-      readBmc(machine, { from, now: clock.now() }, { power: ports.power, store }, signal),
-      ports.cluster.pods(machine, signal).catch(() => undefined),
+      readBmc(machine, { from, now: clock.now(), withLog }, { power: ports.power, store }, signal),
+      openFaults({ faults }).some(({ workloads }) => !workloads) ? ports.cluster.pods(machine, signal).catch(() => undefined) : undefined,
     ]);
     const users = pods?.filter((pod) => pod.risk === "gpu" && !pod.daemonSet && pod.phase === "Running");
     const workloads = users && [...new Set(users.map(({ name, namespace, owner }) => `${namespace}/${owner ?? name}`))].slice(0, 16);

@@ -16,7 +16,9 @@ export type Reports = { readonly [Source in GpuSign["source"]]?: readonly Standi
 /** The driver and the device plugin need this long after a boot. */
 const startMs = 5 * 60_000;
 /** An older entry of a BMC says nothing about the present. */
-const bmcMs = 3_600_000;
+export const bmcMs = 3_600_000;
+/** A BMC that does not answer must not hold a repair up. */
+const bmcTimeoutMs = 15_000;
 /** The words of BMCs for a GPU or its bus. */
 const aboutGpus = /\b(gpus?|xid|nvswitch|nvlink|pcie?)\b|\bGPU_|bus (fatal|uncorrectable)/i;
 
@@ -68,12 +70,16 @@ export async function readCluster(machine: string, { cluster }: Pick<Ports, "clu
 /** What the BMC has sent or logged about GPUs and their bus since `from`, in the last hour. Never throws. */
 export async function readBmc(
   machine: string,
-  { from, now }: { readonly from: number; readonly now: number },
+  { from, now, withLog }: { readonly from: number; readonly now: number; readonly withLog: boolean },
   { power, store }: Pick<Ports, "power"> & { readonly store: EventStore },
   signal: AbortSignal | undefined,
 ): Promise<Standing[]> {
-  const read = async () => (await power.of(machine).eventLog({}, signal)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));
-  const [logged, record] = await Promise.all([read().catch(() => []), store.kv.get("seen", alertsKey(machine)).catch(() => undefined)]);
+  const read = async () => {
+    const within = AbortSignal.any([AbortSignal.timeout(bmcTimeoutMs), ...(signal ? [signal] : [])]);
+    return (await power.of(machine, "to-show").eventLog({}, within)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));
+  };
+  const logged = withLog ? await read().catch(() => []) : [];
+  const record = await store.kv.get("seen", alertsKey(machine)).catch(() => undefined);
   const sent = (record?.value as { alerts: typeof logged } | undefined)?.alerts ?? [];
   // An entry of a BMC whose clock is wrong does not count.
   const isNew = (at: number) => at >= Math.max(from, now - bmcMs) && at <= now + 60_000;

@@ -5,6 +5,7 @@ import {
   createGpuRecords,
   encodeToken,
   explain,
+  type Gpu,
   gpusKey,
   isGpusKey,
   type LedgerEntry,
@@ -16,7 +17,7 @@ import {
   workersOf,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { addHeard } from "./faults.ts";
+import { addHeard, withSerials } from "./faults.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
 import { bootOf } from "./look.ts";
 import { lacksOf } from "./reports.ts";
@@ -34,6 +35,8 @@ const lookMs = {
   faulty: 5 * 60_000,
   healthy: 3_600_000,
 };
+/** Between the first connections to two machines. */
+const apartMs = 20;
 const firstRetryMs = 5000;
 const lastRetryMs = 60_000;
 /** How many machines are looked at at the same time. */
@@ -47,7 +50,11 @@ interface Watched {
   readonly heard: Set<string>;
   /** When to look next, on the monotonic clock. */
   due: number;
+  /** Set while it is looked at, or waits for its turn. */
   looking: boolean;
+  failed?: boolean;
+  /** The uuids about which its BMC was asked. */
+  asked?: string;
   /** What its Node and its BMC showed in the last round. */
   shown?: string;
   lacks?: boolean;
@@ -59,12 +66,13 @@ type Runtime = Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "wor
  * Watches the machines with GPUs that fall to this worker. A followed stream of each kernel log only says when to look: `Gpus.look` reads
  * the whole log and counts what is new in it, so a stream that breaks loses nothing.
  */
-export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "talos">): Stop {
+export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">): Stop {
   const { clock, log, picture, store } = runtime;
   const records = createGpuRecords(store);
   const control = createControl(clock);
   const watched = new Map<string, Watched>();
   const tasks = new Set<Promise<unknown>>();
+  const queue: (readonly [machine: string, one: Watched])[] = [];
   let looking = 0;
   const start = (task: Promise<unknown>) => {
     const settled: Promise<unknown> = Promise.allSettled([task]).then(() => tasks.delete(settled));
@@ -90,8 +98,9 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     lookIn(one, isNew ? lookMs.news : lookMs.repeat);
   };
 
-  const follow = async (machine: string, one: Watched) => {
+  const follow = async (machine: string, one: Watched, inMs: number) => {
     const { signal } = one.stop;
+    await clock.sleep(inMs, signal);
     const listen = async () => {
       const bootId = await bootOf(machine, ports, signal);
       lookIn(one, lookMs.news);
@@ -110,45 +119,74 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     }
   };
 
+  /** Only a BMC knows the serial of a GPU that has never logged an Xid. It is asked once about each set of cards. */
+  const askBmc = async (machine: string, one: Watched, gpus: readonly Gpu[]) => {
+    const uuids = gpus.flatMap(({ serial, uuid }) => (serial ? [] : (uuid ?? [])));
+    if (uuids.every((uuid) => one.asked?.includes(uuid))) return;
+    one.asked = uuids.join();
+    const found = (await ports.power.of(machine).gpus?.(one.stop.signal)) ?? [];
+    await records.change(machine, clock.now(), (before) => withSerials(before, found));
+  };
+
   const look = async (machine: string, one: Watched) => {
     const { signal } = one.stop;
     one.heard.clear();
+    one.due = Number.POSITIVE_INFINITY;
     try {
-      const { faults } = await ports.gpus.look(machine, signal);
-      lookIn(one, faults.length > 0 || one.lacks ? lookMs.faulty : lookMs.healthy * (0.75 + Math.random() / 2));
+      const { faults, gpus } = await ports.gpus.look(machine, signal);
+      one.failed = false;
+      if (faults.length > 0 || one.lacks) lookIn(one, lookMs.faulty);
+      else if (!ports.talos.absent) lookIn(one, lookMs.healthy * (0.75 + Math.random() / 2));
+      start(askBmc(machine, one, gpus));
     } catch (error) {
-      lookIn(one, lastRetryMs);
       if (signal.aborted) return;
+      lookIn(one, one.failed ? lookMs.faulty : lastRetryMs);
+      one.failed = true;
       await records.change(machine, clock.now(), (before) => ({ unread: { since: clock.now(), why: explain(error) }, ...before }));
     }
   };
 
-  const lookAtDue = () => {
-    const due = [...watched].filter(([, one]) => !one.looking && one.due <= clock.mono()).sort(([, a], [, b]) => a.due - b.due);
-    for (const [machine, one] of due.slice(0, atOnce - looking)) {
-      Object.assign(one, { looking: true, due: Number.POSITIVE_INFINITY });
-      looking += 1;
-      start(
-        look(machine, one).finally(() => {
-          one.looking = false;
-          looking -= 1;
-          control.wake();
-        }),
-      );
+  const lookAtQueue = async () => {
+    looking += 1;
+    for (let next = queue.shift(); next; next = queue.shift()) {
+      const [machine, one] = next;
+      // The next look tries again what the store did not accept.
+      if (!one.stop.signal.aborted) await look(machine, one).catch(() => undefined);
+      one.looking = false;
+      if (one.due < clock.mono() + roundMs) control.wake();
     }
+    looking -= 1;
+  };
+
+  /** Returns when the next machine is due. */
+  const lookAtDue = (): number => {
+    const now = clock.mono();
+    let next = Number.POSITIVE_INFINITY;
+    for (const [machine, one] of watched) {
+      if (one.looking) continue;
+      one.looking = one.due <= now;
+      if (one.looking) queue.push([machine, one]);
+      else next = Math.min(next, one.due);
+    }
+    while (queue.length > 0 && looking < atOnce) start(lookAtQueue());
+    return next;
   };
 
   const compare = (one: Watched, node: NodeView | undefined, expected: number, alerts: number | undefined) => {
-    const shown = [node?.bootID, alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join();
+    // Without Talos a new boot brings nothing to read.
+    const shown = [ports.talos.absent ? undefined : (node?.bootID ?? "-"), alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join(
+      "",
+    );
     const lacks = node !== undefined && lacksOf(node, expected) !== undefined;
-    if (shown !== one.shown) lookIn(one, lookMs.news);
-    else if (lacks !== one.lacks) lookIn(one, lacks ? lookMs.count : lookMs.news);
+    if (shown !== (one.shown ?? "")) lookIn(one, lookMs.news);
+    else if (lacks !== (one.lacks ?? false)) lookIn(one, lacks ? lookMs.count : lookMs.news);
     Object.assign(one, { shown, lacks });
   };
 
   const round = async () => {
     const [workers, ledger, seen] = await Promise.all([workersOf(store), picture.records<LedgerEntry>("ledger"), picture.records("seen")]);
     const nodes = new Map(ports.cluster.seen()?.nodes.map((node) => [node.machine, node]));
+    const before = watched.size;
     for (const { gpus, name } of ports.inventory.machines()) {
       if (gpus === 0) continue;
       const isMine = watcherOf(name, workers) === runtime.worker() && ledger.get(encodeToken(name))?.value.want !== "off";
@@ -163,7 +201,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
         due: Number.POSITIVE_INFINITY,
         looking: false,
       };
-      if (!watched.has(name) && !ports.talos.absent) start(follow(name, one));
+      if (!watched.has(name) && !ports.talos.absent) start(follow(name, one, apartMs * Math.max(0, watched.size - before)));
       watched.set(name, one);
       compare(one, nodes.get(name), gpus, seen.get(alertsKey(name))?.revision);
       // Somebody else may have opened a fault, such as the run of a hint.
@@ -186,9 +224,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
         isFailing = Boolean(error);
       }
       if (control.ended) return;
-      lookAtDue();
-      const waiting = looking < atOnce ? [...watched.values()].filter((one) => !one.looking) : [];
-      await control.wait(waiting.reduce((first, { due }) => Math.min(first, due), roundAt) - clock.mono());
+      await control.wait(Math.min(lookAtDue(), roundAt) - clock.mono());
     }
   };
 

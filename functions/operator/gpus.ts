@@ -27,7 +27,7 @@ function stateOf({ lemon, missing }: Partial<Gpu>, faults: readonly GpuFaultRow[
 }
 
 function gpuRows({ name: machine, pool }: Machine, record: MachineGpus | undefined): GpuRow[] {
-  if (!record) return [{ machine, pool, state: "unknown", why: "it has not been read yet", faults: [] }];
+  if (!record) return [{ machine, pool, state: "unknown", why: "nothing was read through Talos yet", faults: [] }];
   const { driver, unread } = record;
   const row = (gpu: Partial<Gpu>, own: readonly GpuFault[], why = unread?.why): GpuRow => {
     const { lemon: _, missing: __, ...names } = gpu;

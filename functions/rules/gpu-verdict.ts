@@ -70,8 +70,12 @@ function besideCount(sign: GpuSign, missing: GpuSign): Finding[] {
  * does a lower count of GPUs, unless a second sign stands beside it.
  */
 export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
-  const word = signs.filter(isDriversWord).at(-1);
   const others = signs.filter((sign) => !isDriversWord(sign));
+  const last = signs.filter(isDriversWord).at(-1);
+  // The driver cannot have withdrawn its demand for an Xid that came later.
+  const isOvertaken = (word: GpuSign) =>
+    others.some((sign) => sign.source === "kernel" && sign.lastAt > word.lastAt && needsRepair(judgeSign(sign)));
+  const word = last && (needsRepair(judgeSign(last)) || !isOvertaken(last)) ? last : undefined;
   const table = worst(others.filter(({ source }) => source !== "hint").map(judgeSign));
   const fatalToAll = word?.asks === "reboot" || signs.some(({ asks, kind, source }) => source === "kernel" && kind === "sxid" && asks);
   // The driver has no word for a cut of the power or for a new card.

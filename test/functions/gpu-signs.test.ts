@@ -104,6 +104,7 @@ describe("the verdict", () => {
     ["an unknown code is only reported", [xid(999)], "report"],
     ["unless the driver asks for a reset", [xid(999), word("reset")], "reboot"],
     ["the driver's last word stands above the table", [xid(48), word("reset"), word("nothing")], "none"],
+    ["but not for an Xid that comes after it", [word("nothing"), sign({ code: 48, lastAt: 1 })], "reboot"],
     ["a drain is no reason to restart", [xid(48), word("drain")], "report"],
     ["an unknown recovery action leaves the table in force", [xid(48), xid(154)], "reboot"],
     ["an alert proves nothing", [xid(79, "hint")], "report"],

@@ -3,6 +3,7 @@ import { alertsKey, createGpuRecords, openFaults, type RuntimeContext } from "#e
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import gpuFault from "#functions/gpu-fault.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
+import { createGpus } from "#functions/gpus/gpus.ts";
 import { watchGpus } from "#functions/gpus/watcher.ts";
 import { judgeFault } from "#functions/rules/gpu-verdict.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
@@ -86,6 +87,34 @@ test("an application's errors bother nobody, and tell the serial of a healthy GP
   for (let count = 0; count < 100; count += 1) box.gpus.logXid(31);
   expect([await open(2 * minutes), await told()]).toEqual([[], []]);
   expect((await record()).gpus.map(({ serial }) => serial)).toEqual([box.gpus.cards[0]?.serial, undefined, undefined, undefined]);
+});
+
+test("the serial of a healthy GPU comes from a BMC that knows its uuid, which is asked once", async () => {
+  const { box, clock, ports, record, runtime, stopWatching, watch } = await start();
+  await stopWatching();
+  let asked = 0;
+  const gpus = async () => {
+    asked += 1;
+    return [
+      { uuid: box.gpus.cards[1]?.uuid.slice(4).toUpperCase() ?? "", serial: "1234" },
+      { uuid: "other", serial: "5678" },
+    ];
+  };
+  watch(runtime, { ...ports, power: { of: (name) => ({ ...ports.power.of(name), gpus }) } });
+  await clock.sleep(3 * 60 * minutes);
+  expect([asked, ...(await record()).gpus.map(({ serial }) => serial)]).toEqual([1, undefined, "1234", undefined, undefined]);
+});
+
+test("without Talos, NVSentinel's conditions and the BMC's log are the signs", async () => {
+  const { box, clock, open, ports, runtime, stopWatching, watch } = await start();
+  await stopWatching();
+  const blind = { ...ports, talos: { ...ports.talos, absent: true as const, of: () => expect.unreachable() } };
+  watch(runtime, { ...blind, gpus: createGpus({ store: runtime.store, clock, ports: blind }) });
+  box.bmc.log.push({ at: new Date(clock.now()).toISOString(), severity: "critical", message: "GPU_SXM_1 has detected errors" });
+  box.gpus.conditions = [{ key: "a", kind: "unhealthy", asks: "reset", text: "GpuMemWatch" }];
+  expect(await open(minutes)).toMatchObject([{ remedy: "reboot", signs: [{ source: "nvsentinel" }, { source: "bmc" }] }]);
+  box.gpus.conditions = [];
+  expect(await open(minutes)).toEqual([]);
 });
 
 test("an unknown code is news, and ends after a quiet day", async () => {
@@ -217,7 +246,7 @@ test("an alert about a healthy machine repairs nothing, and alerts cannot fill t
   }
   box.gpus.logXid(48);
   const faults = await open();
-  expect(faults.flatMap(({ signs }) => signs).length).toBeLessThan(20);
+  expect(faults.flatMap(({ signs }) => signs).length).toBeLessThan(6);
   expect(faults.filter(({ remedy }) => remedy !== "report")).toMatchObject([{ gpu: "0000:10:00.0", remedy: "reboot" }]);
   expect(await ended(await say("gpu-fault", { machine: "plain" }, { origin: "external" }))).toBe("refused");
 });

@@ -1,6 +1,7 @@
 import type { DiskSignature, PciDevice, TalosDisk, TalosGpus } from "../port.ts";
 import type { Ask } from "./client.ts";
 import { readExtensions, readFileStart } from "./facts.ts";
+import { talosError } from "./failures.ts";
 import { getResource, listResources } from "./resources.ts";
 import { amount, flag, present, type Spec, text } from "./spec.ts";
 
@@ -59,8 +60,11 @@ export const isNvidiaGpu = (device: PciDevice): boolean => device.vendorId === "
 const driverExtension = /^(nvidia-open-gpu-kernel-modules|nonfree-kmod-nvidia)/;
 
 /** Reads the GPUs on the bus, and asks the driver who each one is. */
-export async function readGpus(ask: Ask, signal: AbortSignal | undefined): Promise<TalosGpus> {
+export async function readGpus(ask: Ask, machine: string, signal: AbortSignal | undefined): Promise<TalosGpus> {
   const [devices, extensions] = await Promise.all([readPciDevices(ask, signal), readExtensions(ask, signal)]);
+  // An empty list must not look like GPUs that are missing.
+  if (devices.length === 0)
+    throw talosError({ machine, operation: "GPUs", sent: false }, "LO_TALOS_PROTOCOL", "it lists no PCI device yet");
   const identify = async ({ address, product }: PciDevice) => {
     // The file is missing without a driver, forbidden to lesser roles, and may hang when the GPU has failed.
     const path = `/proc/driver/nvidia/gpus/${address}/information`;

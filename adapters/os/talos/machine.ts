@@ -86,7 +86,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     disks: (signal) => readDisks(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),
     nvidiaGpus: async (signal) => (await readPciDevices(ask, signal)).filter(isNvidiaGpu).length,
-    gpus: (signal) => readGpus(ask, signal),
+    gpus: (signal) => readGpus(ask, machine, signal),
     node: (signal) => readNode(ask, signal),
     members: (signal) => readMembers(ask, signal),
     events: (which = {}, signal) => readEvents(client, which, signal),

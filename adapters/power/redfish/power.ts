@@ -11,7 +11,7 @@ import { identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { readOverride } from "./override.ts";
-import { readActivity, readPower, readWatts, resetProof } from "./readings.ts";
+import { readActivity, readGpus, readPower, readWatts, resetProof } from "./readings.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 
 /** Out-of-band power of one machine over Redfish (DSP0266). Sends nothing before its first call. */
@@ -65,6 +65,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       return readActivity(reads, service, system, signal);
     },
     openConsole: serial.openConsole,
+    gpus: async (signal) => readGpus(reads, (await session.system(reads, signal)).system, signal),
     events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(reads, await session.service(reads, signal), options.user, signal),
     async close() {

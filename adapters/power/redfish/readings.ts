@@ -59,6 +59,18 @@ export async function readWatts(machine: string, client: Client, service: Servic
   throw new UnsupportedError(machine, "power-reading", "the BMC reports no power meter");
 }
 
+/** The processors of the system that are GPUs, as far as they have a uuid and a serial (DMTF's schema Processor). */
+export async function readGpus(client: Client, system: Fields, signal?: AbortSignal): Promise<{ uuid: string; serial: string }[]> {
+  const collection = link(system, "Processors");
+  const gpus = [];
+  for (const path of links(collection === undefined ? {} : await optional(client, collection, signal), "Members").slice(0, 32)) {
+    const processor = await optional(client, path, signal);
+    const [uuid, serial = ""] = [text(processor, "UUID"), text(processor, "SerialNumber")];
+    if (text(processor, "ProcessorType") === "GPU" && uuid && /^\w{4,40}$/.test(serial)) gpus.push({ uuid, serial });
+  }
+  return gpus;
+}
+
 /** The boot progress of the system, and whether the BMC or one of its tasks reports a running update. */
 export async function readActivity(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Activity> {
   const { post, updating } = service.quirks;

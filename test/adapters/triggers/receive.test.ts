@@ -10,6 +10,7 @@ import { machinesOf } from "#config/machines.ts";
 import { openTriggers } from "#config/triggers.ts";
 import { defineEvent, LightsoutError } from "#events";
 import { defineFunction } from "#functions/define.ts";
+import gpuFault from "#functions/gpu-fault.ts";
 import { bearer, createRig, tokens } from "#test/adapters/http/rig.ts";
 import { type Rig, rack, shows, startRig, untouched } from "#test/functions/rig.ts";
 import { alike, minutes, startAsleep } from "#test/functions/scaling/site.ts";
@@ -24,6 +25,16 @@ async function receive(rig: Rig, config = "alertmanager: { alerts: { Down: node-
 }
 
 const down = (node = "gpu-02", startsAt?: string) => firing({ alertname: "Down", node }, startsAt);
+
+test("an alert of dcgm-exporter names its GPU and its Xid, and is only a hint", async () => {
+  const rig = await startRig({ machines: [{ name: "gpu-02", gpus: 2 }], functions: [gpuFault] });
+  const { fire } = await receive(rig, "alertmanager: { alerts: { GpuFellOffBus: gpu-fault } }");
+  const { address, uuid: UUID } = rig.world.machine("gpu-02").gpus.cards[1] ?? expect.unreachable();
+  await fire(firing({ alertname: "GpuFellOffBus", Hostname: "gpu-02", gpu: "0", UUID, err_code: "79" }));
+  await rig.clock.sleep(10_000);
+  const { faults } = await rig.ports.gpus.look("gpu-02");
+  expect(faults).toMatchObject([{ gpu: address, signs: [{ source: "hint", code: 79 }], verdict: { remedy: "report" } }]);
+});
 
 test.each(labelled)("the labels %j name %s", (labels, machine) => {
   const inventory = createInventory({ site: "test", machines: machinesOf(configOf(confusing)) });

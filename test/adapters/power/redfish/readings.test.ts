@@ -13,6 +13,26 @@ const on = (path: string, body: object) => (from: Rig) => {
   from.bmc.intercept = (request) => (request.path === path ? { status: 200, body } : undefined);
 };
 
+test("the serials of GPUs are read from the processors that have a uuid too", async () => {
+  rig = await createRig("dell");
+  const power = rig.power();
+  expect(await power.gpus?.()).toEqual([]);
+  const processors: Record<string, object> = {
+    "/p/cpu": { ProcessorType: "CPU", UUID: "a", SerialNumber: "1111" },
+    "/p/1": { ProcessorType: "GPU", UUID: "b", SerialNumber: "1654922004271" },
+    "/p/2": { ProcessorType: "GPU", UUID: "c", SerialNumber: "N/A" },
+  };
+  const documents: Record<string, object> = {
+    "/redfish/v1/Systems/System.Embedded.1": { UUID: rig.host.identity.uuid, Processors: { "@odata.id": "/redfish/v1/p" } },
+    "/redfish/v1/p": { Members: Object.keys(processors).map((path) => ({ "@odata.id": `/redfish/v1${path}` })) },
+  };
+  rig.bmc.intercept = ({ path }) => {
+    const body = documents[path] ?? processors[path.replace("/redfish/v1", "")];
+    return body && { status: 200, body };
+  };
+  expect(await power.gpus?.()).toEqual([{ uuid: "b", serial: "1654922004271" }]);
+});
+
 describe("power meters", () => {
   const chassis = "/redfish/v1/Chassis/System.Embedded.1";
 
