@@ -15,6 +15,7 @@ const noCertificate = { findings: [], trusted: true };
 /** Checks a machine's BMC: certificate, login, power, identity, abilities, account and events. Only reads. */
 export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEvents: SubscriptionCheck): Promise<readonly Finding[]> {
   const { bmc, name } = machine;
+  if (!bmc && machine.mains) return [ok("BMC", "none: its outlets switch it")];
   if (!bmc) return [ok("BMC", "none: Lightsout watches, cordons and drains this machine, and asks a person to switch its power")];
   const { powers, withinMs } = scene;
   const plain = "tls" in bmc && bmc.tls.verify === "plain";

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
+import type { Terminal } from "#adapters/cli/shell.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { init } from "#config/init/init.ts";
 import { startLab } from "#config/lab.ts";
@@ -98,6 +99,7 @@ test("the configurations on the pages are valid", ({ onTestFinished }) => {
     BMC_PASSWORD: "c0rrect-horse",
     AMT_PASSWORD: "c0rrect-horse",
     ...{ PROXMOX_TOKEN: "token", PIKVM_PASSWORD: "password", PLUG_PASSWORD: "password", PDU_COMMUNITY: "community" },
+    PDU_PASSWORD: "c0rrect-horse",
   };
   const shown = pages.flatMap((page) => [...read(page).matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map(([, yaml = ""]) => ({ page, yaml })));
   const ofChats = "SAM_NTFY NTFY_TOKEN TELEGRAM_BOT DISCORD_BOT SLACK_APP SLACK_BOT PAGERDUTY_KEY PAGERDUTY_EU ALERTS_PASSWORD";
@@ -128,6 +130,16 @@ function commands(): string[] {
   return [...new Set(named)].filter((args) => !/^(demo|serve)\b/.test(args));
 }
 
+/** A person who leaves a console as soon as it is open. */
+const leaving: Terminal = {
+  ask: async () => "",
+  askSecret: async () => "",
+  raw(onKeys) {
+    onKeys(Buffer.from("\x1d"));
+    return { write: () => undefined, restore: () => undefined };
+  },
+};
+
 describe("every lightsout command in the pages is understood by a running Lightsout", () => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
   let lab: Awaited<ReturnType<typeof startLab>>;
@@ -154,7 +166,7 @@ describe("every lightsout command in the pages is understood by a running Lights
         out: say,
         err: say,
         env: { LIGHTSOUT_URL: lab.lightsout.url, HOME: folder },
-        terminal: undefined,
+        terminal: args.startsWith("console ") ? leaving : undefined,
         serve: async () => undefined,
         demo: async () => 0,
         personLink: (asked) => personLink({ ...asked, config: join(folder, "lightsout.yaml") }, env),

@@ -33,22 +33,19 @@ export function createSol(options: SolOptions): Required<Pick<Power, "openConsol
   return {
     async openConsole(listener, { signal, takeOver }) {
       let { level } = options;
-      for (let round = 0; round < timeouts.tries; round += 1) {
+      for (let round = 0; round < timeouts.tries && !signal.aborted; round += 1) {
         const session = await link.ownSession(operation, level, signal);
         // The BMC may send characters before its answer arrives.
         const running = run(session, options, listener);
         open.add(running.end);
         void running.closed.then(() => open.delete(running.end));
-        try {
-          const size = await activate(createTalk({ ...options, operation, session, signal }), takeOver, options);
-          if (size !== "raise") return running.start(size);
-          level = administrator;
-        } catch (error) {
-          await running.end("it could not be opened");
-          if (!(error instanceof SessionLost) && (error instanceof DeviceError || !signal.aborted)) throw error;
-        }
+        const size = await activate(createTalk({ ...options, operation, session, signal }), takeOver, options).catch(
+          (error: Error) => error,
+        );
+        if (typeof size === "number") return running.start(size);
         await running.end("it could not be opened");
-        if (signal.aborted) break;
+        if (size === "raise") level = administrator;
+        else if (!(size instanceof SessionLost) && size !== signal.reason) throw size;
       }
       const hint = "Check the network to the BMC for packet loss";
       throw new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation, effect: "none" }, "no answer in time", { hint });
