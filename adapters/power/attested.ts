@@ -12,27 +12,23 @@ export interface AttestedOptions {
   readonly end: (machine: string, why: string) => Promise<void>;
 }
 
+const textOf = ({ by, reason, until }: Attestation) => `off, attested by ${by} until ${until}: ${reason}`;
+
 /**
  * Uses a person's attestation where the BMC has no answer. A machine whose BMC is missing, does not respond or cannot prove off reads off
  * while a person attests that it is off and nothing on the machine responds. A BMC that knows always takes precedence, and any sign of life
  * ends the attestation. Attestations do not switch power.
  */
 export function attestedPowers({ powers, attestation, life, end }: AttestedOptions): Powers {
-  /** Describes the attestation that applies now, if one does. */
-  const attestedOff = async (machine: string, signal: AbortSignal | undefined): Promise<string | undefined> => {
-    const given = await attestation(machine);
-    if (!given) return undefined;
-    const sign = await life(machine, signal);
-    if (sign === undefined) return `off, attested by ${given.by} until ${given.until}: ${given.reason}`;
-    await end(machine, `something on it responds: ${sign}`);
-    return undefined;
-  };
-
   /** Describes the attestation that replaces the BMC's answer. Rethrows the BMC's error if no attestation applies. */
-  const insteadOf = async (bmcError: unknown, machine: string, signal: AbortSignal | undefined): Promise<string> => {
-    const raw = bmcError instanceof DeviceError || bmcError instanceof UnsupportedError ? await attestedOff(machine, signal) : undefined;
-    if (raw === undefined) throw bmcError;
-    return raw;
+  const attestedOff = async (machine: string, bmcError: unknown, signal: AbortSignal | undefined): Promise<string> => {
+    if (!(bmcError instanceof DeviceError || bmcError instanceof UnsupportedError)) throw bmcError;
+    const given = await attestation(machine);
+    if (!given) throw bmcError;
+    const sign = await life(machine, signal);
+    if (sign === undefined) return textOf(given);
+    await end(machine, `something on it responds: ${sign}`);
+    throw bmcError;
   };
 
   const attestedReads = (machine: string, real: () => Power): Pick<Power, "state" | "activity"> => ({
@@ -40,18 +36,18 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
       try {
         const status = await real().state(signal);
         if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reads ${status.raw}`);
-        if (!status.seems) return status;
-        const raw = await attestedOff(machine, signal);
-        return raw === undefined ? status : { state: "off", raw };
+        // That reading has looked for signs of life. A second look would outlast the gate of the taint.
+        const given = status.seems && (await attestation(machine));
+        return given ? { state: "off", raw: textOf(given) } : status;
       } catch (error) {
-        return { state: "off", raw: await insteadOf(error, machine, signal) };
+        return { state: "off", raw: await attestedOff(machine, error, signal) };
       }
     },
     async activity(signal) {
       try {
         return await real().activity(signal);
       } catch (error) {
-        return { firmwareUpdate: false, booting: false, raw: await insteadOf(error, machine, signal) };
+        return { firmwareUpdate: false, booting: false, raw: await attestedOff(machine, error, signal) };
       }
     },
   });

@@ -106,7 +106,9 @@ describe("a machine with only Wake-on-LAN", () => {
     const { box, rig } = await rigWith(wol);
     const { power } = rig.world.ports;
     const attestation = (name: string) => rig.runtime.settings.attestation(name, rig.clock.now());
-    Object.assign(power, attestedPowers({ powers: { ...power }, attestation, life: async () => undefined, end: async () => undefined }));
+    // A probe of a machine that is off takes three seconds, and two of them do not fit into the gate of the taint.
+    const life = () => Promise.reject(new Error("it was probed a second time"));
+    Object.assign(power, attestedPowers({ powers: { ...power }, attestation, life, end: async () => undefined }));
     const run = await lost(rig, machine);
     await shows(rig, run, "lightsout attest box off");
     box.press("off");

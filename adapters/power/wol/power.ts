@@ -23,7 +23,7 @@ export const wolCan: readonly Capability[] = ["on"];
 const copies = 3;
 
 /** Six bytes 0xFF and sixteen times the MAC address (AMD, "Magic Packet Technology"), then the SecureOn password. */
-export function magicPacket(mac: string, secureOn: Uint8Array = new Uint8Array()): Buffer {
+function magicPacket(mac: string, secureOn: Uint8Array = new Uint8Array()): Buffer {
   return Buffer.concat([Buffer.alloc(6, 0xff), Buffer.from(mac.replaceAll(":", "").repeat(16), "hex"), secureOn]);
 }
 

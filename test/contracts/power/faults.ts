@@ -100,9 +100,9 @@ export function faulty(make: (state: "on" | "off") => Promise<SimulatedRig>, dif
     if ((await power.capabilities()).has("power-reading")) expect(await power.powerReading()).toBe(host.watts());
   });
 
-  it.skipIf(differs.hidesFirmwareUpdates)("reports a firmware update", async () => {
+  it(differs.hidesFirmwareUpdates ? "answers during a firmware update, which it cannot see" : "reports a firmware update", async () => {
     host.faults.firmwareUpdate = true;
-    expect((await power.activity()).firmwareUpdate).toBe(true);
+    expect((await power.activity()).firmwareUpdate).toBe(!differs.hidesFirmwareUpdates);
   });
 }
 

@@ -19,12 +19,12 @@ export function offering(make: MakeRig, differs: Differences): void {
         }
       });
 
-      it.skipIf(differs.bootOnce === "kept")("is over after the next start", async () => {
+      it(differs.bootOnce === "kept" ? "stays until it is taken back" : "is over after the next start", async () => {
         const { power, permit } = await use(make, "off");
         if (!(await power.capabilities()).has("boot-once")) return;
         await power.bootOnce(permit("boot-once"), "pxe");
         await power.on(permit("power-on"));
-        await eventually(async () => expect((await power.bootOverride()).target).toBe("none"));
+        await eventually(async () => expect((await power.bootOverride()).target).toBe(differs.bootOnce === "kept" ? "pxe" : "none"));
       });
     }
 
