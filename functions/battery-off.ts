@@ -4,11 +4,11 @@ import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { switchOutletsOff } from "./fragments/mains.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
-import { haltOs, haltTakes, whoShutsDown } from "./fragments/switch-off.ts";
+import { haltOs, haltTakes, lacksAgent, whoShutsDown } from "./fragments/switch-off.ts";
 import { shutdownOs } from "./fragments/talos.ts";
 import { unprovenNow } from "./mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
-import { wakesOnly } from "./rules/ways.ts";
+import { needsAgent, wakesOnly } from "./rules/ways.ts";
 
 /**
  * Shut a machine down before its battery is empty: through Talos, else with the power button, else by cutting its power. Nothing is drained
@@ -40,7 +40,10 @@ export default defineFunction(
     const shedding = (act: Act): Act => ({ ...act, perform: (permit) => ports.shed.begin(event.data).then(() => act.perform(permit)) });
     let result: ActOutcome["result"] = "left-undone";
     for (const [name, act] of Object.entries(ways)) {
-      if (result === "left-undone") ({ result } = await step.act(name, { ...shedding(act), within: "20s" }));
+      if (result !== "left-undone") break;
+      const mayLack = act.verb === "power-off" && needsAgent(facts);
+      if (mayLack && (await step.read("see whether it lacks an agent", (signal) => lacksAgent(machine, ports, signal)))) continue;
+      ({ result } = await step.act(name, { ...shedding(act), within: "20s" }));
     }
     // Nobody can be asked about outlets that no drill has proven, so they stay on.
     if (

@@ -114,7 +114,11 @@ export type Capability =
   | "reset-controller"
   | "boot-progress"
   /** The device starts the machine again when its operating system shuts down, unless the device itself was asked for that. */
-  | "keeps-on";
+  | "keeps-on"
+  /** The device has `graceful-off` only while the operating system runs its maker's agent. */
+  | "needs-agent"
+  /** The device reports a machine that is `suspended`, and wakes it. */
+  | "resume";
 
 /** `unknown` covers transitional states (PoweringOff), `null`, `Reset` and every unfamiliar value. None of these counts as off. */
 export interface PowerStatus {

@@ -10,7 +10,7 @@ import type { Condition } from "./agreed.ts";
 import { stillAttached } from "./detached.ts";
 import { demandOutlets } from "./mains.ts";
 import { isServing, uncordon } from "./service.ts";
-import { channelOf, shutDownIf } from "./switch-off.ts";
+import { channelOf, lacksAgent, shutDownIf } from "./switch-off.ts";
 import { runningNow } from "./talos.ts";
 import { disturbancesOf, lineOf } from "./waking.ts";
 
@@ -171,10 +171,10 @@ export async function save(
     demandAnswers(machine, ports, signal),
   ]);
   if (!node) throw staysAwake(machine, "somebody has deleted its Node");
-  if (hasOnlyOutlets(ports.inventory.machine(machine))) {
-    if (channel !== "Talos") throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
-    await demandOutlets(machine, ports, signal);
-  }
+  const onlyOutlets = hasOnlyOutlets(ports.inventory.machine(machine));
+  if (channel !== "Talos" && (onlyOutlets || (await lacksAgent(machine, ports, signal))))
+    throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
+  if (onlyOutlets) await demandOutlets(machine, ports, signal);
   const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
   if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
   const system = running ? { version: running.version, schematic: running.schematic } : null;

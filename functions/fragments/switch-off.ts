@@ -1,8 +1,9 @@
-import { type Act, type ActOutcome, type Duration, LightsoutError, type Step } from "#events";
+import { type Act, type ActOutcome, type Duration, LightsoutError, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { ofBmc } from "../lost.ts";
 import { hasNoMains, lifeOf } from "../mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
+import { needsAgent } from "../rules/ways.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
 import { forfeitLeadership } from "./leadership.ts";
 import { type Adapt, type Cutting, cutMains, demandOutlets, type HowToCut } from "./mains.ts";
@@ -97,6 +98,24 @@ const unlessStarted = (act: Act, since: StartedSince): Act => ({
     return seen === undefined ? now : { is: "done", seen };
   },
 });
+
+/** Whether the BMC says that it cannot ask the operating system to shut down, because that runs no agent. */
+export async function lacksAgent(machine: string, ports: Asking, signal: AbortSignal): Promise<boolean> {
+  const can = needsAgent(ports.inventory.machine(machine)) ? await ofBmc(() => ports.power.of(machine).capabilities(signal)) : undefined;
+  return typeof can === "object" && !can.has("graceful-off");
+}
+
+/** Refuses, before anything is drained, to shut down a machine that neither Talos nor its BMC can ask to. */
+export async function demandShutdown(machine: string, step: Step, ports: Asking): Promise<void> {
+  if (!needsAgent(ports.inventory.machine(machine))) return;
+  await step.read("see that it can be asked to shut down", async (signal) => {
+    if ((await channelOf(machine, ports, signal)) === "Talos" || (await ports.power.of(machine).state(signal)).state === "off") return;
+    if (!(await lacksAgent(machine, ports, signal))) return;
+    throw new RefusedError(`Talos cannot be asked to shut ${machine} down, and its BMC needs an agent in the operating system for that`, {
+      hint: `Shut it down by hand, or cut its power: lightsout power off ${machine} --hard, or lightsout power cycle ${machine} --hard`,
+    });
+  });
+}
 
 /** Like `channelOf`, but the BMC if that would restart the machine after a shutdown through Talos. */
 export async function whoShutsDown(machine: string, ports: Asking, signal: AbortSignal): Promise<"Talos" | "BMC"> {

@@ -23,7 +23,19 @@ export async function switchOn(machine: string, step: Step, ports: Starting, ada
     await startWithMains(machine, step, ports);
     return "done";
   }
-  if (bmc) return (await step.act("power on", adapt(powerOn(machine, ports)))).result;
+  if (bmc) {
+    // A suspended machine resumes without a boot, so no new boot id may be expected of it.
+    const isSuspended = async (signal: AbortSignal) =>
+      (
+        await ports.power
+          .of(machine)
+          .state(signal)
+          .catch(() => undefined)
+      )?.suspended === true;
+    const resumes = bmc.can?.includes("resume") && (await step.read("see whether it is suspended", isSuspended));
+    const { result } = await step.act("power on", adapt(powerOn(machine, ports)));
+    return resumes && result === "done" ? "already" : result;
+  }
   if (!mains) await byHand(machine, "has no BMC:", step, ports);
   else if (!(await step.read("see whether it answers", async (signal) => (await lifeOf(machine, ports, signal)) ?? null)))
     await byHand(machine, `has mains, but does not answer. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);

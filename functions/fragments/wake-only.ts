@@ -4,7 +4,7 @@ import { cannotBeCut } from "../rules/ways.ts";
 import { powerOn } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, orBackInService, proveReturned, uncordon } from "./service.ts";
-import { channelOf } from "./switch-off.ts";
+import { channelOf, demandShutdown } from "./switch-off.ts";
 import { prefixed } from "./wake-first.ts";
 
 // What runbooks do differently for a machine that Lightsout can only wake: nothing cuts its power, and nothing proves that it is off.
@@ -19,6 +19,7 @@ export async function demandWayOff(
   step: Step,
   ports: Pick<Ports, "inventory" | "power" | "talos">,
 ): Promise<string | undefined> {
+  if (!hard) await demandShutdown(machine, step, ports);
   if (!cannotBeCut(ports.inventory.machine(machine))) return undefined;
   const hint = "Switch it off by hand, or plug it into an outlet under mains: in lightsout.yaml";
   const warning = await step.read("see that it can be switched off", async (signal) => {

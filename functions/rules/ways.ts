@@ -8,6 +8,9 @@ export const wakesOnly = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can !=
 /** Whether Lightsout can wake the machine, and nothing can cut its power. */
 export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean => wakesOnly(machine) && !machine.mains;
 
+/** Whether the machine's `bmc` can ask only an operating system with its maker's agent to shut down. */
+export const needsAgent = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can?.includes("needs-agent") === true;
+
 /** What is known of a machine's ways beyond its configuration. */
 export interface WayFacts {
   /** What its `bmc` has said that it can do; `undefined` if it has not been read. */
@@ -45,7 +48,7 @@ function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: W
     can,
     proves: those(cuts ? "on" : "on (by signs of life)", provesOff && "off", identifies && "identity"),
     limits: those(
-      !cuts && "only Talos can shut the machine down",
+      (!cuts || (has.has("needs-agent") && !has.has("graceful-off"))) && "only Talos can shut the machine down",
       !provesOff && `${cuts ? "its reading" : "silence"} does not prove off, so it frees no storage`,
       !identifies && "only the configuration and a drill tie it to the machine",
     ),

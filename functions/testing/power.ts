@@ -32,6 +32,7 @@ export const lesserWays = {
  */
 export function createFakePower(machine: FakeMachine, clock: Clock, reached: Surroundings["reached"]): Power {
   const { bmc, host, facts, name } = machine;
+  const can = facts.bmc?.can ?? everything;
   let silentUntil = Number.NEGATIVE_INFINITY;
 
   const fail = (
@@ -80,8 +81,8 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     return { did: "sent", answer: "204" };
   };
   const already = (to: "on" | "off"): Receipt | undefined => {
-    const { state, raw } = status();
-    return state === to ? { did: "already", answer: `PowerState ${raw}` } : undefined;
+    const { state, raw, suspended } = status();
+    return state === to && !suspended ? { did: "already", answer: `PowerState ${raw}` } : undefined;
   };
 
   /** Waits as long as a slow BMC takes to answer. */
@@ -93,7 +94,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     machine: name,
     async capabilities() {
       answered("capabilities");
-      return new Set(facts.bmc?.can ?? everything);
+      return new Set(can);
     },
     async state(signal) {
       await slow(signal);
@@ -109,6 +110,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
       admit(permit, name, how === "hard" ? "force-off" : "power-off");
       await slow(permit.signal);
       if (how === "hard") return already("off") ?? write(permit, "force-off", () => machine.press("off", bmc.latencyMs, true));
+      if (!already("off") && !can.includes("graceful-off")) throw new UnsupportedError(name, "graceful-off", "its device cannot do this");
       return already("off") ?? write(permit, "power-off", () => machine.shutDown(true));
     },
     async reset(permit) {
@@ -165,7 +167,6 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     },
     async close() {},
   };
-  const can = facts.bmc?.can ?? everything;
   if (can.includes("prove-off")) return power;
   const lacks = (capability: Capability) => () => Promise.reject(new UnsupportedError(name, capability, "its device cannot do this"));
   const lesser: Power = {

@@ -196,6 +196,50 @@ describe("a machine behind a KVM", () => {
   });
 });
 
+describe("a machine with Intel AMT", () => {
+  const can: Capability[] = ["on", "off", "prove-off", "identity", "needs-agent", "resume"];
+  const amt = { bmc: { kind: "amt", address: "10.0.20.11", can } };
+
+  test.each([
+    ["through Talos", amt, false, "os-shutdown"],
+    ["through Intel's agent", { bmc: { ...amt.bmc, can: [...can, "graceful-off" as const] } }, true, "power-off"],
+  ])("is shut down %s", async (_, facts, talosSilent, verb) => {
+    const { box, rig } = await rigWith(facts);
+    box.system.faults.silent = talosSilent;
+    const run = await rig.say("power-off-requested", { machine });
+    expect([await rig.ended(run), box.power()]).toEqual(["ok", "off"]);
+    expect((await rig.lines(run)).join()).toContain(verb);
+  });
+
+  test.each(["power-off-requested", "power-cycle"])("without either refuses %s before it is cordoned, and obeys --hard", async (order) => {
+    const { box, rig, sent } = await rigWith(amt);
+    box.system.faults.silent = true;
+    const run = await rig.say(order, { machine });
+    expect(await rig.ended(run)).toBe("refused");
+    expect(await lastOf(rig, run)).toContain("needs an agent");
+    expect(box.did).toEqual(untouched);
+    await rig.ended(await rig.say(order, { machine, hard: true }));
+    expect(sent()).toContain("force-off");
+  });
+
+  test("without either is cut on battery", async () => {
+    const closet = await startCloset(amt);
+    closet.world.machine("gpu").system.faults.silent = true;
+    await closet.report("OB", 6);
+    expect(closet.acts().filter((act) => act.endsWith(" gpu"))).toEqual(["force-off gpu"]);
+  });
+
+  test("that is suspended does not count as on, so it is woken, and no new boot is demanded of it", async () => {
+    const { box, rig, sent } = await rigWith(amt);
+    box.bmc.reads = { state: "on", suspended: true, raw: "on, in modern standby" };
+    const run = await rig.say("power-on-requested", { machine });
+    await rig.clock.sleep(30_000);
+    expect(sent()).toEqual(["power-on"]);
+    box.bmc.reads = undefined;
+    expect(await rig.ended(run)).toBe("ok");
+  });
+});
+
 describe("a VM", () => {
   test("that its host would restart is shut down through the host", async () => {
     const can: Capability[] = ["on", "off", "graceful-off", "prove-off", "identity", "keeps-on"];
@@ -227,5 +271,6 @@ test("each way says what it can do and prove, and claims no proof that it has no
     "can switch on, cut power; proves off",
   ]);
   expect(says({ bmc: { ...bmc, can: ["on"] } }, { can: undefined }).join()).toContain("silence does not prove off");
+  expect(says({ bmc }, { can: [...bmc.can, "needs-agent"] }).join()).toContain("only Talos can shut the machine down");
   expect(says({ bmc }, { can: ["on", "off"] }).join()).toContain("its reading does not prove off");
 });

@@ -10,7 +10,7 @@ import { createLink, type LinkOptions, type Reader, type Writer } from "./link.t
 import { readLog } from "./log.ts";
 import { readBootReason, readIdentity, readPower, versionIn } from "./readings.ts";
 
-const always: readonly Capability[] = ["on", "off", "prove-off", "reset", "identity", "event-log"];
+const always: readonly Capability[] = ["on", "off", "prove-off", "reset", "identity", "event-log", "needs-agent", "resume"];
 
 /** The capabilities that AMT supports. A graceful off needs Intel's agent in the operating system, a boot override Admin Control Mode. */
 export const amtCan: readonly Capability[] = [...always, "graceful-off", "boot-once"];
