@@ -3,7 +3,7 @@ import { readOverride } from "#adapters/power/amt/boot.ts";
 import { bodyOf, type Reader } from "#adapters/power/amt/link.ts";
 import { readLog } from "#adapters/power/amt/log.ts";
 import { loadMessages } from "#adapters/power/amt/messages.ts";
-import { readBootReason, readIdentity, readPower } from "#adapters/power/amt/readings.ts";
+import { readBootReason, readIdentity, readPowerAndStandby } from "#adapters/power/amt/readings.ts";
 import { DeviceError, systemClock } from "#events";
 import { healthyAmt } from "#test/lab/amt-classes.ts";
 import { createAmtService, readRequest } from "#test/lab/amt-service.ts";
@@ -63,7 +63,7 @@ export async function fuzzAmt(dice: Dice): Promise<void> {
     return bodyOf({ status, reason: "", text, header: () => undefined }, messages, { target: "m1", operation }, "none");
   };
   const power = async (reader: Reader) => {
-    const { state } = (await readPower(reader)).status;
+    const { state } = (await readPowerAndStandby(reader)).status;
     if (state === "off" && !answers.some((text) => /:PowerState>\s*(6|8|12|13)\s*</.test(text))) throw new Error("it reads as off");
   };
   try {

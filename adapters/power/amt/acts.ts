@@ -3,7 +3,7 @@ import { DeviceError, UnsupportedError } from "#events";
 import type { Receipt } from "../port.ts";
 import { invoke } from "./classes.ts";
 import type { Writer } from "./link.ts";
-import { type AmtPower, readPower } from "./readings.ts";
+import { type AmtPower, readPower, readPowerAndStandby } from "./readings.ts";
 
 /** The values of RequestPowerStateChange. AMT does not offer 6, which the standard calls hard off; 8 cuts the power at once. */
 export const requests = { on: 2, cut: 8, reset: 10, shutDown: 12 } as const;
@@ -36,7 +36,7 @@ async function request(
 
 /** Switches the machine on, or wakes it. One in modern standby is asked for full power instead, because it ignores "on". */
 export async function switchOn(writer: Writer): Promise<Receipt> {
-  const before = await readPower(writer);
+  const before = await readPowerAndStandby(writer);
   if (isAwake(before)) return already(before);
   if (!before.standby) return await request(writer, requests.on, isAwake);
   const message = writer.messages.ips.PowerManagementService.RequestOSPowerSavingStateChange(fullPower);

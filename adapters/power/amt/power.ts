@@ -8,7 +8,7 @@ import { readOverride, setOverride, whyNoOverride } from "./boot.ts";
 import { type AmtConsole, demandConsole, openConsole } from "./console.ts";
 import { createLink, type LinkOptions, type Reader, type Writer } from "./link.ts";
 import { readLog } from "./log.ts";
-import { readBootReason, readIdentity, readPower, versionIn } from "./readings.ts";
+import { readBootReason, readIdentity, readPower, readPowerAndStandby, versionIn } from "./readings.ts";
 
 const always: readonly Capability[] = ["on", "off", "prove-off", "reset", "identity", "event-log", "needs-agent", "resume"];
 
@@ -51,7 +51,7 @@ export function createAmtPower(options: LinkOptions & { readonly expect: Identit
       if (!(await whyNoOverride(reader))) can.add("boot-once");
       return can;
     },
-    state: async (signal) => (await readPower(await link.reader(signal))).status,
+    state: async (signal) => (await readPowerAndStandby(await link.reader(signal))).status,
     on: (permit) => act(permit, "power-on", switchOn),
     off: (permit, how) => act(permit, how === "hard" ? "force-off" : "power-off", (writer) => switchOff(writer, how)),
     reset: (permit) => act(permit, "reset", reset),

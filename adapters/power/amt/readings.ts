@@ -8,8 +8,6 @@ import { type Element, text, texts } from "./xml.ts";
 export interface AmtPower {
   readonly status: PowerStatus;
   readonly offered: readonly number[];
-  /** The operating system is in modern standby. AMT accepts "on" then, and nothing happens. */
-  readonly standby: boolean;
 }
 
 /**
@@ -34,13 +32,15 @@ export async function readPower(reader: Reader): Promise<AmtPower> {
   const power = await readAssociation(reader);
   const value = text(power, "PowerState");
   const status = states.get(value) ?? { state: "unknown", raw: `PowerState ${value ?? "absent"}` };
-  const system = status.state === "on" ? await optional(get(reader, "IPS_PowerManagementService")) : undefined;
-  const standby = text(system, "OSPowerSavingState") === powerSaving;
-  return {
-    status: standby ? { state: "on", suspended: true, raw: `${status.raw}, in modern standby` } : status,
-    offered: texts(power, "AvailableRequestedPowerStates").map(Number),
-    standby,
-  };
+  return { status, offered: texts(power, "AvailableRequestedPowerStates").map(Number) };
+}
+
+/** Like `readPower`, and also finds a machine in modern standby. AMT calls that on, accepts "on" for it, and does nothing. */
+export async function readPowerAndStandby(reader: Reader): Promise<AmtPower & { readonly standby: boolean }> {
+  const power = await readPower(reader);
+  const system = power.status.state === "on" ? await optional(get(reader, "IPS_PowerManagementService")) : undefined;
+  if (text(system, "OSPowerSavingState") !== powerSaving) return { ...power, standby: false };
+  return { ...power, status: { state: "on", suspended: true, raw: `${power.status.raw}, in modern standby` }, standby: true };
 }
 
 /** Older firmware shows the association only in the list of its parent class. */
