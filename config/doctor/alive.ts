@@ -1,4 +1,5 @@
 import { probeAlive } from "#adapters/os/alive.ts";
+import { driverAtMachine } from "../schema/bmc.ts";
 import type { MachineConfig } from "../schema.ts";
 import { broken, type Finding, ok, warning } from "./check.ts";
 
@@ -10,7 +11,8 @@ export async function checkAlive({ alive, bmc }: MachineConfig, hasCluster: bool
     return alive === undefined ? [] : [warning(name, `${alive} is not used: its Node proves that it is back`, "Remove alive")];
   if (alive === undefined) {
     const seen = "none is named, and there is no cluster: nothing proves that it has booted, and it can pass no drill";
-    return bmc ? [warning(name, seen, "Write cluster.kubeconfig; or alive with ping, a port such as tcp:22, or a URL")] : [];
+    const signs = `${driverAtMachine(bmc?.kind) ? "" : "ping, "}a port such as tcp:22, or a URL`;
+    return bmc ? [warning(name, seen, `Write cluster.kubeconfig; or alive with ${signs}`)] : [];
   }
   try {
     const { answered, seen } = await probeAlive(alive);
