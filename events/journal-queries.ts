@@ -74,8 +74,9 @@ const ways: Partial<Record<ActVerb, string>> = {
 };
 
 /**
- * The order that forbids this one: the run's last order about power, if it took another way and nobody knows what became of it. It may still
- * be carried out, so another way may only be told "off". Off twice is off, but an "on" or a restart beside it could cycle the machine twice.
+ * The order that forbids this one: the run's last order about power, if it took another way and nobody knows what became of it. It may
+ * still be carried out, so another way may only be told "off". Off twice is off, but an "on" or a restart beside it could cycle the machine
+ * twice.
  */
 export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Intended | undefined {
   if (ways[verb] === undefined || switchesOff(verb)) return undefined;

@@ -10,8 +10,8 @@ import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { wakeLost } from "./fragments/wake-only.ts";
 
 /**
- * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it. If that is not
- * safe, ask a person.
+ * Recover a lost node: give it time to return, make sure that it is lost, fence it over its BMC or its outlets, bring it back and check it.
+ * If that is not safe, ask a person.
  */
 export default defineFunction(
   {

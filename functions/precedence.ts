@@ -33,7 +33,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
 /** Which runs an operator's power order may end while they wait for an answer: the order answers the question, or makes it pointless. */
 const answered: Readonly<Record<string, readonly string[]>> = {
   "power-off": [],
-  "power-on": ["power-cycle", "drill", "revive"],
+  "power-on": ["power-cycle", "drill"],
   "power-cycle": ["node-lost", "recover", "drill"],
 };
 
@@ -66,6 +66,8 @@ export const precedence: Precedence = (by, holder) => {
   const switches = strength(by) > 0 || (by.function === "power-on" && tookAway(holder.entries) === undefined);
   if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
   const waits = waitsFor(holder.entries) !== undefined;
+  // Only a revival that has cut the mains leaves something to do for `power on`: a silent BMC switches nothing.
+  if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   if (strength(by) === 0) return waits && (answered[by.function]?.includes(holder.function) ?? false);
   if (waits) return true;
   if (recoveries.includes(holder.function)) return !hasCut(holder.entries);

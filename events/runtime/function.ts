@@ -113,7 +113,10 @@ export interface Step {
     /** Whether this is only a plan (`--plan`), which skips every step that changes something. */
     readonly isPlan: boolean;
   };
-  /** The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so decide by it only in a step. */
+  /**
+   * The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so decide by it only in a
+   * step.
+   */
   left(kind: Obligation["kind"]): Obligation | undefined;
   /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` is given. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined

@@ -15,7 +15,10 @@ export async function agreeToDrill(machine: string, question: Approval, step: St
   return (await agreeToCut(machine, question.ask, step, ports)).outlets;
 }
 
-/** Shuts a machine down, and cuts its mains if it has outlets. If that fails, the error is returned, because the machine must come back first. */
+/**
+ * Shuts a machine down, and cuts its mains if it has outlets. If that fails, the error is returned, because the machine must come back
+ * first.
+ */
 export async function switchOffForDrill(
   machine: string,
   step: Step,

@@ -38,8 +38,8 @@ const patience: Duration = "5m";
  * A machine whose power was cut must not stay off because the cluster does not answer. If the API does not answer in time, the machine ends
  * off and untainted. It may then be switched on, since its storage has not moved.
  *
- * Its outlets cut a machine without a BMC, and after a person's yes one whose BMC fails: then `isRevival` is true. Outlets that no drill has
- * proven may feed another machine, so this one ends untainted too. So does one that only seems off.
+ * Its outlets cut a machine without a BMC, and after a person's yes one whose BMC fails: then `isRevival` is true. Outlets that no drill
+ * has proven may feed another machine, so this one ends untainted too. So does one that only seems off.
  */
 export async function fence(
   machine: string,
@@ -98,8 +98,9 @@ async function releaseStorage(machine: string, step: Step, ports: Fencing): Prom
 }
 
 /**
- * Returns what a cut of the outlets has shown, or the nodes that served immediately before the power was cut, as far as this worker knows them. `undefined` if the machine was
- * already off: then no wrong machine was cut, and nodes that fell silent while a person was asked prove nothing.
+ * Returns what a cut of the outlets has shown, or the nodes that served immediately before the power was cut, as far as this worker knows
+ * them. `undefined` if the machine was already off: then no wrong machine was cut, and nodes that fell silent while a person was asked
+ * prove nothing.
  */
 async function cutPower(
   machine: string,

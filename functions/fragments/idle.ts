@@ -17,7 +17,7 @@ export async function whatItDoes(machine: string, ports: Looking, signal?: Abort
   if (is === "ours") return { is: "installed", seen };
   if (is === "foreign") return { is: "busy", seen };
   try {
-    const { state, seems = state, raw } = await ports.power.of(machine).state(signal);
+    const { state, seems = state, raw } = await ports.power.of(machine, "bmc-only").state(signal);
     return seems === "off" ? { is: "off", seen: `power ${raw}` } : { is: "busy", seen: `power ${raw}, and its Talos does not answer` };
   } catch (error) {
     if (error instanceof UnsupportedError) return { is: "busy", seen: explain(error) };

@@ -26,6 +26,7 @@ type Feeding = Pick<Ports, "inventory" | "mains">;
 const bmcDrainedMs = 30_000;
 /** The meter of an outlet that is off shows less than this. */
 const leakWatts = 1;
+const clusterMs = 5000;
 
 /** The step in which `agreeToCut` asks. */
 export const cutQuestion = "agree to cut its mains";
@@ -113,40 +114,63 @@ export interface Cut extends ActOutcome {
  * `restoreMains`, and the mark `no-mains` says so.
  */
 export async function cutMains(machine: string, step: Step, ports: Cutting, { first, isDown }: HowToCut = {}): Promise<Cut> {
-  const before = await lookBeforeCut(machine, step, ports);
-  const undo = () => restoreMains(machine, step, ports, { as: "back on" }).then(() => undefined);
-  const adapt = (act: Act, isFirst: boolean) => {
+  const isBmcSilent = async (signal: AbortSignal) => {
+    await demandOutlets(machine, ports, signal);
+    return !isCutByOutlets(ports.inventory.machine(machine)) && typeof (await askBmc(machine, ports, signal)) === "string";
+  };
+  const isRevival = await step.read("see that its outlets answer, and whether its BMC is silent", isBmcSilent, {
+    attempts: 8,
+    timeout: "1m",
+  });
+  // A guard may delay the cut for hours, so this is read immediately before it. A worker that takes over in that moment has nothing.
+  let seen: BeforeCut | null = null;
+  const adapt = (act: Act, isFirst: boolean): Act => {
     const cut = isDown ? whileDown(machine, act, ports) : act;
-    return first && isFirst ? first(cut) : cut;
+    if (!isFirst) return cut;
+    const before: Act["observe"] = async (signal) => {
+      seen = await lookBeforeCut(machine, ports, signal);
+      return await (cut.before ?? cut.observe)(signal);
+    };
+    return first ? first({ ...cut, before }) : { ...cut, before };
   };
   const outcome = await switchOutletsOff(machine, step, ports, adapt).catch(async (error: unknown) => {
-    if (error instanceof RefusedError || error instanceof DeniedError) await undo();
+    if (error instanceof RefusedError || error instanceof DeniedError) await restoreMains(machine, step, ports, { as: "back on" });
     throw error;
   });
-  if (outcome.result === "already") return { ...outcome, isProof: before.isProven };
-  const hint = `What was switched off is on again. Compare its cords with mains: in lightsout.yaml, then: lightsout drill ${machine}`;
+  if (outcome.result === "already") return { ...outcome, isProof: false };
   if (outcome.result === "left-undone") {
-    await undo();
+    await restoreMains(machine, step, ports, { as: "back on" });
     throw new TerminalError(`${machine} has kept its mains: ${outcome.seen}`, { hint: "`lightsout doctor` checks its outlets" });
   }
+  const checked = await checkCut(machine, seen, step, ports);
+  if (isRevival) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
+  return { ...outcome, ...checked };
+}
 
-  const leases = (signal: AbortSignal) => leasesOf(before.others, ports, signal).catch(() => null);
-  const renewals = before.others.length === 0 ? null : await step.read("note the leases of the others", leases);
+async function checkCut(machine: string, before: BeforeCut | null, step: Step, ports: Cutting) {
+  const { draws, renewals } = await step.read("note the leases of the others", async (signal) => {
+    // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
+    const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(() => null));
+    return { draws: before?.draws ?? false, renewals: others && (await leasesOf(others, ports, signal).catch(() => null)) };
+  });
   const facts = ports.inventory.machine(machine);
-  await step.sleep("let it be without mains", `${Math.max(milliseconds(facts.offFor), isCutByOutlets(facts) ? 0 : bmcDrainedMs) / 1000}s`);
+  const offMs = Math.max(milliseconds(facts.offFor), isCutByOutlets(facts) ? 0 : bmcDrainedMs);
+  await step.sleep("let it be without mains", `${offMs / 1000}s`);
   const look = (signal: AbortSignal) => lookWithoutMains(machine, ports, signal);
-  const { bmcAnswers, doubt } = await step.read("see that it has no power", look, { planned: { doubt: null, bmcAnswers: false } });
+  const planned = { doubt: null, bmcAnswers: false, isProven: step.self.isPlan && (await unprovenNow(machine, ports)) === undefined };
+  const { bmcAnswers, doubt, isProven } = await step.read("see that it has no power", look, { planned, timeout: "1m" });
   const disprove = async () => {
     await step.run("forget what its drill has shown of its outlets", () => ports.drills.forgetOutlets(machine));
-    await undo();
+    await restoreMains(machine, step, ports, { as: "back on" });
   };
   if (doubt !== null) {
     await disprove();
-    throw new TerminalError(`The outlets of ${machine} were switched off, but ${doubt}`, { hint });
+    throw new TerminalError(`The outlets of ${machine} were switched off, but ${doubt}`, {
+      hint: `They are on again. Compare its cords with mains: in lightsout.yaml, then: lightsout drill ${machine}`,
+    });
   }
   const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));
-  if (before.isBmcSilent) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
-  return { ...outcome, bmcAnswers, isProof: before.isProven && before.draws && (isAlone || before.isOnlyNode) };
+  return { bmcAnswers, isProof: isProven && draws && isAlone };
 }
 
 /** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
@@ -154,21 +178,17 @@ export async function demandOutlets(machine: string, ports: Feeding, signal: Abo
   await Promise.all(ports.mains.outlets(machine).map((outlet) => outlet.state(signal)));
 }
 
-function lookBeforeCut(machine: string, step: Step, ports: Cutting) {
-  const look = async (signal: AbortSignal) => {
-    const [watts, unproven, others, bmc] = await Promise.all([
-      Promise.all(ports.mains.outlets(machine).map((outlet) => outlet.watts(signal))),
-      unprovenNow(machine, ports, signal),
-      servingNodes(machine, ports, signal).catch(() => undefined),
-      isCutByOutlets(ports.inventory.machine(machine)) ? undefined : askBmc(machine, ports, signal),
-      demandOutlets(machine, ports, signal),
-    ]);
-    // If every meter shows nothing, the machine's cord may be somewhere else by now.
-    const draws = watts.some((one) => one !== 0);
-    const isOnlyNode = others?.length === 0;
-    return { draws, isProven: unproven === undefined, others: others ?? [], isOnlyNode, isBmcSilent: typeof bmc === "string" };
-  };
-  return step.read("see that its outlets answer", look, { attempts: 8, timeout: "1m" });
+/** `draws` is false if every meter shows nothing, because the cord may be somewhere else by now. `others` is null without a cluster. */
+type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
+
+async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSignal): Promise<BeforeCut> {
+  // A cluster that is down must not use up the time of the act.
+  const soon = AbortSignal.any([signal, AbortSignal.timeout(clusterMs)]);
+  const [others, ...watts] = await Promise.all([
+    servingNodes(machine, ports, soon).catch(() => null),
+    ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),
+  ]);
+  return { others, draws: others !== null && watts.some((one) => one !== 0) };
 }
 
 function whileDown(machine: string, act: Act, ports: Cutting): Act {
@@ -189,7 +209,8 @@ async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSi
     if (state !== "off") return `${outlet.name} is ${raw} again`;
     return watts < leakWatts ? undefined : `${outlet.name} still delivers ${watts} W: its relay is stuck`;
   };
-  const [life, bmc, ...outlets] = await Promise.all([
+  const [unproven, life, bmc, ...outlets] = await Promise.all([
+    unprovenNow(machine, ports, signal),
     lifeOf(machine, ports, signal),
     isCutByOutlets(ports.inventory.machine(machine)) ? "no BMC" : askBmc(machine, ports, signal),
     ...ports.mains.outlets(machine).map((outlet) => ofOutlet(outlet).catch(explain)),
@@ -200,7 +221,8 @@ async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSi
     life && `its ${life} still answers: ${elsewhere}`,
     typeof bmc !== "string" && bmc.state === "on" && `its BMC reads ${bmc.raw}: ${elsewhere}`,
   ];
-  return { doubt: doubts.find((doubt) => typeof doubt === "string") ?? null, bmcAnswers: typeof bmc !== "string" };
+  const doubt = doubts.find((one) => typeof one === "string") ?? null;
+  return { doubt, bmcAnswers: typeof bmc !== "string", isProven: unproven === undefined };
 }
 
 /**

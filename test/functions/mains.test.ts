@@ -127,7 +127,7 @@ describe("a machine that has only a plug", () => {
     expect([sent(), serves(box), (await attention()).join().includes("switch it on by hand")]).toEqual([acts, drilled, !drilled]);
   });
 
-  test("is not wiped, because nothing could make it boot from the network", async () => {
+  test("is not wiped, because a rebuild needs a BMC", async () => {
     const { order, result, sent } = await startFed({ ...pi, disposable: true }, "drilled");
     expect([await result(await order("rebuild-requested")), sent()]).toEqual([expect.stringContaining("it has no BMC"), []]);
   });
@@ -262,6 +262,20 @@ describe("the revival of a BMC", () => {
     box.bmc.silent = true;
     expect(await ended(recovery)).toBe("parked");
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test("that a freeze has delayed does not blame its cut for a machine that was lost meanwhile", async () => {
+    const { answer, box, clock, order, other, result, say, until } = await startSilent();
+    const run = await order("revive-requested");
+    await answer(run, true);
+    await until("it is shut down", () => box.power() === "off");
+    await say("freeze-requested", { reason: "lunch" });
+    await say("hold-requested", { scope: "machine", name: "other", reason: "mine" });
+    await clock.sleep(3 * minutes);
+    other.hang();
+    await clock.sleep(3 * minutes);
+    await say("freeze-released", {});
+    expect(await result(run)).toMatch(/^ok/);
   });
 
   test("leaves an outlet off that a person had switched off", async () => {

@@ -29,7 +29,9 @@ function agreeSoon(scene: Scene, machine: string): void {
   for (const minutes of [1, 8, 20, 60]) scene.later(minutes * 60, agree);
 }
 
-/** What happens to machines with outlets. A cord that moves after a drill can fool every check, so only undrilled machines have wrong cords. */
+/**
+ * What happens to machines with outlets. A cord that moves after a drill can fool every check, so only undrilled machines have wrong cords.
+ */
 export const atOutlets = {
   "its BMC dies": {
     weight: 4,
