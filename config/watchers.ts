@@ -22,6 +22,7 @@ import {
 } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
+import { watchGpus } from "#functions/gpus/watcher.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
@@ -72,7 +73,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options));
   const { readNow } = startMachineWatchers(config, options);
   if (ports.inventory.machines().some(({ gpus }) => gpus > 0)) {
-    started((await import("#functions/gpus/watcher.ts")).watchGpus(runtime, ports));
+    started(watchGpus(runtime, ports));
     sources.gpus = () => findInGpus(runtime, ports);
   }
   if (arms) started(await watchArms({ arms, runtime, runs }));

@@ -21,6 +21,8 @@ import type { Accepted, EventStore, FunctionSpec, Guard, RuntimeLog, Stop, Worke
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
+// Loaded now, because fake time would run on while a process loads it.
+import "#functions/ups/watcher.ts";
 import { alertmanager } from "./alerts.ts";
 import { fed, mainsYaml } from "./outlets.ts";
 import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
