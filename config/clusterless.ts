@@ -22,6 +22,8 @@ export const clusterless: Cluster = {
   attachments: async () => [],
   taintOutOfService: noCluster,
   untaintOutOfService: noCluster,
+  keepGpuPodsOff: noCluster,
+  unlabel: async () => undefined,
   report: async () => undefined,
   settle: noCluster,
   writersOf: async () => [],

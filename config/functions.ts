@@ -17,12 +17,16 @@ import etcdRestore from "#functions/etcd-restore.ts";
 import etcdSnapshot from "#functions/etcd-snapshot.ts";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import gpuFault from "#functions/gpu-fault.ts";
+import gpuRelease from "#functions/gpu-release.ts";
+import gpuRepair from "#functions/gpu-repair.ts";
+import gpuRepairNow from "#functions/gpu-repair-now.ts";
 import install from "#functions/install.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
+import rebootRequest from "#functions/reboot-request.ts";
 import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
 import recoverEach from "#functions/recover-each.ts";
@@ -38,6 +42,10 @@ const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
   recover,
   recoverEach,
+  gpuRepair,
+  gpuRepairNow,
+  gpuRelease,
+  rebootRequest,
   powerOn,
   powerOff,
   powerCycle,

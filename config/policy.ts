@@ -8,7 +8,20 @@ import type { ScaleConfig } from "./schema/scale.ts";
 import type { Config } from "./schema.ts";
 
 /** The configured settings for functions that work on many machines. */
-export const policyOf = ({ autoscaler, upgrade, coldStart, drift, serving, scale, watts, quiet = [], timezone }: Config): Policy => ({
+export const policyOf = ({
+  autoscaler,
+  upgrade,
+  coldStart,
+  drift,
+  serving,
+  scale,
+  watts,
+  quiet = [],
+  timezone,
+  ...rest
+}: Config): Policy => ({
+  storm: stormLimits(rest),
+  rebootLabel: rest.nvsentinel?.reboots ? rest.nvsentinel.label : undefined,
   upgrade,
   coldStart,
   drift: { repair: drift.repair },

@@ -6,6 +6,7 @@ import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autos
 import { type BmcEventsConfig, bmcEvents } from "./schema/bmc-events.ts";
 import { etcd } from "./schema/etcd.ts";
 import { findings } from "./schema/findings.ts";
+import { nvsentinel } from "./schema/gpu-faults.ts";
 import { guards } from "./schema/guards.ts";
 import { http } from "./schema/http.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
@@ -64,6 +65,7 @@ export const writtenConfig = section({
   ups: ups.optional().describe("What is shut down while a UPS is on battery, by the name of the UPS in NUT."),
   mqtt: mqtt.optional().describe("Shows the machines in Home Assistant, through its MQTT broker."),
   bmcEvents: bmcEvents.optional().describe("Subscribes to the events of BMCs. This writes to them."),
+  nvsentinel: nvsentinel.optional().describe("Lets NVSentinel reboot machines through Lightsout, under its guards and budgets."),
   ...policies,
   timezone: timezone.prefault("UTC").describe("Time zone of schedules and quiet hours."),
   defaults: machineDefaults.prefault({}).describe("Keys for every machine that does not set them itself."),
@@ -103,6 +105,7 @@ export interface Config extends Policies, TriggersConfig {
   readonly ups?: UpsConfig | undefined;
   readonly mqtt?: MqttConfig | undefined;
   readonly bmcEvents?: BmcEventsConfig | undefined;
+  readonly nvsentinel?: z.output<typeof nvsentinel> | undefined;
   /** The time zone of schedules. */
   readonly timezone: string;
   /** The folder with the user's own functions. */

@@ -20,6 +20,7 @@ import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDrills } from "#functions/drills.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
+import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import { precedence } from "#functions/precedence.ts";
@@ -33,7 +34,10 @@ import type { Config } from "./schema.ts";
 import { stopFile } from "./stop-file.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
-type WorldPorts = Omit<Ports, "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "gpus" | "capacity" | "policy">;
+type WorldPorts = Omit<
+  Ports,
+  "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "gpus" | "gpuRepairs" | "capacity" | "policy"
+>;
 
 export interface SiteWorker {
   readonly worker: Worker;
@@ -81,6 +85,7 @@ export function createSiteWorker(
     restrictions: createRestrictions({ store, inventory, now: () => clock.now() }),
     history: createHistory(store, () => clock.now()),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: () => worker.runtime.picture.read() }),
+    gpuRepairs: createGpuRepairs(store),
     capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: stopped }), { store, clock, needsDrills: drills }),
     policy: policyOf(config),
   };

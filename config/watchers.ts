@@ -22,6 +22,7 @@ import {
 } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
+import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts";
 import { watchGpus } from "#functions/gpus/watcher.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
@@ -59,6 +60,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: endingLogins(config, ports.talos, runtime.clock),
     "bmc-events": findInBmcEvents(runtime, placeOf),
+    "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
     ...(!config.mqtt && { mqtt: async () => [] }),
     // Ends the entries of scaling when no pool scales any more.
@@ -98,6 +100,8 @@ async function startClusterWatchers(config: Config, { lookMs, ports, started, wo
   const graceMs = milliseconds(config.grace);
   started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
   started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
+  const stopRepairs = watchGpuRepairs(runtime, ports, lookMs?.nodes);
+  if (stopRepairs) started(stopRepairs);
   const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);
   if (!stopScaler) return { cluster: shown.find };
   started(stopScaler);

@@ -1,3 +1,4 @@
+import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./catalogue/gpu-repair.ts";
 import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
@@ -135,3 +136,7 @@ export function createGpuRecords({ kv }: Pick<EventStore, "kv">) {
     },
   };
 }
+
+/** Whether a run for this event restarts a machine that still runs, because of its GPUs. */
+export const isGpuRepair = (type: string): boolean =>
+  [gpuRepairDue, gpuRepairRequested, rebootLabelled].some((event) => event.type === type);

@@ -25,7 +25,15 @@ export interface Obligation {
    * `pending-upgrade`: another system is installed beside the running one, and starts at the next boot. `half-installed`: the system that
    * the machine ran is gone or about to go, and the new one is not installed yet.
    */
-  readonly kind: "cordon" | "out-of-service-taint" | "boot-override" | "arm" | "half-installed" | "pending-upgrade" | "no-mains";
+  readonly kind:
+    | "cordon"
+    | "out-of-service-taint"
+    | "boot-override"
+    | "arm"
+    | "half-installed"
+    | "pending-upgrade"
+    | "no-mains"
+    | "no-gpu-pods";
   readonly machine: string;
   /** For `no-mains`: the outlets that were switched off, or may have been. */
   readonly outlets?: readonly string[];

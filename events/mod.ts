@@ -2,6 +2,7 @@ export { keepAttention, type Source } from "./attention/keeper.ts";
 export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";
 export { byPlace, type Found, listed, type Place, patienceMs } from "./attention/site.ts";
+export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus, invalidEvent } from "./bus.ts";
 export { builtinEvents } from "./catalogue/all.ts";
@@ -36,7 +37,7 @@ export {
 } from "./errors.ts";
 export { recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
-export { createGpuRecords, faultsOfGpu, gpusKey, isGpusKey, mostGpuFaults, openFaults } from "./gpus.ts";
+export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, mostGpuFaults, openFaults } from "./gpus.ts";
 export { harmless, harmlessJson } from "./harmless.ts";
 export {
   compareIdentity,
@@ -111,7 +112,7 @@ export type {
 } from "./runtime/function.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, switchesOff, switchesOn } from "./runtime/permit.ts";
-export { isDecidedByPerson } from "./runtime/run/approve.ts";
+export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
 export { createControl } from "./runtime/run/control.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";

@@ -14,6 +14,7 @@ import type { ActVerb, Duration, EventDefinition, FunctionSpec, Intent, Json, Ob
 import type { ChildRuns } from "./child-runs.ts";
 import type { Drills } from "./drills.ts";
 import type { Gpus } from "./gpus/port.ts";
+import type { GpuRepairs } from "./gpus/repairs.ts";
 import type { History } from "./history.ts";
 import type { Policy } from "./policy.ts";
 import type { MachineRestrictions } from "./restrictions.ts";
@@ -45,6 +46,7 @@ export interface Ports {
   readonly restrictions: MachineRestrictions;
   readonly history: History;
   readonly gpus: Gpus;
+  readonly gpuRepairs: GpuRepairs;
   readonly capacity: Capacity;
   readonly policy: Policy;
 }

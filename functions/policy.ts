@@ -1,4 +1,5 @@
 import type { Duration } from "#events";
+import type { StormLimits } from "./rules/storms.ts";
 import type { WattsLimits } from "./rules/watts.ts";
 
 /** What the operator of a site has decided once for all functions that work on many machines. */
@@ -23,6 +24,9 @@ export interface Policy {
   readonly serving: "approve" | "report";
   /** The limits, and the price of a kWh. Empty if none is configured. */
   readonly watts: WattsLimits & { readonly price?: number | undefined };
+  readonly storm: StormLimits;
+  /** The label with which NVSentinel asks for a reboot. Absent unless Lightsout is to answer it. */
+  readonly rebootLabel?: string | undefined;
   /** Whether any quiet hours are configured. */
   readonly hasQuiet: boolean;
   /** When the quiet hours end that include `now`; `undefined` outside them. Both are milliseconds since the epoch. */

@@ -7,7 +7,7 @@ import type { Cutting } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
 import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
-import { switchOff } from "./fragments/switch-off.ts";
+import { askIfSwitchedOff, switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { demandWayOff } from "./fragments/wake-only.ts";
 import { restoreIfAsleep } from "./fragments/waking.ts";
@@ -75,10 +75,7 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   if (power !== "off" || undone === undefined) {
     const { result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since) : since);
     if (isFulfilled(seen)) return { message: seen };
-    if (result === "already" && power === "on") {
-      const ask = `Somebody else switched ${machine} off in the meantime and may be working on it. Switch it on?`;
-      await step.approve("switch it on again", { ask, plan: { machine }, within: "24h" });
-    }
+    if (result === "already" && power === "on") await askIfSwitchedOff(machine, step);
   }
   await restoreIfAsleep(machine, step, ports);
   await clearNextStart(machine, step, ports);

@@ -1,4 +1,4 @@
-import { type Contender, type Entry, hasActed, hasCut, openObligations, type Precedence, tookAway, waitsFor } from "#events";
+import { type Contender, type Entry, hasActed, hasCut, isGpuRepair, openObligations, type Precedence, tookAway, waitsFor } from "#events";
 import { incidentOf, isPlanned } from "./rules/acts.ts";
 import { keepsQuiet } from "./rules/quiet.ts";
 
@@ -6,7 +6,7 @@ import { keepsQuiet } from "./rules/quiet.ts";
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
  * any time, even while they wait for a person.
  */
-const clusterOnly = ["csr-approver", "drift-repair"];
+export const clusterOnly = ["csr-approver", "drift-repair"];
 
 /**
  * Which functions may take a machine over from which others, whatever the other run is doing: the newer order says the opposite, or is
@@ -23,6 +23,10 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
+  "gpu-repair": clusterOnly,
+  "gpu-repair-now": clusterOnly,
+  "gpu-release": clusterOnly,
+  "reboot-request": clusterOnly,
   revive: clusterOnly,
   wake: clusterOnly,
   sleep: clusterOnly,
@@ -50,6 +54,7 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
+  if (isGpuRepair(holder.event.type) && interruptsRepair(by, holder)) return true;
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return tookAway(holder.entries) === undefined;
@@ -102,6 +107,18 @@ function waitsForBmc({ entries, function: name }: Contender): boolean {
   return (name in answered || ["drill", "wake", "sleep"].includes(name)) && isHeldUp(entries);
 }
 
+/**
+ * A repair of GPUs may wait for hours, and begins again by itself. So it gives way to a recovery and to what people order, until it has
+ * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
+ */
+function interruptsRepair(by: Contender, holder: Contender): boolean {
+  const isDown = tookAway(holder.entries) !== undefined;
+  if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
+  if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
+  if (isGpuRepair(by.event.type) && holder.event.lsactor !== undefined) return false;
+  return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
+}
+
 /** A battery takes a machine from every run, except from an installation that is making progress: the machine could not start again. */
 function yieldsToBattery({ entries, function: name }: Contender): boolean {
   const installs = openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
@@ -117,9 +134,10 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
   return last?.is === "waiting" && last.guard === "quiet";
 }
 
-/** Whether a run is a recovery, a wake, or an order that does not wait for the end of quiet hours itself. */
+/** Whether a run is a recovery, a repair of GPUs, a wake, or an order that does not wait for the end of quiet hours itself. */
 function cannotWait(by: Contender): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
+  if (isGpuRepair(by.event.type)) return true;
   return by.function === "wake" || (by.event.lsactor !== undefined && !keepsQuiet(by.event) && !clusterOnly.includes(by.function));
 }
 

@@ -45,6 +45,13 @@ export interface Cluster {
   taintOutOfService(machine: string, permit: Permit, proof: () => Promise<void>): Promise<"set" | "already">;
   /** Removes the taint. Idempotent. */
   untaintOutOfService(machine: string, signal?: AbortSignal): Promise<void>;
+  /**
+   * Sets the label `noGpuPods`. The policy in `deploy/kubernetes/gpu-pods.yaml` makes new GPU pods avoid it. A cluster without that policy
+   * also gets a taint with this key, which keeps all new pods off. Running pods stay. `gate` is awaited immediately before the write.
+   */
+  keepGpuPodsOff(machine: string, gate: () => Promise<void>, signal?: AbortSignal): Promise<void>;
+  /** Removes the label and the taints with this key. Idempotent, also without a Node. */
+  unlabel(machine: string, key: string, signal?: AbortSignal): Promise<void>;
   /** Writes an Event on the Node, for `kubectl describe node`. Best effort. */
   report(machine: string, event: { reason: string; message: string; type: "Normal" | "Warning" }, signal?: AbortSignal): Promise<void>;
   /**
@@ -225,3 +232,22 @@ export function cordonedByUs({ cordonedBy, unschedulable }: NodeView, site: stri
  */
 export const isForgotten = ({ left, want }: LedgerEntry, holder: Claim | undefined): boolean =>
   !holder && want !== "off" && !left?.obligations.some(({ kind }) => kind === "cordon");
+
+/** The key of the label, and of the taint, that keep new GPU pods off a Node. */
+export const noGpuPods = "lightsout.dev/no-gpu-pods";
+
+/** Whether new GPU pods are kept off the Node. */
+export const keepsGpuPodsOff = (node: Pick<NodeView, "labels"> | undefined): boolean => node?.labels[noGpuPods] !== undefined;
+
+/** The value with which Lightsout sets that label. With any other value it is a person's, and stays. */
+export const gpuFaultValue = "gpu-fault";
+
+export const keepsGpuPodsOffForUs = (node: Pick<NodeView, "labels"> | undefined): boolean => node?.labels[noGpuPods] === gpuFaultValue;
+
+/** Whether a taint does that, because the cluster lacks the policy. It keeps other new pods off too. */
+export const keepsAllPodsOff = (node: Pick<NodeView, "taints"> | undefined): boolean =>
+  node?.taints.some((taint) => taint.startsWith(noGpuPods)) === true;
+
+/** Whether a pod that asks for this extended resource asks for a GPU, or a part of one. The policy uses the same pattern. */
+export const isGpuResource = (name: string): boolean =>
+  /^(nvidia\.com\/|amd\.com\/gpu|gpu\.intel\.com\/|deviceclass\.resource\.kubernetes\.io\/gpu\.)/.test(name);

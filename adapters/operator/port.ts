@@ -93,6 +93,8 @@ export interface OperatorApi extends ConsoleApi {
   /** What monitors measure, from the fleet picture. It answers while the store is away, as `summary` does. */
   figures(): Promise<Figures>;
   summary(): Promise<Summary>;
+  /** The kept reports about a machine's GPUs, the newest first. With `now`, or if none is kept, one from what is known now. */
+  vendorReports(machine: string, now: boolean): Promise<readonly VendorReport[]>;
   /** Kept etcd snapshots, newest first. */
   snapshots(): Promise<readonly Snapshot[]>;
   health(): Promise<Health>;
@@ -266,4 +268,13 @@ export interface Health {
   readonly attention: { readonly urgent: number; readonly normal: number; readonly news: number };
   /** Whether the current `lightsout.yaml` is in force. False while the file cannot be read or applied; the log says why. */
   readonly upToDate: boolean;
+}
+
+/** A report for the vendor of a GPU. */
+export interface VendorReport {
+  /** ISO 8601. */
+  readonly at: string;
+  /** The run that wrote it. Absent if it was made on request, and is not kept. */
+  readonly run?: string;
+  readonly text: string;
 }

@@ -86,7 +86,16 @@ async function look(
   const nodes = await tryWithin(scene.withinMs, (signal) => cluster.nodes(signal));
   const rights = "found" in may ? may.found : broken("permissions", may.error);
   if ("error" in nodes) return { findings: [...login, ...api, rights, broken("Nodes", nodes.error)], now };
-  return { findings: [...login, ...api, rights, describeNodes(nodes.found)], nodes: nodes.found, now };
+  const policy = config.machines.some(({ gpuFaults }) => gpuFaults) ? [await checkGpuPolicy(cluster, scene.withinMs)] : [];
+  return { findings: [...login, ...api, rights, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
+}
+
+async function checkGpuPolicy(cluster: KubernetesCluster, withinMs: number): Promise<Finding> {
+  const has = await tryWithin(withinMs, (signal) => cluster.hasGpuPolicy(signal));
+  if ("error" in has) return broken("GPU pods", has.error);
+  if (has.found) return ok("GPU pods", "a machine with a faulty GPU takes no new GPU pods, and all other pods");
+  const seen = "without the policy for GPU pods, a machine with a faulty GPU takes no new pods at all";
+  return warning("GPU pods", seen, "kubectl apply -f deploy/kubernetes/gpu-pods.yaml");
 }
 
 async function checkPermissions(

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
-import { choice, duration, limit, section } from "#adapters/values.ts";
+import { choice, duration, flag, like, limit, Refused, section, value } from "#adapters/values.ts";
 import { present } from "./store.ts";
 
 const levels = ["report", "reboot", "cold-cycle", "mains"] as const;
@@ -26,3 +26,18 @@ export function mergeGpuFaults(...written: readonly (z.output<typeof gpuFaults> 
   const { upTo = "report", wait = "30m", soak = "10m", lemon = "3/30d" } = merged;
   return upTo === "report" ? undefined : { upTo, wait, soak, lemon };
 }
+
+const labelKey = /^([a-z0-9.-]{1,253}\/)?[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?$/;
+const rebootLabel = "nke.nvidia.com/reboot";
+
+/** `nvsentinel`. The default label is that of the provider `label` of NVSentinel's janitor (https://github.com/NVIDIA/NVSentinel). */
+export const nvsentinel = section({
+  reboots: flag.describe("Whether Lightsout reboots a machine when NVSentinel asks for it with a label on its Node."),
+  label: value(
+    "the key of a label",
+    (given) => (labelKey.test(given) ? given : new Refused("is not the key of a label", `Write it like ${rebootLabel}, without a value`)),
+    like(labelKey, rebootLabel),
+  )
+    .prefault(rebootLabel)
+    .describe("The key of that label."),
+});

@@ -1,5 +1,6 @@
 # What Lightsout may do in the cluster, and nothing more. docs/first-rack.md has the commands that make a kubeconfig for this account.
 # With `serving: approve` in lightsout.yaml it needs rbac-approve.yaml too, and with `scale:` in a pool rbac-scale.yaml.
+# With `gpuFaults:`, apply gpu-pods.yaml too.
 #
 # The manifests of a new cluster's network are applied as its administrator, with the kubeconfig that Talos hands out: no role of this cluster can
 # be there before.

@@ -126,6 +126,7 @@ const markTexts: Readonly<Record<Obligation["kind"], string>> = {
   "half-installed": "half installed",
   "pending-upgrade": "set to start another version of Talos at its next boot",
   "no-mains": "switched off at its outlets",
+  "no-gpu-pods": "closed to new GPU pods",
 };
 
 /**
@@ -142,7 +143,8 @@ const marked = (site: SiteRecords): Found[] =>
     const half = obligations.find(({ kind }) => kind === "half-installed");
     // Only a restart shows which version the machine starts.
     const restart = site.placeOf(machine)?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`;
-    const remedy = obligations.some(({ kind }) => kind === "pending-upgrade") ? restart : `lightsout power on ${machine}`;
+    const has = (mark: Obligation["kind"]) => obligations.some(({ kind }) => kind === mark);
+    const remedy = has("pending-upgrade") ? restart : `lightsout ${has("no-gpu-pods") ? "gpus repair" : "power on"} ${machine}`;
     return {
       id: `left/${machine}`,
       severity: half || (starves && want !== "off") ? "urgent" : "normal",

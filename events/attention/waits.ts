@@ -1,3 +1,6 @@
+import { gpuRepairDue } from "../catalogue/gpu-repair.ts";
+import { nodeLost } from "../catalogue/node.ts";
+import { reviveRequested } from "../catalogue/power.ts";
 import type { RunSummary } from "../runs.ts";
 import { byItself, covers, type Hold } from "../settings.ts";
 import type { AttentionEntry } from "./list.ts";
@@ -40,7 +43,7 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 }
 
 /** Guards that hold back many machines for one reason. */
-const ofTheFleet = ["freeze", "storm", "budget", "burst", "quorum", "watts"];
+const ofTheFleet = ["freeze", "storm", "gpu-storm", "budget", "burst", "quorum", "watts"];
 
 /** The id of the entry that a run belongs to. `undefined` for a run that is working, or that waits for something that happens by itself. */
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): string | undefined {
@@ -62,6 +65,12 @@ function concerns(cause: string, { key }: RunSummary, { holds, placeOf }: SiteRe
   const hold = holds.find((one) => idOf(one) === cause);
   const place = placeOf(key);
   return !hold || (place !== undefined && covers(hold, { name: key, ...place }));
+}
+
+/** The command with which a person orders what a run for this event is not allowed to do by itself. */
+export function orderInstead(type: string, machine: string): string {
+  if (type === reviveRequested.type) return `lightsout revive ${machine} --confirm ${machine}`;
+  return `lightsout ${type === nodeLost.type ? "recover" : type === gpuRepairDue.type ? "gpus repair" : "power cycle"} ${machine}`;
 }
 
 const idOf = ({ name, scope }: Hold) => `hold/${scope}/${name}`;
@@ -96,8 +105,9 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       const why = more.length === 0 ? {} : { why: `And by ${listed(more)}` };
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = id.startsWith("held/budget");
-      const next = machines.slice(0, 1).map((machine) => (spent ? `lightsout recover ${machine}` : `lightsout why ${machine}`));
-      return [{ ...about, ...why, what, commands: [...next, cancel], afterMs: spent ? 0 : patienceMs }];
+      const isForPerson = spent || id === "held/gpu-storm";
+      const next = isForPerson ? [orderInstead(root.event.type, root.key)] : machines.slice(0, 1).map((one) => `lightsout why ${one}`);
+      return [{ ...about, ...why, what, commands: [...next, cancel], afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:
       // For a freeze or a hold, `ofPeople` lists the runs that wait.

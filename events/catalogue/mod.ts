@@ -10,6 +10,7 @@ export {
   etcdSnapshotTaken,
 } from "./cluster.ts";
 export { gpuFault, gpuFaultsDismissed } from "./gpu.ts";
+export { gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./gpu-repair.ts";
 export {
   bootRefused,
   driftCheckRequested,

@@ -1,4 +1,4 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
@@ -282,6 +282,6 @@ export async function untilItServes(machine: string, step: Step, ports: Serving,
   return (await step.until("Node Ready and GPUs allocatable", serves, { every, within })) !== undefined;
 }
 
-/** Whether the Node is Ready and all GPUs of the machine are allocatable. */
+/** Whether the Node is Ready and all GPUs of the machine are allocatable. One that takes no GPU pods needs no GPUs. */
 export const isServing = (machine: string, node: NodeView | undefined, { inventory }: Pick<Ports, "inventory">): boolean =>
-  node?.ready === "true" && node.gpus.allocatable >= inventory.machine(machine).gpus;
+  node?.ready === "true" && (keepsGpuPodsOff(node) || node.gpus.allocatable >= inventory.machine(machine).gpus);

@@ -85,12 +85,20 @@ export async function shutDownIf(
   return await step.act("power off", { ...onlyIf(condition, act), patient: true, giveUpAfter: "2m" });
 }
 
-async function shutdown(machine: string, step: Step, ports: Asking): Promise<Act> {
+/** The act that asks the operating system to shut down. */
+export async function shutdown(machine: string, step: Step, ports: Asking): Promise<Act> {
   const asked = await step.read("who can ask it to shut down", (signal) => whoShutsDown(machine, ports, signal));
   return asked === "Talos" ? shutdownOs(machine, ports) : gracefulOff(machine, ports);
 }
 
-const unlessStarted = (act: Act, since: StartedSince): Act => ({
+/** Asks a person before a machine is switched on that somebody else has switched off in the middle of a run. */
+export async function askIfSwitchedOff(machine: string, step: Step): Promise<void> {
+  const ask = `Somebody else switched ${machine} off in the meantime and may be working on it. Switch it on?`;
+  await step.approve("switch it on again", { ask, plan: { machine }, within: "24h" });
+}
+
+/** The same act, which sends nothing if the machine was restarted in the meantime. */
+export const unlessStarted = (act: Act, since: StartedSince): Act => ({
   ...act,
   async before(signal) {
     const now = await (act.before ?? act.observe)(signal);

@@ -1,3 +1,4 @@
+import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import {
   DeviceError,
@@ -251,9 +252,9 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
   const isWhole = async (signal: AbortSignal) => {
     const node = await ports.cluster.node(machine, signal);
     const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
-    return (
-      node?.ready === "true" && node.gpus.allocatable >= gpus && offered >= devices && { gpus: node.gpus.allocatable, devices: offered }
-    );
+    if (node?.ready !== "true") return false;
+    const hasAll = node.gpus.allocatable >= gpus && offered >= devices;
+    return (hasAll || keepsGpuPodsOff(node)) && { gpus: node.gpus.allocatable, devices: offered };
   };
   if (await step.until("GPUs allocatable", isWhole, { ...often, planned: { gpus, devices } })) return;
   throw failed(`does not offer its ${devices > 0 ? `${devices} devices` : `${gpus} GPUs`} in time`, `kubectl describe node ${name}`);

@@ -37,7 +37,7 @@ function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
       commands: [
         only ? `lightsout gpus ${machine}` : "lightsout gpus --faults",
-        ...(restarts ? [`lightsout power cycle ${machine}`] : []),
+        ...(restarts ? [`lightsout ${mayRepair ? "gpus repair" : "power cycle"} ${machine}`] : []),
         `lightsout gpus dismiss ${machine}`,
       ],
       ...(restarts && mayRepair && { afterMs: patienceMs }),

@@ -1,5 +1,16 @@
-import { type ActIntent, cutsPower, type Guard, hasCut, nodeLost, parseRate, type Rate, type Reservations, type Use } from "#events";
-import { isNamedAgain, mayStopWork, revives } from "../rules/acts.ts";
+import {
+  type ActIntent,
+  cutsPower,
+  type Guard,
+  hasCut,
+  lastAct,
+  orderInstead,
+  parseRate,
+  type Rate,
+  type Reservations,
+  type Use,
+} from "#events";
+import { isNamedAgain, mayStopWork, revives, takesDown } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "./verdict.ts";
 
 /**
@@ -23,7 +34,7 @@ export function freeAgain(
 }
 
 /**
- * Limits how often machines are recovered. Only functions that declare a limit are counted and held back; what people request does not
+ * Limits how often machines are recovered, or restarted for their GPUs. Only functions that declare a limit are counted and held back; what people request does not
  * count. When the budget of the machine or of the fleet is used up, the run waits before its first act until the budget is free again, and
  * names the command that recovers the machine anyway. A run reserves its place in the budget before it cuts the power, and keeps it.
  */
@@ -53,11 +64,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (!last) return undefined;
     const { free, whose } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
-    const sooner = revives(intent)
-      ? `lightsout revive ${machine} --confirm ${machine}`
-      : spec.on.type === nodeLost.type
-        ? `lightsout recover ${machine}`
-        : `lightsout power cycle ${machine}`;
+    const sooner = orderInstead(spec.on.type, machine);
     return wait(
       `${whose} is used up (${free.rate}, by runs ${by}); free again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
     );
@@ -73,7 +80,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     has: async ({ machine, run }) => (await reservations.uses(`machine/${machine}`)).some((use) => use.run === run),
     giveBack,
     // The machine came back before its power was cut, or the cut was refused.
-    ended: async (run, entries) => (hasCut(entries) ? undefined : giveBack(run)),
+    ended: async (run, entries) => (hasCut(entries) || lastAct(entries, (verb) => takesDown({ verb })) ? undefined : giveBack(run)),
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.
       if (cutsPower(intent.verb) && intent.observed.is === "done") return allow("it is already off, so it uses no budget");

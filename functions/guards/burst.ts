@@ -5,6 +5,7 @@ import {
   type EventStore,
   type Guard,
   type Incident,
+  isGpuRepair,
   lastAct,
   type Reservations,
   type Runs,
@@ -101,7 +102,8 @@ export function burstGuard(options: {
     return { answer: wait(`${first.why}. To recover ${machine} anyway: lightsout recover ${machine}`, first.behind), known };
   };
 
-  const begins = (intent: ActIntent) => intent.function.recovery && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
+  const begins = (intent: ActIntent) =>
+    intent.function.recovery && !isGpuRepair(intent.event.type) && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
   return {
     name: "burst",
     reserves: true,

@@ -1,6 +1,6 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import type { Guard, Incident } from "#events";
+import { type Guard, type Incident, isGpuRepair } from "#events";
 import { byOperator, disrupts, takesDown } from "../rules/acts.ts";
 import { allow, ask, refuse } from "./verdict.ts";
 
@@ -53,7 +53,7 @@ export function repeatGuard(options: {
   return {
     name: "repeat",
     async check(intent) {
-      if (!intent.function.recovery || !intent.first) return allow("not a first act of recovery");
+      if (!intent.function.recovery || !intent.first || isGpuRepair(intent.event.type)) return allow("not a first act of recovery");
       const all = await options.incidents();
       const since = options.now() - dayMs;
       const mine = all.find(({ machine, openedAt }) => openedAt > since && machine === intent.machine);

@@ -1,5 +1,6 @@
 import { type Clock, createStorms, type Guard, type GuardSources } from "#events";
 import type { Ports } from "../define.ts";
+import { repairsGpus } from "../rules/gpu-repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 import { againGuard } from "./again.ts";
@@ -9,6 +10,7 @@ import { burstGuard } from "./burst.ts";
 import { cached } from "./cached.ts";
 import { capacityGuard } from "./capacity.ts";
 import { drillLapsed } from "./drill.ts";
+import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
@@ -107,6 +109,7 @@ export function createGuards(
       clock,
       limits: options.storm,
     }),
+    ...(repairsGpus(ports) ? [gpuStormGuard(ports, clock)] : []),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
     repeatGuard({ incidents: cached(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
     ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),

@@ -19,6 +19,7 @@ import {
   waitsFor,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { readReports } from "../gpus/report.ts";
 import type { StormLimits } from "../guards/mod.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
@@ -117,6 +118,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     capacity: (pool) => viewCapacity(runtime, ports, pool),
     gpus: (filter) => listGpus(runtime, ports, filter),
     whyPod: (pod) => explainPod(pod, ports),
+    vendorReports: (machine, now) => readReports(machine, now, ports),
     holds: () => runtime.settings.holds(runtime.clock.now()),
     tokens: options.tokens,
     audit: (filter) => readAudit(runtime, filter),

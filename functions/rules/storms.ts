@@ -49,14 +49,16 @@ export interface StormLimits {
 export const fleet = "the fleet";
 
 /** The groups that have lost more machines than allowed: the whole fleet, or the machines of one failure domain, such as a switch. */
-export function stormsIn({ lost, meant }: Outage, { most, share }: Pick<StormLimits, "most" | "share">): readonly string[] {
+export function stormsIn({ lost, meant }: Outage, limits: Pick<StormLimits, "most" | "share">): readonly string[] {
   // One lost machine is always allowed.
   if (lost.length < 2) return [];
   const [sizes, losses] = [countByGroup(meant), countByGroup(lost)];
-  const limit = (group: string) =>
-    Math.max(1, Math.min(share * (sizes.get(group) ?? 0), group === fleet ? most : Number.POSITIVE_INFINITY));
-  return [...losses].flatMap(([group, count]) => (count > limit(group) ? [group] : []));
+  return [...losses].flatMap(([group, count]) => (count > mostLost(group, sizes.get(group) ?? 0, limits) ? [group] : []));
 }
+
+/** How many machines of a group of this size may fail at once without a storm. */
+export const mostLost = (group: string, size: number, { most, share }: Pick<StormLimits, "most" | "share">): number =>
+  Math.max(1, Math.min(share * size, group === fleet ? most : Number.POSITIVE_INFINITY));
 
 function countByGroup(machines: readonly Machine[]): ReadonlyMap<string, number> {
   const counts = new Map([[fleet, machines.length]]);

@@ -1,5 +1,6 @@
+import { gpuFaultValue, isGpuResource, noGpuPods } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import type { Scheduling } from "#adapters/scheduling/port.ts";
+import type { Scheduling, Template } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
   batteryBackRequested,
@@ -7,9 +8,11 @@ import {
   createPause,
   createRuns,
   encodeToken,
+  gpusKey,
   isAsleep,
   type LedgerEntry,
   listed,
+  type MachineGpus,
   milliseconds,
   type PowerSeen,
   powerKey,
@@ -22,6 +25,7 @@ import {
 } from "#events";
 import type { Policy, Scale } from "../policy.ts";
 import { leftAlone } from "../restrictions.ts";
+import { setAside } from "../rules/gpu-repair.ts";
 import { annotationText } from "../rules/holds.ts";
 import { onBattery, type Supply } from "../ups/supplies.ts";
 import { type Fleet, isSleep, type MachineState, type Member, type Pool, takesPods, waitsForPerson } from "./fleet.ts";
@@ -98,7 +102,8 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
   const { name } = machine;
   const { frozen, now, records, wakes } = site;
   const entry = site.ledger.get(encodeToken(name))?.value ?? { machine: name };
-  const learned = (records.get(learnedKey(name))?.value ?? { machine: name }) as Learned;
+  const stored = (records.get(learnedKey(name))?.value ?? { machine: name }) as Learned;
+  const learned = stored.template && takesNoGpuPods(entry, site) ? { ...stored, template: withoutGpus(stored.template) } : stored;
   const settings = scale || entry.asleep ? settingsOf(machine, site.settings) : undefined;
   const { drill, nodeHold, trust = machine.trust } = settings ?? {};
   const hold = site.holds.find((one) => covers(one, machine));
@@ -125,6 +130,17 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
   const mayReturn = (frozen ?? hold ?? battery) === undefined;
   const state: MachineState = mayReturn && returnsWithMains(facts, site) ? "returning" : stateOf(facts, sleepsOn, site);
   return Object.assign(facts, { state });
+}
+
+/** Whether a GPU of the machine is set aside, or its repair was interrupted. */
+const takesNoGpuPods = ({ left, machine }: LedgerEntry, { seen }: Site): boolean =>
+  setAside(seen.get(gpusKey(machine))?.value as MachineGpus | undefined).length > 0 ||
+  left?.obligations.some(({ kind }) => kind === "no-gpu-pods") === true;
+
+/** What a machine offers while it takes no GPU pods, so that none wakes it. */
+function withoutGpus({ labels, room, ...rest }: Template): Template {
+  const amounts = Object.fromEntries(Object.entries(room.amounts).filter(([name]) => !isGpuResource(name)));
+  return { ...rest, labels: { ...labels, [noGpuPods]: gpuFaultValue }, room: { amounts, devices: [] } };
 }
 
 type Facts = Omit<Member, "state">;

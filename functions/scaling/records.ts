@@ -1,3 +1,4 @@
+import { keepsGpuPodsOffForUs, noGpuPods } from "#adapters/cluster/port.ts";
 import type { SavedNode, Template } from "#adapters/scheduling/port.ts";
 import { createRecords, type EventStore, encodeToken, isSameJson, stableId } from "#events";
 
@@ -178,8 +179,15 @@ export const isSameSize = ({ room: a }: Template, { room: b }: Template): boolea
 export const isAlike = (a: Template, b: Template): boolean =>
   isSameSize(a, b) && isSameJson([lasting(a).labels, a.taints, a.room.devices], [lasting(b).labels, b.taints, b.room.devices]);
 
+function withGpuPods({ labels: { [noGpuPods]: _, ...labels }, taints, ...rest }: Template): Template {
+  return { ...rest, labels, taints: taints.filter(({ key }) => key !== noGpuPods) };
+}
+
 /** The change that remembers a template; none if it is known. */
-export function withTemplate({ template: known }: Learned, template: Template | undefined, at: number): Partial<Learned> {
+export function withTemplate({ template: known }: Learned, seen: Template | undefined, at: number): Partial<Learned> {
+  // A faulty GPU may be replaced while the machine sleeps, so what it offers without that fault is remembered.
+  if (known && keepsGpuPodsOffForUs(seen)) return {};
+  const template = seen && keepsGpuPodsOffForUs(seen) ? withGpuPods(seen) : seen;
   if (!template || (known && isSameJson(lasting(known), lasting(template)))) return {};
   return known && isAlike(known, template) ? { template } : { template, templateAt: at };
 }

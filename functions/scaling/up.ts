@@ -1,3 +1,4 @@
+import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { Load, Pod } from "#adapters/scheduling/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
@@ -213,11 +214,12 @@ function asPromised({ learned: { template }, name, node, planned, state }: Membe
     : { machine: name, template, free: template.room };
 }
 
-/** The order in which machines are woken if any of them will do: those that are still on come first. */
+/** The order in which machines are woken if any of them will do: those that are still on first, those that take no GPU pods last. */
 export function cheapestFirst(members: readonly Member[]): Member[] {
+  const isAside = ({ learned }: Member) => Number(keepsGpuPodsOff(learned.template));
   const isOn = ({ state }: Member) => Number(state === "leaving");
   return members
     .flatMap((member) => asSleeper(member).map((cost) => ({ member, cost })))
-    .toSorted((a, b) => isOn(b.member) - isOn(a.member) || byCost(a.cost, b.cost))
+    .toSorted((a, b) => isAside(a.member) - isAside(b.member) || isOn(b.member) - isOn(a.member) || byCost(a.cost, b.cost))
     .map(({ member }) => member);
 }

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Cluster, NodeView, Owner, Picture, PodView } from "#adapters/cluster/port.ts";
+import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
 import { admit, type Clock, DeviceError, remembered } from "#events";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
@@ -126,6 +126,17 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       const { node, did } = of(name, "untaint out of service");
       if (node.taintedAt !== undefined) did.untaint += 1;
       node.taintedAt = undefined;
+    },
+    async keepGpuPodsOff(name, gate) {
+      const { node } = withNode(name, "keep GPU pods off");
+      await gate();
+      node.labels[noGpuPods] = gpuFaultValue;
+      if (api.lacksGpuPolicy) node.taints[noGpuPods] = `${gpuFaultValue}:NoSchedule`;
+    },
+    async unlabel(name, key) {
+      const { node } = of(name, "remove a label");
+      delete node.labels[key];
+      delete node.taints[key];
     },
     async report(machine, { reason, message }) {
       of(machine, "report");

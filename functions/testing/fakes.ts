@@ -5,6 +5,7 @@ import { type Clock, createMemoryStore, type Duration, LightsoutError, Unsupport
 import type { Ports } from "../define.ts";
 import { isDisk } from "../fragments/disks.ts";
 import { createGpus } from "../gpus/gpus.ts";
+import { createGpuRepairs } from "../gpus/repairs.ts";
 import { createShed } from "../ups/shed.ts";
 import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
@@ -219,6 +220,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       os,
       talos,
       gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, power } }),
+      gpuRepairs: createGpuRepairs(createMemoryStore({ clock })),
       configs,
       netboot,
       snapshots,

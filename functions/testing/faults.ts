@@ -11,6 +11,8 @@ export interface FakeApi {
   watchMs: number;
   /** How long a drain takes when nothing blocks it. Default 20 s. */
   drainMs: number;
+  /** The cluster lacks the admission policy for GPU pods, so a taint has to keep them off a Node. */
+  lacksGpuPolicy?: boolean;
   /** The Kubernetes Events that were written for Nodes. */
   readonly reports: { readonly machine: string; readonly reason: string; readonly message: string }[];
   /** Nodes become Ready only when pods have a network: after manifests were applied, or when `hasCni` is set. Default false. */

@@ -125,6 +125,7 @@ export const createFakePolicy = (): FakePolicy => ({
   drift: { repair: ["labels", "taints"] },
   serving: "approve",
   watts: {},
+  storm: { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 },
   hasQuiet: false,
   quietUntil: () => undefined,
   scale: new Map(),

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { noGpuPods } from "#adapters/cluster/port.ts";
 import type { BoundPod, Load, NodeLoad, Pod, Room, Scheduling } from "#adapters/scheduling/port.ts";
 import type { Clock, Json } from "#events";
 import { nameOf, reach, readyOf, uidOf } from "./cluster.ts";
@@ -24,6 +25,7 @@ export function createFakeScheduling(options: { clock: Clock; machines: readonly
     const { cpu = 1, gpus = 0, nodeSelector = {} } = scheduler.specOf(pod) ?? { cpu: 0 };
     const requests = { cpu, pods: 1, ...gpuAmount(gpus) };
     const selectors = Object.entries(nodeSelector).map(([key, value]) => [[{ key, operator: "In", values: [value] }]]);
+    if (gpus > 0 && !api.lacksGpuPolicy) selectors.push([[{ key: noGpuPods, operator: "DoesNotExist", values: [] }]]);
     const id = Buffer.from(JSON.stringify([cpu, gpus, nodeSelector])).toString("hex");
     const workload = `${pod.namespace ?? "default"}/${pod.owner ?? `Pod/${pod.name}`}`;
     return { name: nameOf(pod), workload, shape: { id, requests, selectors, tolerations: [], devices: [] } };

@@ -1,3 +1,4 @@
+import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
 
@@ -52,6 +53,7 @@ export function createFakeScheduler(machines: readonly FakeMachine[]) {
     const { node } = machine;
     if (!machine.isReady() || !node.exists || node.unschedulable || node.taintedAt !== undefined) return false;
     if (Object.values(node.taints).some((taint) => !taint.endsWith("PreferNoSchedule"))) return false;
+    if (gpus > 0 && keepsGpuPodsOff(node)) return false;
     if (Object.entries(nodeSelector).some(([key, value]) => labelsOf(machine)[key] !== value)) return false;
     const left = leftOn(machine, machine.pods);
     return left.pods > 0 && left.cpu >= cpu && left.gpus >= gpus;

@@ -41,6 +41,7 @@ export interface Story {
   /** What may be sent at most. */
   readonly off: number;
   readonly on: number;
+  readonly reboots?: number;
 }
 
 interface Scene {
@@ -127,6 +128,7 @@ async function check(story: Story, { world: { world, store }, status, reason, hi
   const sent = (...verbs: string[]) => box.writes.filter((write) => verbs.includes(write.verb)).length;
   expect(sent("power-off", "force-off") + box.did.shutdown, where).toBeLessThanOrEqual(story.off + again);
   expect(sent("power-on"), where).toBeLessThanOrEqual(story.on + again);
+  expect(box.did.reboot, where).toBeLessThanOrEqual(story.reboots ?? 0);
   const last = (...verbs: string[]) => box.writes.findLast((write) => verbs.includes(write.verb))?.at ?? 0;
   const offFor = last("power-on") - last("power-off", "force-off");
   if (sent("power-off", "force-off") > 0 && offFor > 0) expect(offFor, `${where}, was off for ${offFor} ms`).toBeGreaterThanOrEqual(10_000);
@@ -144,6 +146,7 @@ async function check(story: Story, { world: { world, store }, status, reason, hi
   const keeps = story.ends === "off" ? ["cordon"] : [];
   expect(box.asked() ?? box.power(), where).toBe(story.ends);
   expect(box.node.taintedAt, where).toBeUndefined();
+  expect([box.gpus.failed(), box.node.labels], where).toEqual([0, {}]);
   expect(ledger.quarantine ?? ledger.unsettled, where).toBeUndefined();
   expect(ledger.left?.obligations.map((open) => open.kind) ?? [], where).toEqual(keeps);
   expect(box.node.unschedulable, where).toBe(keeps.length > 0);

@@ -25,6 +25,8 @@ import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
 import { createDrills } from "#functions/drills.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
+import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts";
+import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
 import nodeLost from "#functions/node-lost.ts";
@@ -127,6 +129,7 @@ export async function startRig(
     shed: createShed(store, () => clock.now()),
     history: createHistory(store, () => clock.now()),
     gpus: createGpus({ store, clock, ports: world.ports }),
+    gpuRepairs: createGpuRepairs(store),
     capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: () => rig.stopFile }), {
       store,
       clock,
@@ -157,7 +160,13 @@ export async function startRig(
     const capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
     const inCluster = findInCluster({ runtime, placeOf });
     if (stopScaler) stops.push(await cluster.watch(inCluster.saw));
-    stops.push(keepAttention({ runtime, placeOf, sources: stopScaler ? { capacity, cluster: inCluster.find } : {}, own: () => [] }));
+    const stopRepairs = watchGpuRepairs(runtime, ports);
+    if (stopRepairs) stops.push(stopRepairs);
+    const sources = {
+      ...(stopScaler && { capacity, cluster: inCluster.find }),
+      ...(stopRepairs && { "gpus-aside": () => findSetAside(ports) }),
+    };
+    stops.push(keepAttention({ runtime, placeOf, sources, own: () => [] }));
   }
   stops.push(
     () => worker.stop(),

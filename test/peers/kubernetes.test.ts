@@ -1,6 +1,9 @@
+import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { parseAllDocuments } from "yaml";
 import { field } from "#adapters/cluster/kubernetes/json.ts";
 import { createKubernetesCluster, type KubernetesCluster, permissions } from "#adapters/cluster/kubernetes/mod.ts";
+import { noGpuPods } from "#adapters/cluster/port.ts";
 import { systemClock } from "#events";
 import { createHost } from "#test/lab/host.ts";
 import { deviceClass, gpu, judged, resourceClaim } from "#test/lab/kube-devices.ts";
@@ -17,7 +20,7 @@ const pod = (name: string, spec: object) => ({
 });
 
 describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
-  const sleeper = createHost({ name: "w2", clock: systemClock, bootMs: 10, offMs: 10 });
+  const sleeper = createHost({ name: "w2", clock: systemClock, bootMs: 10, offMs: 10, gpus: 4 });
   const problems: unknown[] = [];
   let kube: Kubernetes;
   let cluster: KubernetesCluster;
@@ -138,6 +141,42 @@ describe.skipIf(!hasKubernetes)("a real Kubernetes control plane", () => {
     await kube.call("DELETE", "/api/v1/namespaces/default/pods/train");
     await soon(() => cluster.pods("w2")).toEqual([]);
     await soon(() => load("w2")?.pods).toEqual([]);
+  });
+
+  test("with the shipped policy, only new GPU pods stay off a machine with a faulty GPU; without it, all new pods do", async () => {
+    const tolerations = [{ operator: "Exists" }];
+    const withGpu = { containers: [{ name: "main", image: "main", resources: { limits: { "nvidia.com/gpu": "1" } } }], tolerations };
+    const terms = ["w1", "w2"].map((name) => ({ matchFields: [{ key: "metadata.name", operator: "In", values: [name] }] }));
+    const anywhere = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "Exists" }] };
+    const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: [...terms, anywhere] } } };
+    const onW1 = { nodeSelector: { "kubernetes.io/hostname": "w1" } };
+    const names = (pods: readonly { readonly name: string }[] = []) => pods.flatMap(({ name }) => name.split("/fault-")[1] ?? []).sort();
+    const keepOff = () => Promise.all(["w1", "w2"].map((name) => cluster.keepGpuPodsOff(name, async () => undefined)));
+    await kube.apply(pod("fault-running", withGpu));
+    await soon(() => names(load("w2")?.pods)).toEqual(["running"]);
+    await keepOff();
+    await kube.apply(pod("fault-web", onW1));
+    await soon(() => names(pending("fault"))).toEqual(["web"]);
+
+    const shipped = readFileSync(new URL("../../deploy/kubernetes/gpu-pods.yaml", import.meta.url), "utf8");
+    const ofThisVersion = shipped.replaceAll("apiVersion: admissionregistration.k8s.io/v1", "$&beta1");
+    await kube.apply(...parseAllDocuments(ofThisVersion).map((document) => document.toJS() as object));
+    await soon(() => cluster.hasGpuPolicy()).toBe(true);
+    await soon(() => kube.call("POST", "/api/v1/namespaces/default/pods?dryRun=All", pod("dry", withGpu))).toHaveProperty("spec.affinity");
+    await keepOff();
+    await kube.apply(
+      pod("fault-plugin", withGpu),
+      pod("fault-terms", { ...withGpu, affinity }),
+      pod("fault-dra", { resourceClaims: [{ name: "gpu", resourceClaimTemplateName: `dra-${judged.findIndex((one) => one[1])}` }] }),
+    );
+    await soon(() => names(pending("fault"))).toEqual(["dra", "plugin", "terms"]);
+    await soon(() => [names(load("w1")?.pods), names(load("w2")?.pods)]).toEqual([["web"], ["running"]]);
+
+    for (const name of ["w1", "w2"]) await cluster.unlabel(name, noGpuPods);
+    await soon(() => [names(load("w1")?.pods), names(load("w2")?.pods)]).toEqual([
+      ["dra", "web"],
+      ["plugin", "running", "terms"],
+    ]);
   });
 
   test.each(["cluster-autoscaler", "kubectl"])("only the cordon of cluster-autoscaler is removed with its taint: %s", async (manager) => {

@@ -126,6 +126,9 @@ export async function startKubernetes(
       "authorization-mode": "Node,RBAC",
       "enable-admission-plugins": "NodeRestriction",
       "endpoint-reconciler-type": "none",
+      // On by default from Kubernetes 1.36.
+      "feature-gates": "MutatingAdmissionPolicy=true",
+      "runtime-config": "admissionregistration.k8s.io/v1beta1=true",
     };
     let kill = start(apiserver ?? "", apiFlags);
     const { apply, call } = login(secret);

@@ -6,6 +6,7 @@ import { type Sending, send, sendingOptions } from "../orders.ts";
 import type { GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
+import { gpuRepairCommands } from "./gpu-repair.ts";
 
 type Given = GroupOptions & { readonly faults?: boolean; readonly wide?: boolean };
 
@@ -50,6 +51,7 @@ export function gpusCommand(program: Command, shell: Shell): void {
         send(shell, `gpus dismiss ${machine}`, { type: gpuFaultsDismissed.type, data: { machine } }, given),
       ),
     );
+  gpuRepairCommands(gpus, shell);
 }
 
 const needs: Readonly<Record<GpuFaultRow["remedy"], string>> = {

@@ -7,6 +7,7 @@ import { createKubeClient } from "./client.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
 import { refusal } from "./failures.ts";
+import { hasGpuPolicy, keepGpuPodsOff, unlabel } from "./gpu-pods.ts";
 import { followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
 import { field, text } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
@@ -60,6 +61,8 @@ export interface KubernetesCluster extends Cluster {
   readObjects(path: string, signal?: AbortSignal): Promise<readonly unknown[] | undefined>;
   /** Whether the account of the kubeconfig has this permission, according to the API. */
   may(permission: Permission, signal?: AbortSignal): Promise<boolean>;
+  /** Whether the policy of `deploy/kubernetes/gpu-pods.yaml` is in force. */
+  hasGpuPolicy(signal?: AbortSignal): Promise<boolean>;
   /** The API server's clock, milliseconds since the epoch; `undefined` if the response has no date. */
   now(signal?: AbortSignal): Promise<number | undefined>;
   close(): Promise<void>;
@@ -108,6 +111,9 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     attachments: createAttachments(access, clock),
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
+    keepGpuPodsOff: (machine, gate, signal) => keepGpuPodsOff(access, machine, gate, signal),
+    unlabel: (machine, key, signal) => unlabel(access, machine, key, signal),
+    hasGpuPolicy: (signal) => hasGpuPolicy(client, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),
     load: async (signal) => (await import("./scheduling/read-load.ts")).readLoad(client, signal),
     servingRequests: (signal) => readServingRequests(client, signal),

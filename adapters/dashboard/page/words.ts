@@ -45,6 +45,7 @@ export const when = (at: number): string =>
   Math.abs(at - now.value) < 16 * 3_600_000 ? clock(at) : `${new Date(at).toDateString().slice(4, 10)} ${clock(at)}`;
 
 const recovery = ["is being recovered", "was lost, and is back in service", "was not recovered"] as const;
+const gpuRepair = ["has its GPUs repaired", "had its GPUs seen to", "was not repaired"] as const;
 const passive = (done: string) => [`is being ${done}`, `was ${done}`, `was not ${done}`] as const;
 
 /** What a function does to its subject: while it runs, after it has succeeded, and after any other end. */
@@ -52,6 +53,10 @@ const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
   "node-lost": recovery,
   recover: recovery,
   "recover-each": passive("recovered, one machine at a time"),
+  "gpu-repair": gpuRepair,
+  "gpu-repair-now": gpuRepair,
+  "gpu-release": passive("opened to GPU pods"),
+  "reboot-request": passive("rebooted for NVSentinel"),
   "power-cycle": passive("switched off and on"),
   "power-on": passive("switched on"),
   "power-off": passive("switched off"),

@@ -77,6 +77,20 @@ export const machineRoutes: readonly Route[] = [
     handle: async ({ operator, param }) => answer(await operator.why(param("name"))),
   }),
   route({
+    id: "listGpuReports",
+    tag: "machines",
+    method: "GET",
+    path: "/v1/machines/:name/gpu-reports",
+    needs: "viewer",
+    summary: "its reports for the vendor of a GPU, the newest first; if none is kept, one from what is known now",
+    query: z.strictObject({ now: z.boolean().default(false).describe("write one from what is known now") }),
+    answers: {
+      200: z.strictObject({ reports: z.array(z.strictObject({ at: moment, run: z.string().exactOptional(), text: z.string() })) }),
+    },
+    troubles: ["machine"],
+    handle: async ({ operator, param, query }) => answer({ reports: await operator.vendorReports(param("name"), query.now) }),
+  }),
+  route({
     ...sent("switchPower", "machines"),
     method: "POST",
     path: "/v1/machines/:name/power",

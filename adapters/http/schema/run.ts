@@ -26,7 +26,16 @@ export const obligation = component<Obligation>()(
   "Obligation",
   z
     .strictObject({
-      kind: z.enum(["cordon", "out-of-service-taint", "boot-override", "arm", "half-installed", "pending-upgrade", "no-mains"]),
+      kind: z.enum([
+        "cordon",
+        "out-of-service-taint",
+        "boot-override",
+        "arm",
+        "half-installed",
+        "pending-upgrade",
+        "no-mains",
+        "no-gpu-pods",
+      ]),
       machine: z.string(),
       outlets: z.array(z.string()).readonly().exactOptional().describe("for no-mains: the outlets that were switched off"),
       undo: z.string().describe("the command that undoes it by hand"),

@@ -21,7 +21,8 @@ export function isDoubtful(entries: readonly Entry[], status: RunStatus, keeps: 
   const refusals = entries.flatMap((entry) => (entry.is === "judged" ? entry.verdicts : [])).filter(({ says }) => says === "refuse");
   if (refusals.some(({ quarantine }) => quarantine)) return true;
   if (causedByPerson.includes(status) || refusals.length > 0) return false;
-  const open = openObligations(entries);
+  // Keeping GPU pods off harms nothing, and a quarantine would keep the machine from being recovered.
+  const open = openObligations(entries).filter(({ kind }) => kind !== "no-gpu-pods");
   const own = open.filter(({ run }) => run === undefined);
   if (status === "ok") return own.some(({ kind }) => !keeps.includes(kind));
   const acted = entries.some((entry) => entry.is === "intent");

@@ -50,6 +50,9 @@ type State = Pick<Tile, "state" | "says" | "why" | "since" | "trouble">;
 const doing: Readonly<Record<string, string>> = {
   "node-lost": "Recovering",
   recover: "Recovering",
+  "gpu-repair": "Repairing a GPU",
+  "gpu-repair-now": "Repairing a GPU",
+  "reboot-request": "Restarting",
   "power-cycle": "Restarting",
   "power-on": "Starting",
   "power-off": "Stopping",

@@ -1,8 +1,19 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
-import { type ActVerb, type Entry, type FunctionSpec, hasActed, isAsleep, type RuntimeContext, tookAway } from "#events";
+import {
+  type ActVerb,
+  type Entry,
+  type FunctionSpec,
+  hasActed,
+  isAsleep,
+  isGpuRepair,
+  type RuntimeContext,
+  rebootLabelled,
+  tookAway,
+} from "#events";
 import type { Ports } from "../../define.ts";
 import { cutQuestion } from "../../fragments/mains.ts";
 import { isOfWake } from "../../fragments/wake-first.ts";
+import { allowedRungs, type Rung, rungs } from "../../rules/gpu-repair.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import type { Member } from "../../scaling/fleet.ts";
@@ -65,6 +76,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
   const run = { spec, member, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
+  if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
   if (sources.ports.cluster.absent || !spec.acts.includes("cordon")) return [...wake, ...actsOf(run)];
   return [...wake, ...outOfService(run), ...actsOf(run), ...lastSteps(run)];
 }
@@ -89,6 +101,36 @@ function actsOf(run: Run): StepToCome[] {
     const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`);
     return verb === "taint-out-of-service" ? [look("Read “off” twice"), step] : [step];
   });
+}
+
+const rungWords: Readonly<Record<Rung, string>> = {
+  reboot: "Reboot it through its firmware",
+  "cold-cycle": "Shut it down, cut its power if that hangs, and switch it on",
+  mains: "Switch its outlets off and on, with a person’s yes",
+};
+
+/** A repair tries only the restarts that its fault needs, and stops at the first that helps. */
+function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
+  const { journal, member, spec } = run;
+  const { gpuFaults, gpus = 0 } = member?.machine ?? {};
+  const isRequest = spec.on.type === rebootLabelled.type;
+  const reached = rungs.findLastIndex((rung) => journal.some((entry) => "step" in entry && entry.step.startsWith(`${rung}: `)));
+  const allowed = member ? allowedRungs(member.machine, gpuFaults?.upTo ?? "reboot", hasTalos) : [];
+  const left = allowed.filter((rung) => rungs.indexOf(rung) >= reached && !(isRequest && rung === "mains"));
+  const restarts = left.map((rung, index) => act(`${rungWords[rung]}${index === 0 && (isRequest || reached >= 0) ? "" : ", if needed"}`));
+  const emptying = reached >= 0 ? [] : outOfService(run);
+  const back = act("Put it back into scheduling");
+  if (isRequest) return [...emptying, ...restarts, look("See it Ready"), act("Remove NVSentinel’s label"), back];
+  return [
+    ...(journal.some((entry) => entry.is === "outcome") ? [] : [act("Keep new GPU pods off it")]),
+    ...(reached >= 0 || journal.some((entry) => "step" in entry && entry.step === "find its GPU jobs")
+      ? []
+      : [look(`Wait up to ${gpuFaults?.wait} for its GPU jobs`)]),
+    ...emptying,
+    ...restarts,
+    look(`See its ${gpus} GPUs without a fault for ${gpuFaults?.soak}, or set the faulty one aside`),
+    back,
+  ];
 }
 
 function lastSteps({ member, spec }: Run): StepToCome[] {

@@ -34,6 +34,7 @@ const matrix: readonly {
   { route: "POST /v1/webhooks/:sender", path: "/v1/webhooks/ci", least: "nobody", status: 409 },
   { route: "GET /v1/inventory", least: "viewer" },
   { route: "GET /v1/machines", least: "viewer" },
+  { route: "GET /v1/machines/:name/gpu-reports", path: "/v1/machines/gpu-01/gpu-reports", least: "viewer" },
   { route: "GET /v1/gpus", path: "/v1/gpus", least: "viewer" },
   { route: "GET /v1/capacity", path: "/v1/capacity", least: "viewer" },
   { route: "GET /v1/pods/:namespace/:pod/why", path: "/v1/pods/ml/train/why", least: "viewer" },

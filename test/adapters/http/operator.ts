@@ -230,6 +230,7 @@ export function createFakeOperator(): FakeOperator {
       },
       dnsmasq: () => "port=0\ninterface=eth0\n",
     },
+    vendorReports: async (machine) => [{ at: "2026-01-01T00:00:00Z", text: `GPU report for ${machine}\nXid 79` }],
     snapshots: async () => [
       { name: "lab-1.db", bytes: 4096, sha256: "0".repeat(64), at: "2026-01-01T00:00:00.000Z", where: "/srv/etcd/lab-1.db" },
     ],

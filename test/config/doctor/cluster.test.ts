@@ -22,6 +22,12 @@ test("lists missing permissions, with the file that grants them", async () => {
   });
 });
 
+test("warns if GPUs are repaired without the policy that lets other pods stay", async () => {
+  const { ask, write } = await examine();
+  write({ more: { defaults: { gpuFaults: "reboot" } } });
+  expect(one(await ask(), "cluster", "GPU pods")).toMatchObject({ result: "warning", todo: expect.stringContaining("gpu-pods.yaml") });
+});
+
 test("warns about a kubeconfig that may do everything", async () => {
   const { ask, folder, rack } = await examine();
   writeFileSync(join(folder, "kubeconfig"), rack.kube.kubeconfig);

@@ -1,0 +1,51 @@
+import type { Command } from "commander";
+import type { VendorReport } from "#adapters/operator/port.ts";
+import { gpuReleaseRequested, gpuRepairRequested } from "#events";
+import { segment } from "../client.ts";
+import { type Choosing, choosingOptions, type Sending, send, sendingOptions, sendToEach } from "../orders.ts";
+import { readMachine } from "../scope.ts";
+import type { Shell } from "../shell.ts";
+
+/** `gpus repair`, `gpus report` and `gpus release`. */
+export function gpuRepairCommands(gpus: Command, shell: Shell): void {
+  const repair = gpus
+    .command("repair")
+    .description("repair faulty GPUs as far as gpuFaults allows, although a storm or a budget prevents it")
+    .argument("[machines...]", "several are done one at a time, until one fails")
+    .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
+  choosingOptions(sendingOptions(repair)).action(
+    shell.action((names: readonly string[], { confirm, ...given }: Sending & Choosing & { readonly confirm?: string }) =>
+      sendToEach(shell, names, { what: "repair the GPUs of", type: gpuRepairRequested.type, data: { confirm } }, given),
+    ),
+  );
+
+  gpus
+    .command("report")
+    .description("print the report for the vendor: serials, Xids with times, what was tried, and the BMC's event log")
+    .argument("<machine>")
+    .option("--now", "write one from what is known now, instead of the last that was kept")
+    .option("--all", "print all reports that are kept, the newest first")
+    .action(
+      shell.action(async (machine: string, { all = false, now = false }: { readonly all?: boolean; readonly now?: boolean }) => {
+        const path = `/v1/machines/${segment(readMachine(machine))}/gpu-reports?now=${now}`;
+        const reports = (await shell.client.get<{ reports: readonly VendorReport[] }>(path)).reports.slice(0, all ? undefined : 1);
+        shell.show({ reports }, () =>
+          reports
+            .map(({ text }) => text)
+            .join("\n\n")
+            .split("\n"),
+        );
+        return "ok";
+      }),
+    );
+
+  const release = gpus
+    .command("release")
+    .description("let GPU pods go to a machine again whose GPU was set aside; nothing is restarted or checked")
+    .argument("<machine>");
+  sendingOptions(release).action(
+    shell.action((machine: string, given: Sending) =>
+      send(shell, `release the GPUs of ${machine}`, { type: gpuReleaseRequested.type, data: { machine: readMachine(machine) } }, given),
+    ),
+  );
+}

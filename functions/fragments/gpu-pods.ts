@@ -1,0 +1,68 @@
+import { keepsGpuPodsOff, keepsGpuPodsOffForUs, noGpuPods, type PodView } from "#adapters/cluster/port.ts";
+import { type Duration, milliseconds, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { isFatalToAll } from "../rules/gpu-repair.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
+import { untilItAnswers } from "./arm.ts";
+
+type Serving = Pick<Ports, "cluster">;
+
+/** Keeps new GPU pods off a machine. Running pods stay. A label that a person has set stays theirs. */
+export async function keepGpuPodsOff(machine: string, step: Step, { cluster }: Serving): Promise<void> {
+  const undo = `lightsout gpus release ${machine}`;
+  const [open, closed] = [
+    { is: "not-done", seen: "it takes GPU pods" },
+    { is: "done", seen: `labelled ${noGpuPods}` },
+  ] as const;
+  await step.act("keep new GPU pods off", {
+    machine,
+    verb: "settle-node",
+    observe: async (signal) => (keepsGpuPodsOff(await cluster.node(machine, signal)) ? closed : open),
+    async perform(permit) {
+      await cluster.keepGpuPodsOff(machine, () => permit.gate(), permit.signal);
+      return "labelled";
+    },
+    settle: "30s",
+    patient: true,
+    undo,
+    leaves: { kind: "no-gpu-pods", machine, undo },
+  });
+}
+
+/** Lets GPU pods go to the machine again, if it is our label that keeps them off. */
+export async function allowGpuPods(machine: string, step: Step, { cluster }: Serving): Promise<void> {
+  const allow = async (signal: AbortSignal) => {
+    if (keepsGpuPodsOffForUs(await cluster.node(machine, signal))) await cluster.unlabel(machine, noGpuPods, signal);
+  };
+  await step.run("allow GPU pods", allow, { attempts: untilItAnswers });
+  await endGpuMark(step);
+}
+
+/** Ends the run's duty to remove the label: it is gone, or it stays for as long as a GPU is set aside. */
+export const endGpuMark = (step: Step): Promise<void> =>
+  step.run("the label needs no more care", () => undefined, { clears: "no-gpu-pods" });
+
+/** The pods of a Deployment never end by themselves, and the drain moves them. */
+const isGpuJob = ({ daemonSet, mirror, owner = "", phase, risk }: PodView): boolean =>
+  risk === "gpu" && !daemonSet && !mirror && phase === "Running" && !/^(ReplicaSet|Deployment)\//.test(owner);
+
+/** What jobs get at most when no GPU of the machine can be relied on. */
+const shortWait: Duration = "2m";
+
+/** Gives the GPU jobs of a machine time to reach a checkpoint and end. The wait ends if the machine restarts, or its faults end. */
+export async function waitForJobs(machine: string, wait: Duration, step: Step, ports: Pick<Ports, "cluster" | "gpus">): Promise<void> {
+  const look = async (signal: AbortSignal) => {
+    const [pods, record] = await Promise.all([ports.cluster.pods(machine, signal), ports.gpus.of(machine)]);
+    const jobs = pods.filter(isGpuJob).map(({ name, namespace }) => `${namespace}/${name}`);
+    return { jobs, fatalToAll: isFatalToAll(record), bootId: record.boot?.id ?? "", isFaulty: seriousFaults(record).length > 0 };
+  };
+  const first = await step.read("find its GPU jobs", look, { attempts: untilItAnswers });
+  if (first.jobs.length === 0) return;
+  const ended = async (signal: AbortSignal) => {
+    const { bootId, fatalToAll, isFaulty, jobs } = await look(signal);
+    return jobs.length === 0 || !isFaulty || bootId !== first.bootId ? "ended" : fatalToAll && "no GPU can be relied on";
+  };
+  if ((await step.until("its GPU jobs have ended", ended, { every: "15s", within: wait })) !== "no GPU can be relied on") return;
+  const within = milliseconds(wait) < milliseconds(shortWait) ? wait : shortWait;
+  await step.until("its GPU jobs have saved what they can", async (signal) => (await ended(signal)) === "ended", { every: "15s", within });
+}

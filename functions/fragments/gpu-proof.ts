@@ -1,0 +1,70 @@
+import { keepsAllPodsOff } from "#adapters/cluster/port.ts";
+import { type Duration, listed, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { bootPatience } from "../lost.ts";
+import { faultsText } from "../rules/gpu-repair.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
+import { untaint } from "./service.ts";
+
+type Proving = Pick<Ports, "inventory" | "cluster" | "gpus">;
+
+/** Without a flaw, the repair is proven. */
+type Proof = {
+  readonly flaw?: string;
+  /** The machine does not answer. */
+  readonly isDown?: true;
+  /** The machine was restarted during the proof, which then says nothing. */
+  readonly isVoid?: true;
+};
+
+/** Waits until the machine's Node is Ready in a boot other than this one. Returns the new boot id, or `undefined` if that takes too long. */
+export async function untilBack(machine: string, bootBefore: string | null, step: Step, ports: Proving): Promise<string | undefined> {
+  const isBack = async (signal: AbortSignal) => {
+    const node = await ports.cluster.node(machine, signal);
+    return node?.ready === "true" && node.bootID !== bootBefore && node.bootID;
+  };
+  const bootId = await step.until("a new boot id, and Node Ready", isBack, { every: "2s", within: bootPatience(machine, ports) });
+  if (bootId && step.self.marks.includes("out-of-service-taint")) await untaint(machine, step, ports);
+  return bootId;
+}
+
+/**
+ * Proves a repair: the machine has a new boot id, it has the GPUs that it had before, its Node offers them, and none has a serious fault
+ * during the soak. The record knows a card by its uuid, and only a new card at the same address takes the place of one.
+ *
+ * @param before.bootId `null` if the present boot is the one to prove
+ */
+export async function proveGpus(
+  machine: string,
+  before: { readonly bootId: string | null; readonly gpus: readonly string[]; readonly soak: Duration },
+  step: Step,
+  ports: Proving,
+): Promise<Proof> {
+  const orDown = async (flaw: string): Promise<Proof> => {
+    const isUp = await step.read("see whether it answers", async (signal) => (await ports.cluster.node(machine, signal))?.ready === "true");
+    return isUp ? { flaw } : { flaw: "it has not come back", isDown: true };
+  };
+  const bootId = await untilBack(machine, before.bootId, step, ports);
+  if (!bootId) return await orDown("it has not restarted");
+  const expected = ports.inventory.machine(machine).gpus;
+  const findFlaw = async (signal: AbortSignal): Promise<Proof | undefined> => {
+    const now = await ports.gpus.look(machine, signal);
+    if (now.bootId !== bootId) return { flaw: "it was restarted again", isVoid: true };
+    const missing = now.missing.filter(({ address }) => before.gpus.includes(address)).map(({ address, uuid }) => uuid ?? address);
+    if (missing.length > 0) return { flaw: `${listed(missing)} is missing` };
+    const shown = seriousFaults(now).filter((fault) => fault.bootId === bootId);
+    return shown.length > 0 ? { flaw: `${faultsText(shown)} has shown since` } : undefined;
+  };
+  const judge = async (signal: AbortSignal): Promise<Proof | undefined> => {
+    const [flaw, node] = await Promise.all([findFlaw(signal), ports.cluster.node(machine, signal)]);
+    // Our own taint keeps a device plugin away whose pod was deleted. Then the Node offers no GPU at all.
+    const isWhole = node?.ready === "true" && (node.gpus.allocatable >= expected || (node.gpus.allocatable === 0 && keepsAllPodsOff(node)));
+    return flaw ?? (isWhole ? {} : undefined);
+  };
+  const patiently = { every: "10s", within: bootPatience(machine, ports), planned: {} } as const;
+  const early = await step.until<Proof>("the same GPUs as before", judge, patiently);
+  if (early?.flaw) return early;
+  if (early) await step.sleep("soak", before.soak);
+  const late = early && (await step.until("still the same GPUs, and no fault", judge, patiently));
+  return late ?? (await orDown(`its Node does not offer ${expected} GPUs, or its GPUs cannot be read`));
+}

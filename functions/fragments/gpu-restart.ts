@@ -1,0 +1,104 @@
+import { type Act, DeniedError, milliseconds, type Step } from "#events";
+import type { Ports } from "../define.ts";
+import { hasBmcThatCuts, type Rung } from "../rules/gpu-repair.ts";
+import { clearNextStart } from "./boot.ts";
+import { forfeitLeadership } from "./leadership.ts";
+import { type Adapt, agreeToCut, type Cutting, cutMains } from "./mains.ts";
+import { forceOff, powerOn } from "./power.ts";
+import { isFulfilled, startedSince } from "./restarted.ts";
+import { askIfSwitchedOff, halt, shutdown, unlessStarted } from "./switch-off.ts";
+import { switchOn } from "./switch-on.ts";
+import { reboot } from "./talos.ts";
+
+type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "gpus">;
+
+/** One restart of a drained machine. */
+interface Restart {
+  readonly machine: string;
+  /** The boot that it ends. If somebody else ends that boot first, nothing is sent. */
+  readonly bootId: string;
+  /** The faults that it is for. */
+  readonly faults: readonly string[];
+  /** The machine has not come back from an earlier restart, so it cannot be asked to shut down. */
+  readonly isDown?: boolean;
+}
+
+/** A GPU keeps its state until its board has lost its charge, which takes longer than the default of `offFor`. */
+const leastOffMs = 30_000;
+
+/** Restarts a machine in one way, and notes that on its faults. Nothing is sent or noted if somebody else has restarted it. */
+export async function restart(how: Rung, order: Restart, step: Step, ports: Restarting): Promise<void> {
+  const { bootId, faults, machine } = order;
+  const note = async () => (faults.length > 0 ? ports.gpus.noteRepair(machine, faults, { how, bootId, run: step.self.run }) : undefined);
+  // It is noted before a request is sent, so that no later run tries the same again, however this one ends.
+  const noted: Adapt = (act) => ({ ...act, perform: (permit) => note().then(() => act.perform(permit)) });
+  await clearNextStart(machine, step, ports);
+  if (await ways[how](order, noted, step, ports)) await step.run("note the attempt", note);
+}
+
+/** Asks a person whether the machine's outlets may be switched off. No answer in a day counts as no. */
+export async function mayCutMains(machine: string, why: string, step: Step, ports: Restarting): Promise<boolean> {
+  try {
+    await agreeToCut(machine, `${machine} still has ${why}. Cut its mains? If not, the GPU is set aside.`, step, ports);
+    return true;
+  } catch (error) {
+    if (error instanceof DeniedError) return false;
+    throw error;
+  }
+}
+
+/** Returns false if somebody else has restarted the machine first. */
+type Way = (order: Restart, noted: Adapt, step: Step, ports: Restarting) => Promise<boolean>;
+
+const ways: Readonly<Record<Rung, Way>> = {
+  // Talos reboots by kexec unless it is told otherwise, and a kexec does not reset the PCIe bus.
+  async reboot({ bootId, machine }, noted, step, ports) {
+    await forfeitLeadership(machine, step, ports);
+    const act: Act = { ...noted(reboot(machine, bootId, "power-cycle", ports)), within: "5m" };
+    return (await step.act("reboot through the firmware", act, { attempts: 1 })).result !== "already";
+  },
+
+  async "cold-cycle"(order, noted, step, ports) {
+    const { machine } = order;
+    if (!(await switchOff(order, noted, step, ports))) return false;
+    await step.sleep("let it be off long enough", `${Math.max(leastOffMs, milliseconds(ports.inventory.machine(machine).offFor)) / 1000}s`);
+    await step.act("power on", powerOn(machine, ports));
+    return true;
+  },
+
+  async mains(order, noted, step, ports) {
+    const { isDown, machine } = order;
+    if (hasBmcThatCuts(ports.inventory.machine(machine))) {
+      if (!(await switchOff(order, noted, step, ports))) return false;
+      await cutMains(machine, step, ports, { isDown: true });
+    } else {
+      const first = firstAct(order, noted, ports);
+      const how = isDown ? { first, fulfilled: undefined } : await halt(machine, step, ports, first);
+      if (how.fulfilled || isFulfilled((await cutMains(machine, step, ports, how)).seen)) return false;
+    }
+    await switchOn(machine, step, ports);
+    return true;
+  },
+};
+
+const firstAct =
+  ({ bootId, machine }: Restart, noted: Adapt, ports: Restarting): Adapt =>
+  (act) =>
+    noted(unlessStarted(act, startedSince(machine, { position: Number.POSITIVE_INFINITY, bootId }, ports)));
+
+/** Shuts a machine down, and cuts its power if that hangs, as it often does with a dead GPU. */
+const switchOff: Way = async (order, noted, step, ports) => {
+  const { isDown, machine } = order;
+  const first = firstAct(order, noted, ports);
+  if (!isDown) {
+    await forfeitLeadership(machine, step, ports);
+    const asked = await shutdown(machine, step, ports);
+    // A machine that is still on when its time is over needs no person: its power is cut next.
+    const observe: Act["observe"] = (signal) => asked.observe(signal).then((now) => (now.is === "done" ? now : { ...now, is: "not-done" }));
+    const { result, seen } = await step.act("shut down", { ...first(asked), observe, within: "5m" }, { attempts: 1 });
+    if (isFulfilled(seen)) return false;
+    if (result === "already") await askIfSwitchedOff(machine, step);
+    if (result !== "left-undone") return true;
+  }
+  return !isFulfilled((await step.act("power off", first(forceOff(machine, ports)))).seen);
+};

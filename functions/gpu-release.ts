@@ -1,0 +1,32 @@
+import { gpuReleaseRequested, openFaults } from "#events";
+import { defineFunction } from "./define.ts";
+import { allowGpuPods } from "./fragments/gpu-pods.ts";
+import { uncordon } from "./fragments/service.ts";
+import { setAside } from "./rules/gpu-repair.ts";
+
+/**
+ * Give the GPUs of a machine back to the cluster on an operator's word: end their faults, and allow GPU pods. It claims the machine, so it
+ * ends a repair that only waits, and removes what a repair has left. Nothing is restarted.
+ */
+export default defineFunction(
+  { id: "gpu-release", on: gpuReleaseRequested, uses: ["inventory", "gpus", "cluster", "capacity"], acts: ["settle-node"], timeout: "2h" },
+  async ({ event, step, ports }) => {
+    const { machine, reason } = event.data;
+    const why = `released by ${event.lsactor}${reason ? `: ${reason}` : ""}`;
+    await step.run("end its faults", async () => {
+      const record = await ports.gpus.of(machine);
+      const faults = openFaults(record).map(({ id }) => id);
+      await ports.gpus.end(machine, faults, { how: "dismissed", why });
+      for (const { address } of setAside(record)) await ports.gpus.setLemon(machine, address, undefined);
+    });
+    await allowGpuPods(machine, step, ports);
+    // The cordon of a machine that sleeps, is off or is quarantined stays until it is back.
+    const mayServe = async (signal: AbortSignal) => {
+      const [{ entry }, node] = await Promise.all([ports.capacity.of(machine), ports.cluster.node(machine, signal)]);
+      return entry.want !== "off" && !entry.quarantine && node?.ready === "true";
+    };
+    const wasRepaired = step.self.marks.includes("no-gpu-pods");
+    if (wasRepaired && (await step.read("see whether it serves", mayServe))) await uncordon(machine, step, ports);
+    return "GPU pods may go to it again";
+  },
+);

@@ -1,0 +1,28 @@
+import { gpuRepairRequested, nodeRetired, RefusedError } from "#events";
+import { defineFunction } from "./define.ts";
+import { repairPorts } from "./fragments/gpu-repair.ts";
+import gpuRepair from "./gpu-repair.ts";
+import { setAside } from "./rules/gpu-repair.ts";
+
+/** Repair a faulty GPU on an operator's order, even if a storm or a budget holds the repair back. It does what `gpu-repair` does. */
+export default defineFunction(
+  {
+    id: "gpu-repair-now",
+    on: gpuRepairRequested,
+    uses: repairPorts,
+    acts: gpuRepair.acts,
+    aim: "on",
+    cancelOn: nodeRetired,
+    question: gpuRepair.question,
+    timeout: gpuRepair.timeout,
+  },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    await step.read("see that no GPU is set aside", async () => {
+      const [aside] = setAside(await ports.gpus.of(machine));
+      const hint = `When it is fit for work again: lightsout gpus release ${machine}`;
+      if (aside) throw new RefusedError(`GPU ${aside.address} of ${machine} is set aside: ${aside.lemon?.why}`, { hint });
+    });
+    return await gpuRepair.handler({ event, step, ports: ports as never });
+  },
+);

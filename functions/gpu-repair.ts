@@ -1,0 +1,65 @@
+import { gpuRepairDue, nodeRetired, RefusedError } from "#events";
+import { defineFunction } from "./define.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
+import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
+import { conclude, examine, examineAgain, prove, repairPorts, type State } from "./fragments/gpu-repair.ts";
+import { mayCutMains, restart } from "./fragments/gpu-restart.ts";
+import { cordon, drain } from "./fragments/service.ts";
+import { prefixed } from "./fragments/wake-first.ts";
+import nodeLost from "./node-lost.ts";
+import { rungs } from "./rules/gpu-repair.ts";
+
+const needsRestart = ({ next }: State) => rungs.some((rung) => rung === next);
+
+/**
+ * Repair a faulty GPU as far as `gpuFaults` allows: keep new GPU pods off, wait for jobs, drain, restart the machine in ever stronger ways,
+ * and prove each. A GPU that stays faulty or fails too often is set aside, with a report for its vendor.
+ */
+export default defineFunction(
+  {
+    id: "gpu-repair",
+    on: gpuRepairDue,
+    uses: repairPorts,
+    acts: ["cordon", "settle-node", "os-reboot", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],
+    aim: "on",
+    recovery: true,
+    cancelOn: nodeRetired,
+    question: (machine) => `${machine} has a faulty GPU. May Lightsout keep new GPU pods off it, and drain and restart it if needed?`,
+    timeout: "8d",
+    limit: nodeLost.limit ?? {},
+  },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    const allowed = await step.read("what it may do", async () => {
+      if (await ports.restrictions.isMeantToBeOff(machine))
+        throw new RefusedError(`${machine} is meant to be off or asleep`, { hint: "Its GPUs are checked when it is on again" });
+      const { gpuFaults } = ports.inventory.machine(machine);
+      if (gpuFaults) return { ...gpuFaults };
+      throw new RefusedError(`Faults of the GPUs of ${machine} are only reported`, { hint: "Write gpuFaults: cold-cycle in its pool" });
+    });
+    const repair = { ...allowed, machine, isOrdered: event.lsactor !== undefined };
+
+    const found = await examine("look at its GPUs", repair, step, ports);
+    if (found.next === "nothing") return conclude(repair, found, step, ports);
+    await keepGpuPodsOff(machine, step, ports);
+    let state = await examineAgain("after the label", repair, found, step, ports);
+    if (needsRestart(state)) {
+      await waitForJobs(machine, repair.wait, step, ports);
+      await cordon(machine, step, ports);
+      state = await examineAgain("after the wait", repair, found, step, ports);
+    }
+    if (needsRestart(state)) {
+      await drain(machine, step, ports);
+      await detachedOrAgreed(machine, step, ports);
+    }
+    for (const rung of rungs) {
+      if (state.next !== rung) continue;
+      const its = prefixed(step, `${rung}: `);
+      if (rung === "mains" && !(await mayCutMains(machine, state.why, its, ports)))
+        return conclude(repair, { ...state, next: "set-aside", why: `${state.why}, and nobody agreed to cut its mains` }, step, ports);
+      await restart(rung, { machine, ...state }, its, ports);
+      state = await prove(repair, state, state.bootId, its, ports);
+    }
+    return conclude(repair, state, step, ports);
+  },
+);

@@ -1,0 +1,178 @@
+import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
+import {
+  type Claim,
+  createRuns,
+  type EventDefinition,
+  encodeToken,
+  explain,
+  type Found,
+  forEachConcurrently,
+  gpuReleaseRequested,
+  gpuRepairDue,
+  gpuRepairRequested,
+  gpusKey,
+  isGpuRepair,
+  type LedgerEntry,
+  type MachineGpus,
+  noAnswer,
+  type RunSummary,
+  type RuntimeContext,
+  rebootLabelled,
+  type Stop,
+  stableId,
+  startPolling,
+  whileLeading,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { trustNow } from "../guards/trust.ts";
+import { clusterOnly } from "../precedence.ts";
+import { faultsText, repairsGpus, setAside, unknownCard } from "../rules/gpu-repair.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
+import { type RebootRequest, requestKey } from "./repairs.ts";
+
+type Watching = Pick<Ports, "inventory" | "cluster" | "gpus" | "gpuRepairs" | "policy">;
+
+/** A run that a machine needs. */
+interface Need {
+  readonly event: EventDefinition;
+  readonly data: { readonly machine: string; readonly reason?: string };
+  /** When its cause began. Runs that began earlier were about something else. */
+  readonly since: number;
+  /** Its cause is an open fault. */
+  readonly isFault?: true;
+}
+
+const minuteMs = 60_000;
+const dayMs = 24 * 60 * minuteMs;
+
+/**
+ * Starts the runs that GPUs need: a repair for a serious fault, for a label that is missing or left over, and a reboot for a request of
+ * NVSentinel. It decides by the fleet picture and not by events, so a repair that another run has interrupted begins again. Nothing is
+ * started unless `gpuFaults` or `nvsentinel` asks for it.
+ */
+export function watchGpuRepairs(runtime: RuntimeContext, ports: Watching, everyMs = 5000): Stop | undefined {
+  if (!repairsGpus(ports)) return undefined;
+  const { clock, log } = runtime;
+  const round = createRound(runtime, ports);
+  let trouble: string | undefined;
+  const poll = async (signal: AbortSignal) => {
+    const now = await round(signal).then(() => undefined, explain);
+    if (now !== undefined && now !== trouble) log.note("warn", `cannot tell which GPUs need a repair: ${now}`);
+    trouble = now;
+  };
+  return whileLeading(runtime, () => startPolling(clock, poll, () => everyMs), everyMs);
+}
+
+function createRound(runtime: RuntimeContext, ports: Watching) {
+  const { clock, picture } = runtime;
+  /** A need that lasts is judged once a minute, because that asks the store and the cluster. */
+  const judged = new Map<string, { readonly about: string; readonly at: number }>();
+  return async (signal: AbortSignal): Promise<void> => {
+    const [seen, ledger, claims, runs] = await Promise.all([
+      picture.records("seen"),
+      picture.records<LedgerEntry>("ledger"),
+      picture.records<Claim>("claims"),
+      picture.records<RunSummary>("runs"),
+    ]);
+    /** A repair that queued behind any other run would begin with old news. */
+    const isBusy = (holder: Claim | undefined) =>
+      holder && !clusterOnly.includes(holder.function) && runs.get(holder.run)?.value.guard !== "quiet";
+    const look = async (node: NodeView) => {
+      const { machine } = node;
+      if (machine === undefined || node.ready === "unknown" || node.bootID === "") return;
+      const key = encodeToken(machine);
+      const [entry, record] = [ledger.get(key)?.value, seen.get(gpusKey(machine))?.value as MachineGpus | undefined];
+      const stored = seen.get(requestKey(machine))?.value as RebootRequest | undefined;
+      const known = { entry, record, request: await trackRequest(machine, node, stored, clock.now(), ports) };
+      const need = needOf(machine, node, known, ports);
+      if (!need || entry?.want === "off" || entry?.quarantine || isBusy(claims.get(key)?.value)) return void judged.delete(machine);
+      const [about, before] = [`${need.event.type} ${need.since}`, judged.get(machine)];
+      if (before?.about === about && clock.mono() - before.at < minuteMs) return;
+      // The picture may still show the labels from before the last run.
+      const live = await ports.cluster.node(machine, signal);
+      const confirmed = live && needOf(machine, live, known, ports);
+      if (confirmed) await begin(confirmed, runtime, ports);
+      judged.set(machine, { about, at: clock.mono() });
+    };
+    const { nodes = [], reachable } = ports.cluster.seen() ?? {};
+    if (reachable) await forEachConcurrently(nodes, 16, look, signal);
+  };
+}
+
+/** Remembers in which boot NVSentinel's label was first seen, and forgets that when the label is gone. */
+async function trackRequest(machine: string, node: NodeView, stored: RebootRequest | undefined, now: number, ports: Watching) {
+  const { rebootLabel: label } = ports.policy;
+  if (label === undefined) return undefined;
+  if ((node.labels[label] === undefined) === (stored === undefined)) return stored;
+  const live = await ports.cluster.node(machine);
+  if (live?.labels[label] !== undefined) return await ports.gpuRepairs.request(machine, { bootId: live.bootID, at: now });
+  await ports.gpuRepairs.endRequest(machine);
+  return undefined;
+}
+
+function needOf(
+  machine: string,
+  node: NodeView,
+  known: { record: MachineGpus | undefined; entry: LedgerEntry | undefined; request: RebootRequest | undefined },
+  { inventory }: Watching,
+): Need | undefined {
+  const { entry, record, request } = known;
+  const reboot = request && { event: rebootLabelled as EventDefinition, data: { machine }, since: request.at };
+  if (!inventory.machine(machine).gpuFaults) return reboot;
+  const repair = (reason: string, since: number) => ({ event: gpuRepairDue as EventDefinition, data: { machine, reason }, since });
+  const [aside] = setAside(record);
+  if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`its Node has lost the label ${noGpuPods}`, aside.lemon.at);
+  // No restart has helped a GPU that is set aside, or none is worth it. So only a request that is fulfilled already is answered.
+  if (aside) return request?.bootId === node.bootID ? undefined : reboot;
+  const faults = seriousFaults(record);
+  const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
+  if (faults.length > 0) return { ...repair(faultsText(faults), Math.max(...faults.map(({ openedAt }) => openedAt))), isFault: true };
+  if (!isMarked) return reboot;
+  return repair("its GPUs have no fault any more", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
+}
+
+/** Publishes the event of a need, unless a run works on it, a person has said no, a run has given up, or the last has only just ended. */
+async function begin({ data, event, isFault, since }: Need, runtime: RuntimeContext, { inventory }: Watching): Promise<void> {
+  const { bus, clock, settings, site, store } = runtime;
+  const { machine } = data;
+  const now = clock.now();
+  if (await settings.holdOn(inventory.machine(machine), now)) return;
+  const runs = await createRuns(store).since(since, machine);
+  if (runs.some((run) => run.status !== "finished" && (isGpuRepair(run.event.type) || run.event.type === gpuReleaseRequested.type))) return;
+  const types = event === gpuRepairDue ? [event.type, gpuRepairRequested.type] : [event.type];
+  const earlier = runs.filter((run) => types.includes(run.event.type));
+  const [last] = earlier;
+  if (last && (isEndedByPerson(last) || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
+  if (isFault && last?.reason.startsWith(`failed: ${unknownCard} `)) return;
+  if (last?.reason.startsWith("observed") && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return;
+  // Workers that decide alike publish one event.
+  await bus.publish(event, data, { id: stableId(event.type, machine, since, last?.run ?? ""), source: `lightsout/${site}/gpus` });
+}
+
+const isEndedByPerson = ({ reason }: RunSummary) =>
+  reason.startsWith("cancelled") || (reason.startsWith("denied") && !reason.includes(noAnswer));
+
+/** A run that was interrupted, or that has left work for the next, is followed at once. Others wait ever longer, up to a day. */
+const restMs = ({ reason }: RunSummary, count: number): number =>
+  count <= 3 && /^(ok|superseded|observed)/.test(reason) ? 0 : Math.min(5 * minuteMs * 2 ** (count - 1), dayMs);
+
+/** The machines with a GPU that is set aside. */
+export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Found[]> {
+  const aside = (await gpus.all()).filter((record) => setAside(record).length > 0);
+  const tainted = new Set(aside.length === 0 ? [] : cluster.seen()?.nodes.flatMap((node) => (keepsAllPodsOff(node) ? node.machine : [])));
+  return aside.map((record) => {
+    const { machine } = record;
+    const cards = setAside(record);
+    const names = cards.map(({ address, serial }) => (serial ? `${address} (serial ${serial})` : address)).join(", ");
+    const rest = tainted.has(machine) ? "no new pods at all, because deploy/kubernetes/gpu-pods.yaml was not applied" : "no new GPU pods";
+    return {
+      id: `gpu-aside/${machine}`,
+      severity: "normal",
+      what: `GPU ${names} of ${machine} is set aside: ${cards[0]?.lemon?.why}`,
+      why: `${machine} takes ${rest}. That ends when the card is replaced, or when somebody releases it`,
+      machines: [machine],
+      commands: [`lightsout gpus report ${machine}`, `lightsout gpus release ${machine}`],
+      since: new Date(cards[0]?.lemon?.at ?? 0).toISOString(),
+    };
+  });
+}

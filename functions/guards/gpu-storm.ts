@@ -1,0 +1,38 @@
+import { type Clock, type Guard, isGpuRepair } from "#events";
+import type { Ports } from "../define.ts";
+import { gpuStormText, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
+import { cached } from "./cached.ts";
+import { allow, wait } from "./verdict.ts";
+
+/**
+ * When many machines have GPU faults at once, a driver, a workload or the room is the likely cause. Then no repair begins, and no GPU is
+ * set aside. The guard counts faults and NVSentinel's requests in the fleet, on each switch and PDU, with each driver and under each
+ * workload. A repair that has drained its machine goes on, and one that a person ordered does not wait.
+ */
+export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepairs" | "cluster" | "policy">, clock: Clock): Guard {
+  const { cluster, gpuRepairs, gpus, inventory, policy } = ports;
+  const requests = async (): Promise<Trouble[]> => {
+    const { rebootLabel: label } = policy;
+    const labelled = label === undefined ? [] : (cluster.seen()?.nodes ?? []).filter(({ labels }) => labels[label] !== undefined);
+    const found = labelled.map(async ({ bootID, machine = "" }) => {
+      const request = await gpuRepairs.request(machine);
+      const openedAt = request?.at ?? clock.now();
+      return request && request.bootId !== bootID ? [] : [{ id: machine, machine, openedAt, cause: "a request of NVSentinel" }];
+    });
+    return (await Promise.all(found)).flat();
+  };
+  const stormNow = cached(clock, async () => {
+    const fleet = { machines: inventory.machines().filter((machine) => machine.gpus > 0), records: await gpus.all() };
+    const stormy = inGpuStorms([...troublesNow(fleet.records), ...(await requests())], fleet, policy.storm);
+    return { machines: new Set(stormy.map(({ machine }) => machine)), text: gpuStormText(stormy, fleet) };
+  });
+  return {
+    name: "gpu-storm",
+    async check({ event, function: spec, machine, verb }) {
+      if (!spec.recovery || !isGpuRepair(event.type) || !["settle-node", "cordon"].includes(verb)) return allow("no new repair of a GPU");
+      const { machines, text } = await stormNow();
+      if (!machines.has(machine)) return allow("few other machines have GPU faults");
+      return wait(`${text}: suspect what they share. To repair machines anyway: lightsout gpus repair <machines>`);
+    },
+  };
+}

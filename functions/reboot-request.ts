@@ -1,0 +1,69 @@
+import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
+import { untilItAnswers } from "./fragments/arm.ts";
+import { detachedOrAgreed } from "./fragments/detached.ts";
+import { untilBack } from "./fragments/gpu-proof.ts";
+import { repairPorts } from "./fragments/gpu-repair.ts";
+import { restart } from "./fragments/gpu-restart.ts";
+import { cordon, drain, uncordon } from "./fragments/service.ts";
+import { prefixed } from "./fragments/wake-first.ts";
+import gpuRepair from "./gpu-repair.ts";
+import { allowedRungs } from "./rules/gpu-repair.ts";
+
+/**
+ * Reboot a machine through its firmware because NVSentinel asks for it with a label, and remove the label. Any restart since the label was
+ * first seen fulfils the request. If the reboot hangs and `gpuFaults` allows it, a cold cycle follows.
+ */
+export default defineFunction(
+  {
+    id: "reboot-request",
+    on: rebootLabelled,
+    uses: repairPorts,
+    acts: ["cordon", "os-reboot", "power-off", "force-off", "boot-once", "power-on"],
+    aim: "on",
+    recovery: true,
+    cancelOn: nodeRetired,
+    question: (machine) => `NVSentinel asks for a reboot of ${machine}. May Lightsout drain and reboot it?`,
+    timeout: "3h",
+    limit: gpuRepair.limit ?? {},
+  },
+  async ({ event, step, ports }) => {
+    const { machine } = event.data;
+    const { bootId, label, ways } = await step.read("read the request", async () => {
+      const [request, label] = [await ports.gpuRepairs.request(machine), ports.policy.rebootLabel];
+      if (!request || label === undefined) throw new RefusedError(`NVSentinel does not ask for a reboot of ${machine}`);
+      const facts = ports.inventory.machine(machine);
+      const ways = allowedRungs(facts, facts.gpuFaults?.upTo ?? "reboot", !ports.talos.absent).filter((how) => how !== "mains");
+      if (ways.length === 0)
+        throw new RefusedError(`Without Talos, ${machine} cannot be rebooted`, { hint: "Write gpuFaults: cold-cycle" });
+      return { bootId: request.bootId, label, ways };
+    });
+    const whyNot = async (signal: AbortSignal) => {
+      const node = await ports.cluster.node(machine, signal);
+      if (node?.labels[label] === undefined) return "the request was withdrawn";
+      return node.bootID === bootId ? null : "it was restarted since the request";
+    };
+    let needless = await step.read("see that it is still wanted", whyNot);
+    if (needless === null) {
+      await cordon(machine, step, ports);
+      needless = await step.read("look again", whyNot, { attempts: untilItAnswers });
+    }
+    if (needless === null) {
+      await drain(machine, step, ports);
+      await detachedOrAgreed(machine, step, ports);
+      let isBack = false;
+      for (const how of ways) {
+        const its = prefixed(step, `${how}: `);
+        await restart(how, { machine, bootId, faults: [], isDown: how !== ways[0] }, its, ports);
+        isBack = (await untilBack(machine, bootId, its, ports)) !== undefined;
+        if (isBack) break;
+      }
+      if (!isBack)
+        throw new TerminalError(`${machine} is not back with a new boot id, and is not restarted again`, { hint: "Look at its console" });
+    }
+    await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: untilItAnswers });
+    await step.run("end the request", () => ports.gpuRepairs.endRequest(machine));
+    await uncordon(machine, step, ports);
+    return needless ?? undefined;
+  },
+);
