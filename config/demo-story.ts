@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
+import { gpuLine, gpuRack, playGpu } from "./demo-gpu.ts";
 import { type PeopleResult, playPeople, startPhone } from "./demo-people.ts";
 import { playScale, type ScaleResult, scalingRack } from "./demo-scale.ts";
 import { blank, followed, playStory, type StoryResult } from "./demo-stories.ts";
@@ -78,6 +79,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     ...(stopping && { more: { watts: { price: 0.3 } } }),
     ...(story === "bootstrap" && { machines: blank }),
     ...(story === "scale" && scalingRack),
+    ...(story === "gpu" && gpuRack),
     ...(store !== undefined && { store }),
     ...(stopping && { listen, stopFile: resolve("STOP") }),
   });
@@ -87,6 +89,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   };
   const play = async (): Promise<number> => {
     if (story === "scale") return end(await playScale(lab, { say, bootFails: fault === "boot" }), scaleLine);
+    if (story === "gpu") return end(await playGpu(lab, { say, isLemon: fault === "lemon" }), gpuLine);
     if (story !== "bootstrap") await healthy(lab);
     if (phone) return end(await playPeople(lab, phone.ntfy, say), peopleLine);
     if (story && story !== "people") return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);

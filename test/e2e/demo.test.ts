@@ -86,6 +86,16 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
     });
   });
 
+  test("a GPU that falls off the bus is repaired twice and then set aside, with a report and exit code 1", async (context) => {
+    const { said, ended } = start(context, "main.ts", ["demo", "gpu", "--fault", "lemon", "--json"]);
+    context.expect([await ended, said.err]).toEqual([[1, null], ""]);
+    context.expect(JSON.parse(said.out)).toMatchObject({
+      powerActions: { off: 2, on: 2 },
+      proof: { waitedForJob: true, bootIdChanged: true, gpus: { length: 3 }, setAside: { length: 1 } },
+      report: context.expect.stringMatching(/SET ASIDE[\s\S]*tried: a cold cycle[\s\S]*repaired: 4 GPUs as before/),
+    });
+  });
+
   test("a machine that somebody switched off asks on the phone, and the message ends as back in service", async (context) => {
     const { said, ended } = start(context, "main.ts", ["demo", "people", "--json"]);
     context.expect([await ended, said.err]).toEqual([[0, null], ""]);

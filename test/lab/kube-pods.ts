@@ -187,7 +187,7 @@ function podObject(spec: PodSpec): SimPod {
         : {}),
     },
     spec: {
-      containers: [{ name: "main", image: "registry.example/main:1", ...(spec.requests && { resources: { requests: spec.requests } }) }],
+      containers: [{ name: "main", image: "registry.example/main:1", ...(spec.requests && { resources: resourcesOf(spec.requests) }) }],
       ...(spec.nodeSelector && { nodeSelector: spec.nodeSelector }),
       terminationGracePeriodSeconds: 30,
       ...(spec.node ? { nodeName: spec.node } : {}),
@@ -196,4 +196,10 @@ function podObject(spec: PodSpec): SimPod {
     },
     status: { phase: spec.node ? phase : "Pending" },
   };
+}
+
+/** The API takes an extended resource, such as a GPU, only with a limit of the same amount. */
+function resourcesOf(requests: Record<string, string>) {
+  const limits = Object.entries(requests).filter(([name]) => name.includes("/"));
+  return { requests, ...(limits.length > 0 && { limits: Object.fromEntries(limits) }) };
 }

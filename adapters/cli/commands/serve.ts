@@ -22,7 +22,7 @@ export function serveCommand(program: Command, shell: Shell): void {
 
 type Flags = Pick<DemoAsked, "fault" | "store"> & { readonly once?: boolean };
 
-const storyOf = { rollback: "upgrade", boot: "scale" } as const;
+const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu" } as const;
 
 /** `demo`: starts the lab, a simulated rack, and shows on it how a lost machine is recovered, or another story. */
 export function demoCommand(program: Command, shell: Shell): void {
@@ -36,14 +36,16 @@ export function demoCommand(program: Command, shell: Shell): void {
         "bootstrap",
         "scale",
         "people",
+        "gpu",
       ]),
     )
     .option("--once", "exit when the story has ended; --json does the same")
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
     .addOption(
-      new Option("--fault <fault>", "rollback: the upgrade does not start; boot: the first machine to wake does not").choices(
-        Object.keys(storyOf),
-      ),
+      new Option(
+        "--fault <fault>",
+        "rollback: the upgrade does not start; boot: the first machine to wake does not; lemon: a GPU keeps failing",
+      ).choices(Object.keys(storyOf)),
     )
     .action(
       shell.action((story: DemoAsked["story"], { fault, once, store }: Flags) => {
