@@ -2,6 +2,7 @@ import { createDice, type Dice } from "#test/fuzz/mutate.ts";
 import { byMonitoring } from "./alerts.ts";
 import { onDemand } from "./demand.ts";
 import { byTheWorld } from "./faults.ts";
+import { inGpus } from "./gpus.ts";
 import { atOutlets } from "./mains.ts";
 import { inMaintenance } from "./maintenance.ts";
 import { onPhones } from "./on-call.ts";
@@ -36,7 +37,7 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring, ...atOutlets };
+const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring, ...atOutlets, ...inGpus };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];
@@ -92,6 +93,23 @@ function withPhones(history: History): History {
     return before ? { ...one, at: before.at + dice(20 * minutes) } : [];
   });
   return { ...history, phones: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Tests name lower seeds, so those must stay as they are. */
+const firstWithGpus = 20_000;
+
+/** Gives one seed in four sick GPUs, half of them in a pool that scales. They have their own dice, and often fail just before another happening. */
+export function withSickGpus(history: History): History {
+  const { capacity, days, happenings, machines, seed } = history;
+  if (seed < firstWithGpus || ![1, 3].includes(seed % 8) || machines > small) return history;
+  const dice = createDice(seed + 5_000_000);
+  const names = capacity ? gpuMachines.map(({ name }) => name) : machineNames(machines).slice(3);
+  const more = draw(dice, days, names, inGpus).flatMap((one, index) => {
+    const other = happenings[4 * index];
+    const isNear = other !== undefined && names.some((name) => name === other.machine);
+    return other ? { ...one, at: other.at - dice(5 * minutes), ...(isNear && { machine: other.machine }) } : [];
+  });
+  return { ...history, gpus: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

@@ -17,6 +17,8 @@ export const takesAway = new Set(["force-off", "mains-off", "power-off", "os-shu
 export const switches = new Set([...takesAway, "power-on", "mains-on"]);
 const cuts: readonly string[] = ["force-off", "mains-off"];
 const recoveries: readonly string[] = ["node-lost", "recover"];
+/** The functions that restart machines by themselves. */
+export const useBudget: readonly string[] = ["node-lost", "gpu-repair", "reboot-request"];
 /** These functions only change records in the cluster, and never take a machine down. */
 const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
 
@@ -242,7 +244,7 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
         observed.sent
           .filter(
             ({ at, function: name, machine: on }) =>
-              ["node-lost", "revive"].includes(name) && at > observed.now() - windowMs && (machine ?? on) === on,
+              [...useBudget, "revive"].includes(name) && at > observed.now() - windowMs && (machine ?? on) === on,
           )
           .map(({ run }) => run),
       ).size;

@@ -1,5 +1,6 @@
 import { type Duration, type Fact, milliseconds, type RunName } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
+import type { GpuFailed } from "./gpus.ts";
 import { createObservedPool, type ObservedPool } from "./observed-pool.ts";
 
 /** A request that reached a machine, and the machine's state at that time. */
@@ -94,6 +95,7 @@ export interface Observed {
   readonly mistakenAt: Map<string, number>;
   /** All faults of machines, oldest first. */
   readonly failures: readonly { readonly machine: string; readonly at: number }[];
+  readonly gpuFailures: GpuFailed[];
   /** When each machine last got an order, such as a power cycle or an upgrade. */
   readonly ordered: ReadonlyMap<string, number>;
   readonly wanted: ReadonlyMap<string, Wanted>;
@@ -186,6 +188,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
   const observed: Observed = {
     now,
     mistakenAt: new Map(),
+    gpuFailures: [],
     ...{ sent, runs, lastFaultAt, failures, ordered, wanted, holds, retired, endedBy },
     pool: createObservedPool(() => observed, world, ups),
     cordoned: new Set(),

@@ -24,6 +24,7 @@ import { createIncarnation, type FakeTime, type Incarnation } from "#functions/t
 // Loaded now, because fake time would run on while a process loads it.
 import "#functions/ups/watcher.ts";
 import { alertmanager } from "./alerts.ts";
+import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";
 import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
 
@@ -45,7 +46,13 @@ const specialOf = (index: number) => ({ gpus: index % 5 === 4 ? 4 : 0, pet: inde
 /** The workers that have only Wake-on-LAN in a site with `wol`. */
 const wakeOnly = ["worker-2", "worker-5"];
 
-type Shape = { readonly machines: number; readonly capacity?: Capacity; readonly wol?: boolean; readonly outlets?: boolean };
+type Shape = {
+  readonly machines: number;
+  readonly capacity?: Capacity;
+  readonly wol?: boolean;
+  readonly outlets?: boolean;
+  readonly gpus?: boolean;
+};
 
 const known = new Map<string, Config>();
 
@@ -54,15 +61,15 @@ const known = new Map<string, Config>();
  * setting, to simulate an edit of the file.
  */
 export function configOf(site: Shape, changes = 0): Config {
-  const { capacity, machines, outlets, wol } = site;
+  const { capacity, gpus, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol, outlets]);
+  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus]);
   const config = known.get(key) ?? parse(site, soak);
   known.set(key, config);
   return config;
 }
 
-function parse({ capacity, machines, outlets, wol }: Shape, soak: string): Config {
+function parse({ capacity, gpus: sickGpus, machines, outlets, wol }: Shape, soak: string): Config {
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const written = names.map((name, index) => {
     const ofPool = gpuMachines[index - machines];
@@ -71,6 +78,7 @@ function parse({ capacity, machines, outlets, wol }: Shape, soak: string): Confi
     const bmc = (outlets ? fed[name]?.bmc : undefined) ?? special.bmc;
     const redfish = `kind: redfish, address: 10.0.10.${index + 1}, user: lightsout, password: "\${env:BMC_PASSWORD}"`;
     const way = wol && wakeOnly.includes(name) ? "kind: wol, address: 10.0.20.255" : redfish;
+    const isSick = sickGpus && (capacity ? ofPool !== undefined : !controlPlane);
     return `
   ${name}:
     role: ${controlPlane ? "control-plane" : "worker"}
@@ -81,11 +89,11 @@ function parse({ capacity, machines, outlets, wol }: Shape, soak: string): Confi
     address: 10.0.20.${index + 1}
     rack: ${index % 2 ? "b" : "a"}
     domains: [switch:${index % 2 ? "b" : "a"}]
-    gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : gpus}
+    gpus: ${ofPool ? `${ofPool.gpus}\n    watts: ${ofPool.watts}\n    bootTime: ${ofPool.bootMs / 1000 + 30}s` : isSick ? 2 : gpus}${isSick ? `\n    ${gpuFaultsYaml}` : ""}
     pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: { ${way} }` : ""}`;
   });
   const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
-  return parseConfig(text + (capacity ? poolYaml(capacity, machines) : ""), {
+  return parseConfig(text + (capacity ? poolYaml(capacity, machines) : "") + (sickGpus ? nvsentinelYaml : ""), {
     file: "lightsout.yaml",
     folder: "/nowhere",
     env: { BMC_PASSWORD: "a-password" },

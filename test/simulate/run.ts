@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { whole } from "#test/whole.ts";
 import { withAlerts } from "./alerts.ts";
-import { historyOf, withMistakes } from "./happenings.ts";
+import { historyOf, withMistakes, withSickGpus } from "./happenings.ts";
 import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
@@ -69,7 +69,9 @@ for (let count = Math.min(seeds, availableParallelism()); count > 0; count -= 1)
 let acts = 0;
 let violations = 0;
 const told = new Set<string>();
-const answers = Array.from({ length: seeds }, (_, index) => ask({ history: withMistakes(withAlerts(historyOf(seed + index, days))) }));
+const answers = Array.from({ length: seeds }, (_, index) =>
+  ask({ history: withMistakes(withAlerts(withSickGpus(historyOf(seed + index, days)))) }),
+);
 // Avoid unhandled rejections. The loop below throws the errors in order.
 for (const answer of answers) answer.catch(() => undefined);
 for (const answer of answers) {

@@ -15,6 +15,7 @@ import {
 import { createClaims } from "#events/claims.ts";
 import { cannotBeCut } from "#functions/rules/ways.ts";
 import type { FakeMachine } from "#functions/testing/mod.ts";
+import { followGpuAdvice, gpuLeftovers, mendGpus } from "./gpus.ts";
 import { repairOutlets } from "./mains.ts";
 import { clearEtcd, controlPlanesIn, declareSystemDisk, firstSnapshot } from "./maintenance.ts";
 import { answer, reportOutcome } from "./people.ts";
@@ -68,6 +69,7 @@ function repair({ observed, processes, world }: Scene): void {
   world.configs.mistaken.clear();
   observed.pool.setMains(true);
   repairOutlets(world);
+  for (const machine of world.machines()) mendGpus(machine);
   for (const { bmc, host, isolate, system } of world.machines()) {
     isolate(false);
     host.neverBoots = false;
@@ -105,6 +107,7 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
       if (commands.some((command) => command.startsWith("kubectl taint"))) node.taintedAt = undefined;
     }
   }
+  if (tenMinutes % 3 === 0) followGpuAdvice(scene, listed);
   const advised = listed.flatMap(({ commands }) => commands);
   if (await reinstall(scene, advised)) return;
   // Once an hour, switch on the machines that are still off, or else restart one machine that is not back.
@@ -191,7 +194,7 @@ async function remainingProblems(scene: Scene): Promise<readonly string[]> {
   const { observed, store, unfinished, world } = scene;
   const sleepers = await soundSleepers(scene);
   const claims = createClaims(store);
-  const left: string[] = [];
+  const left = world.machines().flatMap(gpuLeftovers);
   for (const { key, function: name, reason, status } of await unfinished()) left.push(`${name} of ${key} is ${status} (${reason})`);
   for (const { machine, left: marks, quarantine } of await createLedger(store).all()) {
     if (quarantine) left.push(`${machine} is quarantined (${quarantine.reason})`);

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { withAlerts } from "./alerts.ts";
 import { mendedInPool, withPool } from "./capacity-kept.ts";
 import { capacitySabotages } from "./capacity-sabotage.ts";
+import { gpuSabotages } from "./gpu-sabotage.ts";
 import { historyOf } from "./happenings.ts";
 import { happening, known, mended } from "./kept.ts";
 import { mendedInQueues } from "./queued-kept.ts";
@@ -65,6 +66,13 @@ describe("the judge finds a program that", () => {
 
   test.each(capacitySabotages)("$does, in a pool that scales", { timeout }, async ({ capacity, happenings, invariant, sabotage }) => {
     const history = withPool(happenings, capacity);
+    expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
+    expect((await simulate(history)).violations).toEqual([]);
+  });
+
+  test.each(gpuSabotages)("$does, with sick GPUs", { timeout }, async ({ happenings, invariant, sabotage }) => {
+    const days = happenings[0]?.what === "a GPU keeps failing" ? 0.32 : 0.04;
+    const history = { seed: 1, days, machines: 10, processes: 1, gpus: true, happenings };
     expect((await simulate(history, { only: invariant, sabotage })).violations).toMatchObject([{ invariant }]);
     expect((await simulate(history)).violations).toEqual([]);
   });

@@ -8,6 +8,7 @@ import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type Fa
 import { createDice } from "#test/fuzz/mutate.ts";
 import { diskInvariants, maintenanceInvariants } from "./agreed.ts";
 import { createCapacityJudge } from "./capacity.ts";
+import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
 import { keepJudging } from "./judging.ts";
@@ -39,6 +40,8 @@ export interface History {
   readonly wol?: boolean;
   /** Some machines have outlets, and two of them nothing else. */
   readonly outlets?: boolean;
+  /** Its workers, or the machines of its pool, have GPUs that Lightsout repairs. */
+  readonly gpus?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -115,6 +118,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         ...maintenanceInvariants,
         ...capacity?.ofRequests,
         ...mains?.ofRequests,
+        ...(history.gpus && gpuInvariants),
       }))
         wrong(name, judge(sent, { world, observed }));
     },
@@ -128,6 +132,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;
   const onCall = history.phones ? createOnCall(clock, story.tell) : undefined;
   const messages = onCall && createMessageJudge(onCall, { world, observed }, wrong);
+  const judgeRepair = createRepairJudge(wrong);
   const supplies = ups ? (await openSupplies(config)).map((supply) => ({ ...supply, device: ups })) : [];
   const pace = paces[history.pace ?? "quick"];
   world.api.watchMs = pace.lookMs.nodes;
@@ -147,6 +152,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         fact(run, fact) {
           if (fact.is === "started") acceptedByRun(fact.event.id, run.run);
           observed.fact(run, fact);
+          judgeRepair(run, fact, { world, observed });
           messages?.fact(fact);
           story.fact(name, run, fact);
         },

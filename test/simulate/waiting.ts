@@ -43,6 +43,7 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     [/STOP file/, () => observed.stopped !== undefined],
     [/held by/, (name) => observed.holds.has(name)],
     [/quarantined/, (name) => hasRun(name, ({ ended, ok }) => ended !== undefined && !ok)],
+    [/no-gpu-pods/, (name) => hasRun(name, ({ function: of, ok }) => of.startsWith("gpu-repair") && !ok)],
     [/node-retired/, (name) => observed.retired.has(name)],
     [/holds it|wakes for other pods|waits|is at the step/, isBusy],
     [/BMC does not answer/, wasSilent],
