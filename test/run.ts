@@ -1,4 +1,4 @@
-import { spawnSync } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,17 +20,19 @@ const core = Object.entries({
     "placement precedence preflight quorum. rebuild. restore-fails scaling/limits switch-off talos-answers upgrade without-",
   "adapters/http": "events machines sessions",
 }).flatMap(([folder, names]) => names.split(" ").map((name) => `test/${folder}/${name}`));
-const positionals = values.quick ? [...core, "--no-isolate", "--maxWorkers=2"] : named;
+const positionals = values.quick ? [...core, "--maxWorkers=2"] : named;
 const folder = mkdtempSync(join(tmpdir(), "lightsout-test-"));
 // Tests start Lightsout hundreds of times. With the cache, each start takes half as long.
 const env = { ...process.env, NODE_COMPILE_CACHE: join(folder, "compiled"), ...(values["peers-required"] ? { PEERS_REQUIRED: "1" } : {}) };
 
-function run(name: string, command: string, args: readonly string[]): boolean {
-  process.stdout.write(`\n▶ ${name}\n`);
-  const { status } = spawnSync(command, args, { stdio: "inherit", env });
-  if (status !== 0) process.stdout.write(`✘ ${name} failed\n`);
-  return status === 0;
-}
+/** Runs a program beside others, and prints its output when it has ended. Returns whether it has passed. */
+const check = (name: string, command: string, args: readonly string[]) =>
+  new Promise<boolean>((resolve) =>
+    execFile(command, args, { env, maxBuffer: 2 ** 26 }, (error, stdout, stderr) => {
+      process.stdout.write(`\n▶ ${name}\n${stdout}${stderr}${error ? `✘ ${name} failed\n` : ""}`);
+      resolve(!error);
+    }),
+  );
 
 const checks = [
   ["format, lint and import directions", "biome", ["check", "--error-on-warnings", "."]],
@@ -39,10 +41,16 @@ const checks = [
   ["unused code", "knip", []],
 ] as const;
 const quickChecks = [["format", "biome", ["format", "."]] as const, ...checks.filter(([, command]) => command === "tsc")];
-const statics = named.length > 0 ? [] : (values.quick ? quickChecks : checks).map(([name, command, args]) => run(name, command, args));
+const chosen = named.length > 0 ? [] : values.quick ? quickChecks : checks;
+// Node writes the cache when a process exits, and most that tests start are killed. So this one fills it.
+const loaded = ["#config/serve.ts", "#config/demo-story.ts", "#functions/testing/mod.ts"];
+if (positionals.length === 0) execFile(process.execPath, ["--eval", loaded.map((name) => `import "${name}";`).join("")], { env });
+const statics = await Promise.all(chosen.map(([name, command, args]) => check(name, command, args)));
 
 const report = join(folder, "report.json");
-const passedAll = run("tests", "vitest", ["run", "--reporter=default", "--reporter=json", `--outputFile.json=${report}`, ...positionals]);
+const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
+process.stdout.write("\n▶ tests\n");
+const passedAll = spawnSync("vitest", ["run", ...reporters, ...positionals], { stdio: "inherit", env }).status === 0;
 
 interface Report {
   readonly numPassedTests: number;

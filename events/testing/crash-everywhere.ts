@@ -84,7 +84,7 @@ async function live<World>(
   options: HitOptions,
   seen: (point: Point) => void,
 ): Promise<History<World>> {
-  const time = scenario.time?.() ?? createFakeTime();
+  const time = scenario.time?.() ?? createFakeTime({ turns: 0 });
   const root = time.clock();
   const store = (await scenario.store?.(root)) ?? createMemoryStore({ clock: root });
   const world = scenario.world(root, store);

@@ -60,7 +60,7 @@ const afterwardsMs = 600_000;
 
 /** Plays the history with two workers on one store, and returns what happened to etcd. */
 export async function live(members: number, happenings: readonly Happening[], guarded = true): Promise<Told> {
-  const time = createFakeTime();
+  const time = createFakeTime({ turns: 0 });
   const root = time.clock();
   const store = createMemoryStore({ clock: root });
   // Every second one restarts by itself when it is upgraded.

@@ -106,7 +106,7 @@ export async function startRig(
     policy?: Partial<Policy>;
   },
 ): Promise<Rig> {
-  const time = createFakeTime();
+  const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   const world = createFakeWorld(clock, options);

@@ -103,7 +103,7 @@ async function runPlugin({ apiVersion, command, args, env, provideClusterInfo }:
   const cluster = { ...context.cluster, "certificate-authority-data": Buffer.from(readPems(context).ca ?? "").toString("base64") };
   const request = { apiVersion, kind: "ExecCredential", spec: { interactive: false, ...(provideClusterInfo && { cluster }) } };
   const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
-  const { stdout } = await promisify(execFile)(command.includes("/") ? resolve(context.folder, command) : command, args ?? [], {
+  const child = await promisify(execFile)(command.includes("/") ? resolve(context.folder, command) : command, args ?? [], {
     env: { ...process.env, ...variables, KUBERNETES_EXEC_INFO: JSON.stringify(request) },
     timeout: pluginMs,
     killSignal: "SIGKILL",
@@ -111,7 +111,7 @@ async function runPlugin({ apiVersion, command, args, env, provideClusterInfo }:
     // The error's message has the arguments and the output, and both may hold secrets.
     throw failed(`has failed (${code ?? signal})`);
   });
-  const issued = execCredential.safeParse(jsonOf(stdout)).data?.status;
+  const issued = execCredential.safeParse(jsonOf(child.stdout)).data?.status;
   if (!issued) throw failed("has printed no token and no certificate");
   return issued;
 }

@@ -1,14 +1,9 @@
-import { afterEach } from "vitest";
+import { onTestFinished } from "vitest";
 import { type CliHooks, createCli, printable } from "#adapters/cli/mod.ts";
-import { type AppOptions, createApp, type Served, serveHttp } from "#adapters/http/mod.ts";
+import { type AppOptions, createApp, serveHttp } from "#adapters/http/mod.ts";
 import type { OperatorApi } from "#adapters/operator/port.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
-
-const open: Served[] = [];
-afterEach(async () => {
-  await Promise.all(open.splice(0).map((served) => served.close()));
-});
 
 /** What a command printed and how it ended. */
 export interface Ran {
@@ -23,7 +18,7 @@ export async function createRig(
 ) {
   const operator = createFakeOperator();
   const served = await serveHttp(createApp(options.real ?? operator, { tokens: [], ...options.app }), { listen: "127.0.0.1:0" });
-  open.push(served);
+  onTestFinished(() => served.close());
   const asked: string[] = [];
   const answers = options.answers === undefined ? undefined : [...options.answers];
   const run = async (...argv: readonly string[]): Promise<Ran> => {

@@ -26,7 +26,7 @@ export const policy: UpsPolicy = {
 
 /** A control plane, a storage node and two workers at trust `ask`, on one UPS. With `domains`, the worker `gpu` also has a second one. */
 export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster?: Ports["cluster"]) {
-  const time = createFakeTime();
+  const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
   const sent: { readonly what: string; readonly at: number }[] = [];
