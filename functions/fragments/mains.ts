@@ -53,7 +53,10 @@ function switchOutlet(machine: string, outlet: Outlet, to: "on" | "off"): Act {
     (ifUnknown: Observation["is"]): Act["observe"] =>
     async (signal) => {
       const { raw, state } = await outlet.state(signal);
-      return { is: state === "unknown" ? ifUnknown : state === to ? "done" : "not-done", seen: `${outlet.name} is ${raw}` };
+      return {
+        is: state === "unknown" ? ifUnknown : state === to ? "done" : "not-done",
+        seen: `${outlet.name} is ${state === "unknown" ? raw : state}`,
+      };
     };
   return {
     machine,
@@ -206,7 +209,7 @@ export async function demandSilent(machine: string, ports: Pick<Ports, "inventor
 async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSignal) {
   const ofOutlet = async (outlet: Outlet) => {
     const [{ raw, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
-    if (state !== "off") return `${outlet.name} is ${raw} again`;
+    if (state !== "off") return `${outlet.name} is no longer off (${raw})`;
     return watts < leakWatts ? undefined : `${outlet.name} still delivers ${watts} W: its relay is stuck`;
   };
   const [unproven, life, bmc, ...outlets] = await Promise.all([

@@ -195,12 +195,12 @@ describe("a machine with a BMC and two outlets", () => {
     expect((await runtime.ledger.of(machine)).revival).toBeUndefined();
   });
 
-  test("lost with a silent BMC, no longer asks when the BMC answers again", async () => {
+  test("lost with a silent BMC whose driver waits for long, asks, and no longer when the BMC answers again", async () => {
     const { box, lose, question, result, sent } = await startFed(server);
-    box.bmc.silent = true;
+    Object.assign(box.bmc, { silent: true, answerMs: 20_000 });
     const run = await lose();
     await question(run);
-    box.bmc.silent = false;
+    Object.assign(box.bmc, { silent: false, answerMs: 0 });
     expect([await result(run), sent().filter((verb) => verb.startsWith("mains"))]).toEqual([expect.stringMatching(/^ok/), []]);
   });
 
@@ -262,6 +262,12 @@ describe("the revival of a BMC", () => {
     box.bmc.silent = true;
     expect(await ended(recovery)).toBe("parked");
     expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
+  });
+
+  test("works for a BMC whose driver waits for minutes before it gives up", async () => {
+    const { agreed, box, order } = await startSilent();
+    Object.assign(box.bmc, { answerMs: 2 * minutes, broken: true });
+    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringContaining("it needs hands"), true]);
   });
 
   test("that a freeze has delayed does not blame its cut for a machine that was lost meanwhile", async () => {

@@ -6,6 +6,8 @@ import type { Mains, Outlet } from "./port.ts";
 
 /** A BMC without mains is silent, and its timeout is longer than the gate of an act allows. So the outlets are read after this long. */
 const bmcFirstMs = 1000;
+/** A BMC counts as silent after this long. A driver may try for longer than the step that asks can wait. */
+const silentMs = 12_000;
 
 /**
  * Reads the outlets where no BMC answers. A machine whose outlets are all off is off, and a machine that has only outlets is on while one
@@ -15,13 +17,34 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
   const { clock, inventory, mains } = sources;
   return {
     of(machine, why) {
-      const outlets = why === "bmc-only" ? [] : mains.outlets(machine);
+      const outlets = mains.outlets(machine);
       if (outlets.length === 0) return powers.of(machine, why);
-      if (!inventory.machine(machine).bmc) return powerOfOutlets(machine, outlets);
+      if (why !== "bmc-only" && !inventory.machine(machine).bmc) return powerOfOutlets(machine, outlets);
       const power = powers.of(machine, why);
-      return { ...power, state: (signal) => stateOfBoth(power, outlets, clock, signal) };
+      const inTime =
+        <Answer>(read: (signal: AbortSignal) => Promise<Answer>) =>
+        (signal?: AbortSignal) =>
+          untilSilent(machine, read, clock, signal);
+      return {
+        ...power,
+        state: why === "bmc-only" ? inTime((signal) => power.state(signal)) : (signal) => stateOfBoth(power, outlets, clock, signal),
+        activity: inTime((signal) => power.activity(signal)),
+      };
     },
   };
+}
+
+async function untilSilent<Answer>(machine: string, read: (signal: AbortSignal) => Promise<Answer>, clock: Clock, signal?: AbortSignal) {
+  const over = new AbortController();
+  const late = async (): Promise<never> => {
+    await clock.sleep(silentMs, over.signal);
+    throw new DeviceError(
+      "LO_BMC_TIMEOUT",
+      { target: machine, operation: "ask its BMC", effect: "none" },
+      `no answer in ${silentMs / 1000} s`,
+    );
+  };
+  return await Promise.race([read(signal ? AbortSignal.any([signal, over.signal]) : over.signal), late()]).finally(() => over.abort());
 }
 
 /** Throws if an outlet does not answer and no other is on. */
