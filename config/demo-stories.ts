@@ -4,7 +4,7 @@ import type { RackMachine } from "#test/lab/rack.ts";
 import type { Lab } from "./lab.ts";
 
 /** A story of `lightsout demo` that is one run, which a person requests. */
-export type Story = Exclude<DemoAsked["story"], "scale" | "people" | "gpu" | undefined>;
+export type Story = Exclude<DemoAsked["story"], "closet" | "scale" | "people" | "gpu" | undefined>;
 
 /** The result of a story. Milliseconds are in the lab's time. */
 export interface StoryResult {
@@ -82,9 +82,8 @@ export async function playStory(story: Story, lab: Lab, options: { say(line: str
   if (options.rollback) for (const name of names) rack.talos(name).os.faults.badVersions.set(to, "crashes");
   const before = new Map(names.map((name) => [name, rack.host(name).bootId()]));
   options.say(says);
-  const person = { origin: "operator", source: "demo", actor: "the demonstration" } as const;
   const { runs } = await lightsout.worker.accept({ ...asks, ...person });
-  const { entries, hardwareMs } = await followAndApprove(runs[0] ?? "", lab, person);
+  const { entries, hardwareMs } = await followAndApprove(runs[0] ?? "", lab);
 
   const last = entries.at(-1);
   const evidence = await Promise.all(names.map((name) => seenOf(name, before.get(name), lab)));
@@ -103,10 +102,15 @@ export async function playStory(story: Story, lab: Lab, options: { say(line: str
   };
 }
 
-type Person = { readonly origin: "operator"; readonly source: string; readonly actor: string };
+/** Who gives the orders and answers in a story. */
+export const person = { origin: "operator", source: "demo", actor: "the demonstration" } as const;
+
+/** Says yes to the question of a run. */
+export const approve = (run: string, { digest, nonce, step }: Extract<Entry, { is: "asked" }>, { lightsout }: Lab) =>
+  lightsout.worker.accept({ type: "approval-decided", data: { run, step, nonce, digest, approve: true }, ...person });
 
 /** Follows a run and approves what it asks for. Returns its final journal, and how long at least one machine was busy. */
-async function followAndApprove(id: string, lab: Lab, person: Person): Promise<{ entries: readonly Entry[]; hardwareMs: number }> {
+export async function followAndApprove(id: string, lab: Lab): Promise<{ entries: readonly Entry[]; hardwareMs: number }> {
   const { lightsout, rack } = lab;
   const busy = () => new Map([...rack.hosts].map(([name, host]) => [name, host.busyMs()]));
   const approved = new Set<string>();
@@ -119,8 +123,7 @@ async function followAndApprove(id: string, lab: Lab, person: Person): Promise<{
     const asked = entries.findLast((entry) => entry.is === "asked");
     if (asked?.is !== "asked" || approved.has(asked.nonce)) return;
     approved.add(asked.nonce);
-    const { digest, nonce, step } = asked;
-    await lightsout.worker.accept({ type: "approval-decided", data: { run: id, step, nonce, digest, approve: true }, ...person });
+    await approve(id, asked, lab);
   };
   const entries = await followed(lab, () => lightsout.worker.runs.get(id), { withinMs: 43_200_000, look });
   return { entries, hardwareMs };

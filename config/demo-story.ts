@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
+import { closet, closetLine, closetRack, playCloset } from "./demo-closet.ts";
 import { gpuLine, gpuRack, playGpu } from "./demo-gpu.ts";
 import { type PeopleResult, playPeople, startPhone } from "./demo-people.ts";
 import { playScale, type ScaleResult, scalingRack } from "./demo-scale.ts";
@@ -74,9 +75,11 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
   const phone = story === "people" ? await startPhone() : undefined;
   const lab = await startLab({
     log,
+    machines: closet,
     ...phone?.lab,
     // With a price, watts are measured, and the dashboard shows them.
     ...(stopping && { more: { watts: { price: 0.3 } } }),
+    ...(story === "closet" && closetRack),
     ...(story === "bootstrap" && { machines: blank }),
     ...(story === "scale" && scalingRack),
     ...(story === "gpu" && gpuRack),
@@ -91,6 +94,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     if (story === "scale") return end(await playScale(lab, { say, bootFails: fault === "boot" }), scaleLine);
     if (story === "gpu") return end(await playGpu(lab, { say, isLemon: fault === "lemon" }), gpuLine);
     if (story !== "bootstrap") await healthy(lab);
+    if (story === "closet") return end(await playCloset(lab, say), closetLine);
     if (phone) return end(await playPeople(lab, phone.ntfy, say), peopleLine);
     if (story && story !== "people") return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
     return end(await recoverOne(lab, say), recoveryLine);

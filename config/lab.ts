@@ -48,12 +48,12 @@ function declared(rack: Rack, folder: string) {
 }
 
 /**
- * Starts the lab: seven different simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from
+ * Starts the lab: simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from
  * the start.
  * @param store `embedded` (a temporary file; the default) or the URL of a NATS server
  * @param scale how much faster than real time the machines and the runtime run; default 20
  * @param stopFile default: a file in the lab's temporary folder
- * @param machines default: the seven machines, all installed
+ * @param machines default: seven servers, all installed
  * @param more further keys of `lightsout.yaml`
  * @param env the secrets that `more` refers to
  * @param cluster starts another cluster for the rack, and returns its kubeconfig

@@ -166,6 +166,6 @@ export interface DemoAsked {
   /** Ends after the story. Otherwise the lab stays up for a person to look around. */
   readonly once: boolean;
   readonly store?: string;
-  readonly story?: "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu";
+  readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu";
   readonly fault?: "rollback" | "boot" | "lemon";
 }

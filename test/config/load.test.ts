@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
@@ -32,6 +32,26 @@ const problems = (text: string): string[] => {
 describe("a good configuration", () => {
   const example = new URL("../../config/example.yaml", import.meta.url).pathname;
   const secrets = { ...env, CP_01_BMC_PASSWORD: "a", R740_01_BMC_PASSWORD: "b", WS_01_BMC_PASSWORD: "c" };
+
+  it("is a whole closet of mixed boxes", ({ onTestFinished }) => {
+    const folder = mkdtempSync(join(tmpdir(), "lightsout-closet-"));
+    onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+    mkdirSync(join(folder, "talos"));
+    for (const name of ["kubeconfig", "talos/talosconfig", "talos/controlplane.yaml", "talos/worker.yaml"])
+      writeFileSync(join(folder, name), "", { mode: 0o600 });
+    const text = readFileSync(new URL("closet.yaml", import.meta.url), "utf8");
+    const set = Object.fromEntries([...text.matchAll(/env:(\w+)/g)].map(([, name]) => [name, "https://a.example/b"]));
+    const { machines } = parseConfig(text, { file: "closet.yaml", folder, env: set });
+    expect(machines.map(({ bmc, gpuFaults, mains }) => [bmc?.kind, bmc?.address, mains?.length, gpuFaults?.upTo])).toEqual([
+      ["amt", "10.0.20.11", undefined, undefined],
+      ["amt", "10.0.20.12", undefined, undefined],
+      ["amt", "10.0.20.13", 1, undefined],
+      ["redfish", "10.0.10.21", undefined, "cold-cycle"],
+      ["redfish", "10.0.10.22", undefined, "cold-cycle"],
+      ["redfish", "10.0.10.23", 2, "cold-cycle"],
+      ["amt", "10.0.20.31", 1, "cold-cycle"],
+    ]);
+  });
 
   it("is the example, which only observes", () => {
     const { config, file } = loadConfig(example, { env: secrets });

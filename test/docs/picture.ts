@@ -1,13 +1,13 @@
 import { untilAsleep } from "#config/demo-scale.ts";
 import { startLab } from "#config/lab.ts";
-import { closet } from "#test/lab/rack.ts";
+import { servers } from "#test/lab/rack.ts";
 import { startChromium } from "#test/peers/chromium.ts";
 
 // `npm run picture`: lets one machine of the lab fall asleep and another one hang, and takes the README's picture of the dashboard.
 const browser = await startChromium();
 const lab = await startLab({
   log: { fact: () => undefined, note: () => undefined },
-  machines: [...closet, { name: "gpu-03", bmc: "dell", model: "PowerEdge R740", gpus: 2 }],
+  machines: [...servers, { name: "gpu-03", bmc: "dell", model: "PowerEdge R740", gpus: 2 }],
   more: { trust: "ask", watts: { price: 0.3 }, pools: { gpu: { scale: { min: 1 } } } },
 });
 try {

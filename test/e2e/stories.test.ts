@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { closetLine, closetRack, playCloset } from "#config/demo-closet.ts";
 import { blank, playStory, type Story } from "#config/demo-stories.ts";
 import { healthy } from "#config/demo-story.ts";
 import { startLab } from "#config/lab.ts";
@@ -67,4 +68,24 @@ test("a bootstrap creates a cluster from machines that are off, and starts etcd 
   expect(lab.rack.etcd.members.map(({ name }) => name).toSorted()).toEqual(["cp-01", "cp-02", "cp-03"]);
   const begun = (await Array.fromAsync(lab.lightsout.worker.runs.newest())).filter((run) => run.function === "etcd-bootstrap");
   expect(begun).toHaveLength(1);
+});
+
+test("a lost machine of each kind is proven back, or a person is asked before anything is switched", { timeout: 600_000 }, async () => {
+  const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, ...closetRack });
+  onTestFinished(() => lab.close());
+  await healthy(lab);
+  const result = await playCloset(lab, () => undefined);
+  const once = { off: 1, on: 1, beforeAnswer: 0 };
+  expect(
+    result.machines.map(({ fenced, kind, outcome, powerActions }) => [kind, outcome, fenced, powerActions]),
+    closetLine(result),
+  ).toEqual([
+    ...["amt", "redfish", "ipmi", "proxmox", "shelly"].map((kind) => [kind, "back", true, once]),
+    ["pikvm", "back", false, once],
+    ["wol", "asked", false, { ...once, off: 0 }],
+    // No drill has shown that these outlets feed it.
+    ["apc", "asked", false, once],
+  ]);
+  expect(closetLine(result)).toMatch(/mini-01 .*silence does not prove that it is off.*gpu-01 .*its BMC does not answer/);
+  expect(result.ok).toBe(true);
 });

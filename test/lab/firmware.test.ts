@@ -3,13 +3,13 @@ import { parseConfig } from "#config/load.ts";
 import { createPowers } from "#config/powers.ts";
 import { systemClock } from "#events";
 import { createSite, schematic } from "./boot-site.ts";
-import { closet } from "./rack.ts";
+import { servers } from "./rack.ts";
 
 const poll = { timeout: 40_000, interval: 50 };
 
-/** The closet, all off and blank, with our own client of its BMCs. */
+/** The rack, all off and blank, with our own client of its BMCs. */
 async function blankCloset() {
-  const site = await createSite(closet.map((machine) => ({ ...machine, bootMs: 4000, state: "blank" })));
+  const site = await createSite(servers.map((machine) => ({ ...machine, bootMs: 4000, state: "blank" })));
   const { rack } = site;
   const text = rack.yaml({ store: "embedded", listen: "127.0.0.1:0" });
   const { machines } = parseConfig(text, { file: "lightsout.yaml", folder: "/", env: rack.env });

@@ -1,21 +1,17 @@
 import { nvidiaModules, schematicId } from "#adapters/machineconfig/mod.ts";
-import type { Clock } from "#events";
 import { createFirmware } from "./firmware.ts";
 import { createHost, type Faults, type Host } from "./host.ts";
-import { createIpmiBmc, type IpmiBmc } from "./ipmi-bmc.ts";
 import { createKubelet } from "./kubelet.ts";
-import { createRedfishBmc, type RedfishBmc } from "./redfish-bmc.ts";
-import type { PersonalityName } from "./redfish-personalities.ts";
+import { type RackPower, startRackPower, type Ways, type WaysAround } from "./rack-power.ts";
 import { createTalosApi, plainSchematic, type TalosApi } from "./talos-api.ts";
 import type { TalosAuthority } from "./talos-cert.ts";
 import type { LabEtcd } from "./talos-etcd.ts";
 import type { DiscoveredMember, LabExtension } from "./talos-resources.ts";
 import { createTalosStorage, type LabDisk, systemDisk } from "./talos-storage.ts";
 
-/** One machine of the rack and how its BMC speaks. */
-export interface RackMachine {
+/** One machine of the rack. */
+export interface RackMachine extends Ways {
   readonly name: string;
-  readonly bmc: PersonalityName | "ipmi" | "none";
   readonly model: string;
   readonly gpus?: number;
   readonly role?: "worker" | "control-plane";
@@ -58,13 +54,9 @@ export const declaredOf = (machine: RackMachine): Readonly<Record<string, unknow
 });
 
 /** What all machines of a rack share. */
-export interface RackAround {
-  readonly clock: Clock;
+export interface RackAround extends WaysAround {
   readonly authority: TalosAuthority;
   readonly etcd: LabEtcd;
-  readonly login: { readonly user: string; readonly password: string };
-  readonly scale: number;
-  readonly seed: number;
   /** The configuration of a machine that is installed from the start. */
   readonly configOf: (machine: RackMachine) => string;
   readonly bootUrl: () => string | undefined;
@@ -80,18 +72,27 @@ export interface RackBox {
   readonly machine: RackMachine;
   readonly host: Host;
   readonly talos: TalosApi;
-  readonly bmc: RedfishBmc | IpmiBmc | undefined;
+  readonly power: RackPower;
   readonly kubeletPort: number;
   /** Of its network card. */
   readonly address: string;
   close(): Promise<void>;
 }
 
-/** Puts one machine into the rack: its box, its BMC, its kubelet's port and its Talos API. */
+const makers: Partial<Record<Ways["bmc"], string>> = {
+  dell: "Dell Inc.",
+  hpe: "HPE",
+  supermicro: "Supermicro",
+  ipmi: "Supermicro",
+  amt: "HP",
+  proxmox: "QEMU",
+};
+
+/** Puts one machine into the rack: its box, its BMC and outlets, its kubelet's port and its Talos API. */
 export async function createRackBox(machine: RackMachine, address: string, around: RackAround): Promise<RackBox> {
   const { name, model, gpus = 0, bootMs = 90_000, faults = {}, role = "worker", state = "installed" } = machine;
-  const { clock, login, scale, seed } = around;
-  const manufacturer = { dell: "Dell Inc.", hpe: "HPE", supermicro: "Supermicro", ipmi: "Supermicro" }[machine.bmc as string] ?? "ACME";
+  const { clock } = around;
+  const manufacturer = makers[machine.bmc] ?? "ACME";
   const identity = { serial: `SN-${name.toUpperCase()}`, manufacturer, model };
   const host = createHost({ name, clock, gpus, bootMs, faults, identity, power: state === "installed" ? "on" : "off" });
   const slot = { version: machine.version ?? "v1.13.9", schematic: schematicOf(machine) };
@@ -118,22 +119,16 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
     extensionsOf: (schematic) => (schematic !== undefined && around.drivers.has(schematic) ? nvidiaOf(talos.os.running().version) : []),
   });
   const kubelet = await createKubelet(host, () => talos.os.servicesRun());
-  // BMC clients run in real time, so sessions do too.
-  const bmc =
-    machine.bmc === "none"
-      ? undefined
-      : machine.bmc === "ipmi"
-        ? await createIpmiBmc({ ...login, host, clock, seed, sessionMs: 60_000 * scale, userPrivilege: 3 })
-        : await createRedfishBmc({ ...login, host, clock, seed, personality: machine.bmc });
+  const power = await startRackPower(machine, host, around);
   return {
     machine,
     host,
     talos,
-    bmc,
+    power,
     kubeletPort: kubelet.port,
     address,
     async close() {
-      await Promise.all([bmc?.close(), kubelet.close(), talos.close()]);
+      await Promise.all([power.close(), kubelet.close(), talos.close()]);
       // A Talos that boots would wait for its Node for ever, and keep the process alive.
       host.mains(false);
     },

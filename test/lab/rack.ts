@@ -16,8 +16,8 @@ import { kubeletOf } from "./talos-kubelet.ts";
 
 export type { RackMachine } from "./rack-machine.ts";
 
-/** Seven mixed machines, as in a typical small rack. */
-export const closet: readonly RackMachine[] = [
+/** Seven machines with the BMCs of different makers. */
+export const servers: readonly RackMachine[] = [
   { name: "cp-01", bmc: "dell", model: "PowerEdge R740", role: "control-plane", bootMs: 150_000 },
   { name: "cp-02", bmc: "dell", model: "PowerEdge R740", role: "control-plane", bootMs: 150_000 },
   { name: "cp-03", bmc: "hpe", model: "ProLiant DL380 Gen10", role: "control-plane", bootMs: 170_000 },
@@ -77,7 +77,7 @@ export async function createRack(options: {
   lostAfterMs?: number;
   clock?: Clock;
 }): Promise<Rack> {
-  const { machines = closet, scale, seed = 1, clock = steadyClock(scale) } = options;
+  const { machines = servers, scale, seed = 1, clock = steadyClock(scale) } = options;
   const password = randomBytes(8).toString("hex");
   const authority = createTalosAuthority();
   const etcd = createLabEtcd();
@@ -153,7 +153,7 @@ export async function createRack(options: {
     if (!box) throw new Error(`the lab has no machine ${name}`);
     return box;
   }
-  const entry = ({ bmc, host, machine }: RackBox) => ({
+  const entry = ({ host, machine, power }: RackBox) => ({
     name: machine.name,
     uuid: host.identity.uuid,
     serial: host.identity.serial,
@@ -162,15 +162,7 @@ export async function createRack(options: {
     pool: machine.role ?? (machine.gpus ? "gpu" : "worker"),
     gpus: machine.gpus ?? 0,
     bootTime: `${Math.round((machine.bootMs ?? 90_000) / 1000)}s`,
-    ...(bmc && {
-      bmc: {
-        kind: machine.bmc === "ipmi" ? "ipmi" : "redfish",
-        address: "127.0.0.1",
-        port: bmc.port,
-        user: "lightsout",
-        password: `\${env:LAB_BMC_PASSWORD}`,
-      },
-    }),
+    ...power.keys,
   });
 
   return {
@@ -178,7 +170,16 @@ export async function createRack(options: {
     hosts: new Map([...boxes].map(([name, { host }]) => [name, host])),
     kube,
     kubeconfig: machines.some(({ state }) => state !== "blank") ? accountKubeconfig : kube.kubeconfig,
-    bmcs: new Map([...boxes].flatMap(([name, { bmc }]) => (bmc ? [[name, bmc] as const] : []))),
+    bmcs: new Map(
+      [...boxes].flatMap(
+        ([
+          name,
+          {
+            power: { bmc },
+          },
+        ]) => (bmc ? [[name, bmc] as const] : []),
+      ),
+    ),
     etcd,
     authority,
     talosconfig: authority.talosconfig(["os:admin"]),

@@ -31,6 +31,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .description("start the lab: simulated machines, one of which is lost and recovered; it keeps running so that you can look around")
     .addArgument(
       new Argument("[story]", "show this instead, then exit; scale keeps running").choices([
+        "closet",
         "upgrade",
         "rebuild",
         "bootstrap",
