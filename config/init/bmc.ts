@@ -2,7 +2,7 @@ import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers, portOf, unitOf } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
-import { type Clock, isPlaceholderSerial, isPlaceholderUuid } from "#events";
+import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed } from "#events";
 import { notSetHere } from "../load.ts";
 import { present } from "../schema/store.ts";
 import type { MachineConfig } from "../schema.ts";
@@ -52,8 +52,8 @@ export const isIdentified = ({ serial, uuid }: MachineConfig): boolean => (uuid 
 async function chooseListed({ asked, clock, draft, logins }: Setup, bmc: Bmc) {
   const { list }: PowerDriver = drivers[bmc.kind];
   if (!list) return undefined;
-  const listed = await logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins, signal: AbortSignal.timeout(withinMs) }));
-  const all = listed.map((one) => ({ ...one, id: Object.values(one.keys).join() }));
+  const vms = await logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins, signal: AbortSignal.timeout(withinMs) }));
+  const all = vms.map((one) => ({ ...one, id: Object.values(one.keys).join() }));
   if (all.length === 0) throw new Failure("failed", `${bmc.address} lists no VM`, { hint: "Give the token the right VM.Audit on them" });
   const known = new Map(machinesIn(draft).flatMap(({ bmc: own, name }) => (own && isAt(own, bmc) ? [[unit(own), name] as const] : [])));
   for (const { id, keys, name, state } of all) {
@@ -145,8 +145,8 @@ async function nameOf({ asked, draft }: Setup, reported: Reported, host: string)
   const open = possibly(machines, reported);
   const taken = machines.map(({ name }) => name);
   if (open.length === 0) return askName(asked, nameFor(host, taken));
-  const listed = `${open.slice(0, 12).join(", ")}${open.length > 12 ? " and more" : ""}`;
-  if (asked.terminal) asked.say(`  It may be one of these in the file: ${listed}. Type that name, or a new one`);
+  const others = listed(open);
+  if (asked.terminal) asked.say(`  It may be one of these in the file: ${others}. Type that name, or a new one`);
   const hint = `Say which it is, or give it a new name: lightsout init ${reported.address} --add --name <machine>`;
-  return askName(asked, "", noTerminal(`${reported.address} may be a new machine or ${listed}`, hint));
+  return askName(asked, "", noTerminal(`${reported.address} may be a new machine or ${others}`, hint));
 }

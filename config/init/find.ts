@@ -3,7 +3,7 @@ import { normaliseHost } from "#adapters/inventory/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { bmcKinds, drivers, kindCalled, portOf, unitOf } from "#adapters/power/drivers.ts";
 import { shown } from "#adapters/values.ts";
-import { humanDuration, LightsoutError } from "#events";
+import { humanDuration, LightsoutError, listed } from "#events";
 import type { MachineConfig } from "../schema.ts";
 import { isAt, isIdentified } from "./bmc.ts";
 import { machinesIn, type Task } from "./device.ts";
@@ -151,5 +151,9 @@ export async function findIncomplete({ asked, clock, draft }: Task): Promise<Sea
     if (!device) silent.push(leftSilent(bmc.address, [bmc.kind]));
     return device ? [{ device, isAccepted: true, machine }] : [];
   };
-  return { found: (await scan(open, look, clock)).flat(), silent };
+  const found = await scan(open, look, clock);
+  const without = open.filter(({ bmc, mains }, index) => !bmc && !mains && found[index]?.length === 0).map(({ name }) => name);
+  if (without.length > 0)
+    asked.say(`Nothing switches ${listed(without)} yet. Name their BMCs or plugs: lightsout init <address> --add, or --scan`);
+  return { found: found.flat(), silent };
 }

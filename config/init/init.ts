@@ -1,4 +1,4 @@
-import { Failure, type InitAsked, type InitLeft, type InitMachine, type InitMade } from "#adapters/cli/mod.ts";
+import type { InitAsked, InitLeft, InitMachine, InitMade } from "#adapters/cli/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, LightsoutError, systemClock } from "#events";
 import { present } from "../schema/store.ts";
@@ -95,7 +95,7 @@ async function enterEach(setup: Setup, found: readonly Found[]): Promise<Entered
     try {
       entered = await enter(setup, one);
     } catch (error) {
-      if (!(error instanceof LightsoutError) || (error instanceof Failure && error.code === "LO_CLI_INTERRUPTED")) throw error;
+      if (!(error instanceof LightsoutError) || error.code === "LO_CLI_INTERRUPTED") throw error;
       undo();
       left.push({ ...about, error: error.message, todo: error.hint ?? todo });
       if (asked.terminal) asked.say(`  Not added: ${error.message}`);

@@ -3,6 +3,7 @@ import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
 import { nearest } from "#adapters/inventory/mod.ts";
 import { type AnyOutlet, outletName, placeOf } from "#adapters/power/mains/drivers.ts";
 import { createOutlets } from "#adapters/power/mains/outlets.ts";
+import { listed } from "#events";
 import { present } from "../schema/store.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
 import { type Answer, driverOf } from "./probe.ts";
@@ -64,8 +65,7 @@ async function askFed({ asked, draft }: Setup, address: string): Promise<string>
   }
   if (given !== undefined) return given;
   const hint = `lightsout init ${address} --add --feeds <machine>`;
-  if (asked.terminal)
-    asked.say(`  Which machine does it feed?${names.length > 0 && names.length <= 12 ? ` The file has ${names.join(", ")}` : ""}`);
+  if (asked.terminal) asked.say(`  Which machine does it feed?${names.length > 0 ? ` The file has ${listed(names)}` : ""}`);
   for (;;) {
     const name = await askName(asked, "", noTerminal(`Nothing says which machine ${address} feeds`, hint));
     if (names.includes(name) || (await agrees(asked.terminal, `  The file has no ${name}. Add it as a new machine?`))) return name;

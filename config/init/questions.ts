@@ -49,7 +49,7 @@ export async function askTrust({ pin, plain, terminal }: InitAsked, device: Answ
   throw new Failure("failed", `The certificate of ${address} is not trusted. No password was sent`, { hint });
 }
 
-export const isName = (text: string): boolean => writtenMachine.shape.name.safeParse(text).success;
+const isName = (text: string): boolean => writtenMachine.shape.name.safeParse(text).success;
 
 /** Asks for the name of a machine until the answer can be one. */
 export async function askName(asked: InitAsked, usual: string, otherwise?: Error): Promise<string> {

@@ -231,6 +231,17 @@ machines:
     ]);
   });
 
+  test("whose own address has Intel AMT, once a person accepts it", async () => {
+    const { bmc, host } = await amt("elite");
+    const file = newFile("machines:\n  elite: { address: 127.0.0.1 }\n  r740: { address: 127.0.0.2 }\n");
+    const flags = { addresses: [], add: true };
+    const { made, said } = run(file, bmc.port, flags);
+    expect(await made).toMatchObject({ machines: [], left: [{ kind: "amt" }] });
+    expect([bmc.requests, said[0]]).toEqual([[], expect.stringContaining("Nothing switches r740 yet")]);
+    await run(file, bmc.port, { ...flags, accept: ["127.0.0.1"] }).made;
+    expect(machinesOf(file)).toMatchObject([{ name: "elite", serial: host.identity.serial, bmc: { kind: "amt" } }, { name: "r740" }]);
+  });
+
   test("that has the same uuid, serial, MAC or address", async () => {
     const { add, host } = await dell();
     const { serial, uuid } = host.identity;
