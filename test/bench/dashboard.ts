@@ -3,6 +3,7 @@ import { get } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
 import { startChromium } from "../peers/chromium.ts";
+import { median } from "../soak/trend.ts";
 import { addressOf, cpuMs, list, millis, serve, startWorld, untilRead, used } from "./fleet.ts";
 
 const size = 1000;
@@ -41,9 +42,13 @@ export async function dashboard(): Promise<Record<string, number>> {
     // The first fleet is no longer measured, and would take processor time from the browser.
     watched.kill("SIGKILL");
     await worlds[0].close();
-    await measurePaints(aloneUrl);
+    const paint = await measurePaints(aloneUrl, `${rawUrl}/page`);
     const ratio = (one: number, other: number) => Math.round((one / other) * 100) / 100;
-    return { "pages/raw": ratio(all.ms - none.ms, writes.ms), "with/(without+raw)": ratio(all.ms, none.ms + writes.ms) };
+    return {
+      "pages/raw": ratio(all.ms - none.ms, writes.ms),
+      "with/(without+raw)": ratio(all.ms, none.ms + writes.ms),
+      "paint/plain": ratio(paint, 1),
+    };
   } finally {
     for (const program of [watched, alone, raw]) program.kill("SIGKILL");
     await Promise.all(worlds.map((world) => world.close()));
@@ -76,20 +81,25 @@ async function paintMs(page: Page, url: string): Promise<number> {
     new PerformanceObserver((list) => resolve(list.getEntries()[0].renderTime)).observe({ type: "element", buffered: true }))`);
 }
 
-async function measurePaints(url: string): Promise<void> {
+/** Returns the median warm paint as a multiple of that of the plain page. */
+async function measurePaints(url: string, plainUrl: string): Promise<number> {
   const browser = await startChromium();
   try {
-    const [cold, warm]: [number[], number[]] = [[], []];
+    const [cold, warm, plain]: [number[], number[], number[]] = [[], [], []];
     let files = 0;
-    for (let round = 0; round < 3; round += 1) {
+    for (let round = 0; round < 7; round += 1) {
       const page = await browser.newPage();
       cold.push(await paintMs(page, url));
       files = await page.evaluate("performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)");
       warm.push(await paintMs(page, url));
+      plain.push(await paintMs(page, plainUrl));
       await page.close();
     }
-    print(`first paint with content: empty cache ${cold.map(millis).join(", ")}; warm cache ${warm.map(millis).join(", ")}`);
+    print("first paint with content:");
+    for (const [name, times] of Object.entries({ "empty cache": cold, "warm cache": warm, "one sentence of plain HTML": plain }))
+      print(`  ${name}: median ${millis(median(times))} of ${times.map(Math.round).join(", ")}`);
     print(`weight: ${Math.round(files / 1000)} kB of files and ${Math.round((await firstEvent(url)).length / 1000)} kB for the board`);
+    return median(warm) / median(plain);
   } finally {
     await browser.close();
   }
