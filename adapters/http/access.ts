@@ -1,7 +1,8 @@
 import type { Socket } from "node:net";
 import { type Clock, createMemoryStore } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
-import { createAuthenticator, demand, hasRole, nobody, type Token, unauthorized, type Who } from "./auth.ts";
+import { hasRole } from "../operator/submit.ts";
+import { createAuthenticator, demand, nobody, type Token, unauthorized, type Who } from "./auth.ts";
 import { type Cookie, demandOwnPage } from "./browser.ts";
 import { createSessions, type Sessions } from "./sessions.ts";
 
@@ -57,7 +58,8 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
       const found = hasToken || secret === undefined ? whoIs(authorization, socket) : bySession(secret, socket);
       if (needs === "nobody") return found.catch(() => nobody);
       const who = await found;
-      if (!hasRole(who, needs)) refused(who.name, `${request.method} ${new URL(request.url).pathname} needs the role ${needs}`, socket);
+      if (!hasRole(who.role, needs))
+        refused(who.name, `${request.method} ${new URL(request.url).pathname} needs the role ${needs}`, socket);
       demand(who, needs, `${request.method} ${path}`);
       return who;
     },

@@ -1,6 +1,7 @@
 import { timingSafeEqual } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Role } from "../operator/port.ts";
+import { hasRole } from "../operator/submit.ts";
 import { createUserLookup } from "./local-user.ts";
 import { ProblemError } from "./problem.ts";
 import { tokenDigest } from "./token.ts";
@@ -33,7 +34,6 @@ export const nobody: Who = { name: "nobody", role: "viewer" };
 /** Root, or the user that runs Lightsout. */
 export const local: Who = { name: "local", role: "admin" };
 
-const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
 const how = "Send the header: Authorization: Bearer <token>";
 
 /**
@@ -78,12 +78,9 @@ export function createAuthenticator(
   };
 }
 
-/** Whether the caller's role is `needed` or higher. */
-export const hasRole = (who: Who, needed: Role): boolean => rank[who.role] >= rank[needed];
-
 /** Throws `LO_HTTP_FORBIDDEN` unless the caller's role is `needed` or higher. */
 export function demand(who: Who, needed: Role, what: string): void {
-  if (hasRole(who, needed)) return;
+  if (hasRole(who.role, needed)) return;
   const token = `Use a token whose role in http.tokens is ${needed}${needed === "admin" ? "" : " or higher"}`;
   const user = "Do it as root or as the user that runs Lightsout, or create a token: lightsout token";
   const asker = (who.uid ?? who.session) === undefined ? `the token ${who.name}` : who.name;

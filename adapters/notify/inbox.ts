@@ -1,6 +1,6 @@
 import { explain, LightsoutError, stableId } from "#events";
 import type { Inbox, Sender } from "../chat/port.ts";
-import { submitEvent } from "../operator/submit.ts";
+import { hasRole, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
 import { type Caller, runCommand } from "./commands.ts";
 import type { Matters } from "./matter.ts";
@@ -46,7 +46,7 @@ function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, o
   }
   const name = member === undefined ? person : `${person}/${member} (${user})`;
   const requireRole: Caller["requireRole"] = (needed) => {
-    if (role === "admin" || role === needed) return;
+    if (hasRole(role, needed)) return;
     throw new LightsoutError("LO_CHAT_FORBIDDEN", `This needs the role ${needed}, and ${person} has the role ${role}`);
   };
   const sender = { origin: "operator", source: "lightsout/chat", ingress: ingressOf(kind), actor: name } as const;

@@ -16,6 +16,11 @@ import {
 } from "#events";
 import type { OperatorApi, Question, Role } from "./port.ts";
 
+const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
+
+/** Whether a role is `needed` or higher. */
+export const hasRole = (role: Role, needed: Role): boolean => rank[role] >= rank[needed];
+
 /**
  * Checks an event that a person sends, and passes it to the runtime. Every interface must send events through this function, so that roles
  * and the conditions of decisions are the same on all of them.
@@ -28,14 +33,14 @@ export async function submitEvent(
   requireRole: (role: Role, what: string) => void,
 ): Promise<Accepted> {
   const what = Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
-  let hasRole = false;
+  let isAllowed = false;
   try {
     requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
-    hasRole = true;
+    isAllowed = true;
     await conditions.get(event.type)?.(operator, event.data, event.actor);
     return await operator.accept(event);
   } catch (error) {
-    if (!hasRole || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
+    if (!isAllowed || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
       operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });
     throw error;
   }
