@@ -43,7 +43,7 @@ export async function createProxmox(
   };
 
   const command = (vm: LabVm, name: string, given: Record<string, unknown>): DeviceAnswer => {
-    if ("overrule-shutdown" in given && Number.parseFloat(version) < 8.2) return refuse(400, "Parameter verification failed.");
+    if ("overrule-shutdown" in given && (Number.parseFloat(version) < 8.2 || vm.ha)) return refuse(400, "Parameter verification failed.");
     if (name === "shutdown" && vm.halted === "paused") return refuse(500, "VM is paused - cannot shutdown");
     const id = (tasks.size + 1).toString(16).toUpperCase().padStart(8, "0");
     const task = `UPID:${vm.node}:${id}:0A1B2C3D:676C4F00:${vm.ha && name !== "reset" ? "ha" : "qm"}${name}:${vm.vmid}:${user}:`;
@@ -62,6 +62,7 @@ export async function createProxmox(
         .find((device) => !(device in vm.config));
     if (unknown) return refuse(500, `invalid bootorder: device '${unknown}' does not exist`);
     Object.assign(vm.config, values);
+    if (values.boot?.startsWith("order=")) delete vm.config.bootdisk;
     for (const key of gone.split(",")) delete vm.config[key];
     return ok(null);
   };

@@ -23,7 +23,7 @@ export interface ApiOptions {
 
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
-  get(path: string, signal?: AbortSignal): Promise<unknown>;
+  get(path: string, signal?: AbortSignal, mostBytes?: number): Promise<unknown>;
   /** Passes the permit's gate and sends one request. */
   change(method: "POST" | "PUT", path: string, body: Fields, permit: Permit): Promise<unknown>;
   close(): Promise<void>;
@@ -52,7 +52,7 @@ export function createApi(options: ApiOptions): Api {
   };
 
   return {
-    get: (path, signal) => send({ method: "GET", path, signal }),
+    get: (path, signal, mostBytes) => send({ method: "GET", path, signal, mostBytes }),
     change: (method, path, body, permit) =>
       send({ method, path, body: JSON.stringify(body), changes: true, gate: () => permit.gate(), signal: permit.signal }),
     close: () => http.close(),

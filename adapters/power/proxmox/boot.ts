@@ -4,19 +4,30 @@ import { cardsOf, devicesOf, property } from "./vm.ts";
 
 // A VM has no override for one start, only its boot order. The request that changes the order also writes the old one into the VM's notes.
 // So whoever comes next can set it back, also after a crash, and can tell whether a person has changed it since.
+// The old form of an order, such as `cdn`, names its disk in `bootdisk`. Proxmox deletes that key when it gets an `order=` (qemu-server,
+// PVE/API2/Qemu.pm), and the old form boots no disk without it. So it is noted and set back too.
 
-const notePattern = /\n{0,2}Lightsout set the boot order "([^"\n]*)" for one start, and sets it back to "([^"\n]*)"\./;
-const note = (set: string, was: string) => `Lightsout set the boot order "${set}" for one start, and sets it back to "${was}".`;
+const notePattern =
+  /\n{0,2}Lightsout set the boot order "([^"\n]*)" for one start, and sets it back to "([^"\n]*)"(?: with bootdisk (\w+))?\./;
+const note = (set: string, { boot, bootdisk }: Order) =>
+  `Lightsout set the boot order "${set}" for one start, and sets it back to "${boot}"${bootdisk ? ` with bootdisk ${bootdisk}` : ""}.`;
+
+interface Order {
+  /** Empty if the VM has Proxmox's default. */
+  readonly boot: string;
+  readonly bootdisk: string | undefined;
+}
 
 function read(config: unknown) {
   // Not read with `text`, which cuts long values: the notes are written back.
   const notes = at(config, "description");
   const description = typeof notes === "string" ? notes : "";
   const boot = text(config, "boot") ?? "";
-  const [found, set, was = ""] = notePattern.exec(description) ?? [];
+  const [found, set, was = "", bootdisk] = notePattern.exec(description) ?? [];
   const isOurs = set === boot;
-  /** `own` is the order without Lightsout's change; empty if the VM has Proxmox's default. */
-  return { boot, isNoted: found !== undefined, isOurs, own: isOurs ? was : boot, description: description.replace(notePattern, "") };
+  /** The order without Lightsout's change. */
+  const own: Order = isOurs ? { boot: was, bootdisk } : { boot, bootdisk: text(config, "bootdisk") };
+  return { boot, isNoted: found !== undefined, isOurs, own, description: description.replace(notePattern, "") };
 }
 
 /** An order that a person has set is no override. A note that is left of one counts as `other`, so that it is removed too. */
@@ -34,7 +45,7 @@ export function overrideOf(config: unknown): BootOverride {
  */
 export function planBoot(config: unknown, target: "pxe" | "disk" | "none", macs: readonly string[]): Fields | undefined {
   const { description, own } = read(config);
-  const written = (values: Readonly<Record<"boot" | "description", string>>): Fields => {
+  const written = (values: Readonly<Record<string, string>>): Fields => {
     const entries = Object.entries(values);
     const gone = entries.flatMap(([key, value]) => (value.trim() === "" ? key : []));
     // With the digest, Proxmox refuses the change if somebody else was faster.
@@ -45,11 +56,11 @@ export function planBoot(config: unknown, target: "pxe" | "disk" | "none", macs:
       digest,
     };
   };
-  if (target === "none") return written({ boot: own, description });
+  if (target === "none") return written({ boot: own.boot, ...(own.bootdisk && { bootdisk: own.bootdisk }), description });
 
   const drives = devicesOf(config, /^(ide|sata|scsi|virtio)\d+$/);
   const disks = drives.filter(({ value }) => property(value, "media") !== "cdrom").map(({ key }) => key);
-  const usual = property(own, "order")?.split(";") ?? disks;
+  const usual = property(own.boot, "order")?.split(";") ?? [...disks.filter((key) => key === own.bootdisk), ...disks];
   const cards = cardsOf(config);
   const card = cards.find(({ mac }) => macs.includes(mac)) ?? cards[0];
   const first = target === "pxe" ? card?.key : (usual.find((key) => disks.includes(key)) ?? disks[0]);

@@ -68,7 +68,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     if (lock !== undefined && !(lock === "suspended" && command === "start"))
       throw refusal("LO_BMC_BUSY", verb, `Proxmox has locked VM ${vmid} (${lock})`, "Try again when its task has ended");
 
-    const body = await parametersOf(command, signal);
+    const body = await parametersOf(command, before, signal);
     const task = String(await api.change("POST", `${pathOfVm(node, vmid)}/status/${command}`, body, permit));
     // A shutdown's task lasts as long as the shutdown.
     const ended = await follow(node, task, signal, command === "shutdown" ? 1 : taskLooks).catch(() => undefined);
@@ -82,9 +82,11 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     });
   };
 
-  const parametersOf = async (command: string, signal: AbortSignal): Promise<Fields> => {
+  const parametersOf = async (command: string, before: unknown, signal: AbortSignal): Promise<Fields> => {
     if (command !== "stop") return command === "shutdown" ? { timeout: shutdownSeconds } : {};
-    // A shutdown that the guest ignores keeps a stop waiting. From 8.2 on the stop can end it; older versions refuse the parameter.
+    // A shutdown that the guest ignores keeps a stop waiting. From 8.2 on the stop can end it. Older versions refuse the parameter, and all
+    // versions refuse it under HA (qemu-server, PVE/API2/Qemu.pm, vm_stop).
+    if (haState(before) !== undefined) return {};
     const [major = 0, minor = 0] = (text(await api.get("/version", signal), "version") ?? "").split(".").map(Number);
     return major > 8 || (major === 8 && minor >= 2) ? { "overrule-shutdown": 1 } : {};
   };

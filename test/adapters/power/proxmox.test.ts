@@ -89,6 +89,14 @@ describe("nodes", () => {
     expect(host.power()).toBe("on");
   });
 
+  test("a VM is found in a list of several megabytes", async () => {
+    const { power, vm } = await rig();
+    const { name } = vm.config;
+    const listed = ["x".repeat(3_000_000)];
+    Object.defineProperty(vm.config, "name", { get: () => listed.pop() ?? name });
+    expect((await power.state()).state).toBe("on");
+  });
+
   test("a number that Proxmox does not list is named in the error", async () => {
     const { open } = await rig();
     await expect(open({}, { vmid: 9000 }).of("w1").state()).rejects.toThrow(/VM 9000.*lists no such VM/);
@@ -135,27 +143,33 @@ describe("states", () => {
     expect(host.count).toMatchObject({ off: 1, on: 0 });
   });
 
-  test("an older Proxmox stops a VM too", async () => {
-    const { power } = await rig("on", { version: "7.4.3" });
+  test.each([
+    ["7.4.3", undefined],
+    ["8.4.1", "started"],
+  ] as const)("Proxmox %s stops a VM whose HA state is %s", async (version, ha) => {
+    const { power, vm } = await rig("on", { version });
+    vm.ha = ha;
     expect((await power.off(permitFor("force-off"), "hard")).did).toBe("sent");
   });
 });
 
 describe("boot order", () => {
-  test.each([{ boot: "order=scsi0;ide2", description: `Ask Sam first.\n${"x".repeat(3000)}` }, { boot: "cdn" }, { boot: undefined }])(
-    "$boot is set back by another process, with the notes as they were",
-    async (own) => {
-      const { host, open, power, vm } = await rig("off");
-      Object.assign(vm.config, own);
-      if (own.boot === undefined) delete vm.config.boot;
-      const before = { ...vm.config };
-      await power.bootOnce(permitFor("boot-once"), "pxe");
-      await power.on(permitFor("power-on"));
-      expect(host.bootOrder).toBe("network");
-      await open().of("w1").bootOnce(permitFor("boot-once"), "none");
-      expect(vm.config).toEqual(before);
-    },
-  );
+  test.each([
+    { boot: "order=scsi0;ide2", description: `Ask Sam first.\n${"x".repeat(3000)}` },
+    { boot: "cdn" },
+    { boot: "c", bootdisk: "scsi0" },
+    { boot: undefined, bootdisk: "scsi0" },
+  ])("$boot is set back by another process, with the notes as they were", async (own) => {
+    const { host, open, power, vm } = await rig("off");
+    Object.assign(vm.config, own);
+    if (own.boot === undefined) delete vm.config.boot;
+    const before = { ...vm.config };
+    await power.bootOnce(permitFor("boot-once"), "pxe");
+    await power.on(permitFor("power-on"));
+    expect(host.bootOrder).toBe("network");
+    await open().of("w1").bootOnce(permitFor("boot-once"), "none");
+    expect(vm.config).toEqual(before);
+  });
 
   test("what a person has set in the meantime stays", async () => {
     const { power, vm } = await rig("off");
