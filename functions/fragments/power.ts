@@ -1,3 +1,4 @@
+import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
@@ -13,25 +14,37 @@ const latency: Duration = "60s";
 const settle: Duration = "90s";
 
 async function seen(machine: string, want: "on" | "off", ports: Power, signal: AbortSignal): Promise<Observation> {
-  const { raw, state, seems = state, suspended } = await ports.power.of(machine).state(signal);
-  const is = seems === "unknown" ? "cannot-tell" : seems === want && !suspended ? "done" : "not-done";
+  return judged(await ports.power.of(machine).state(signal), want);
+}
+
+function judged({ raw, state, seems, suspended }: PowerStatus, want: "on" | "off"): Observation {
+  const looks = seems ?? state;
+  const is = looks === "unknown" ? "cannot-tell" : looks === want && !suspended ? "done" : "not-done";
   return { is, seen: `power ${raw}` };
 }
 
-/** A machine that shows its power only by signs of life is on when it has booted. */
-const settleOn = (machine: string, { inventory }: Partial<Pick<Ports, "inventory">>): Duration =>
-  inventory && wakesOnly(inventory.machine(machine)) ? bootPatience(machine, { inventory }) : settle;
-
-/** Switches a machine on. */
-export const powerOn = (machine: string, ports: Power & Partial<Pick<Ports, "inventory">>): Act => ({
-  machine,
-  verb: "power-on",
-  observe: (signal) => seen(machine, "on", ports, signal),
-  perform: async (permit) => (await ports.power.of(machine).on(permit)).answer,
-  latency,
-  settle: settleOn(machine, ports),
-  undo: `lightsout power off ${machine} --hard`,
-});
+/**
+ * Switches a machine on. A machine that still seems off afterwards may be starting behind a loose LED wire, and a second press of its
+ * button would switch it off. So that is `cannot-tell`, except with Wake-on-LAN: a machine that runs ignores the packets.
+ */
+export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inventory">>): Act {
+  const { inventory } = ports;
+  const isWoken = inventory !== undefined && wakesOnly(inventory.machine(machine));
+  return {
+    machine,
+    verb: "power-on",
+    before: (signal) => seen(machine, "on", ports, signal),
+    async observe(signal) {
+      const status = await ports.power.of(machine).state(signal);
+      return judged(isWoken || !status.seems ? status : { state: "unknown", raw: status.raw }, "on");
+    },
+    perform: async (permit) => (await ports.power.of(machine).on(permit)).answer,
+    latency,
+    // Signs of life show a machine only when it has booted.
+    settle: isWoken ? bootPatience(machine, { inventory }) : settle,
+    undo: `lightsout power on ${machine}`,
+  };
+}
 
 /** Waits until a machine has been off for long enough, counted from the outcome of the act that switched it off. */
 export const stayOff = (machine: string, step: Step, { inventory }: Pick<Ports, "inventory">, act = "power off"): Promise<void> =>

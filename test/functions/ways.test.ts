@@ -189,6 +189,14 @@ describe("a machine behind a KVM", () => {
     expect(box.did).toMatchObject({ taint: 0, on: 2 });
   });
 
+  test("whose LED stays dark gets one press, because a second one would switch it off while it starts", async () => {
+    const { box, rig, sent } = await rigWith({ switchedBy: "kvm", off: true });
+    box.bmc.reads = { state: "unknown", raw: "a loose wire" };
+    const run = await rig.say("power-on-requested", { machine });
+    expect([await rig.ended(run), sent()]).toEqual(["parked", ["power-on"]]);
+    expect(await lastOf(rig, run)).toContain("LED is dark");
+  });
+
   test("is not cut without a drill unless a person agrees", async () => {
     const { rig, sent } = await rigWith({ switchedBy: "kvm" });
     await shows(rig, await lost(rig, machine), "cannot tell whether system 0 is box");
