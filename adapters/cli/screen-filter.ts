@@ -4,8 +4,11 @@
 const control = /\x1b\[[0-?]*[ -/]*[@-~]|\x1b[\]PX^_][^\x07\x1b\n]{0,256}(?:\x07|\x1b\\)|\x1b[ -/]*[0-~]|[\p{Cc}\p{Bidi_Control}]/gu;
 /** The beginning of a sequence whose end has not arrived. */
 const unfinished = /\x1b(?:\[[0-?]{0,64}[ -/]{0,4}|[\]PX^_][^\x07\x1b\n]{0,256}\x1b?|[ -/]{0,4})$/;
-/** Moves the cursor, erases, scrolls or colours. None of these makes a terminal answer, or reaches its title or clipboard. */
-const draws = /^(?:[\b\t\n\r]|\x1b\[[\d;]{0,64}[A-HJ-MPSTXdfmrsu@]|\x1b\[\?(?:7|25)[hl]|\x1b[78DEM])$/;
+/**
+ * Moves the cursor, erases, scrolls or colours. None of these makes a terminal answer, or reaches its title or clipboard.
+ * `3J` would erase what the terminal has scrolled away, and a count of millions keeps some terminals busy for minutes.
+ */
+const draws = /^(?:[\b\t\n\r]|\x1b\[\d{0,3}(?:;\d{0,3}){0,15}[A-HK-MPSTXdfmrsu@]|\x1b\[0?[0-2]?J|\x1b\[\?(?:7|25)[hl]|\x1b[78DEM])$/;
 
 /** Takes back what the sequences that draw can have set: the scrolling region, colours, wrapping and the hidden cursor. */
 export const resetScreen = "\x1b7\x1b[r\x1b8\x1b[0m\x1b[?7h\x1b[?25h";

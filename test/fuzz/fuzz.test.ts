@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { fuzzAmt } from "./amt.ts";
 import { createApiFuzz } from "./api.ts";
 import { createConfigFuzz } from "./config.ts";
+import { fuzzConsole } from "./console.ts";
 import { growth } from "./growth.ts";
 import { fuzzIpmi } from "./ipmi.ts";
 import { createDice } from "./mutate.ts";
@@ -22,6 +23,11 @@ test.each([
 test("mutated answers of AMT cause no crash, no endless reading, and no false off", async () => {
   const dice = createDice(42);
   for (let round = 0; round < 600; round += 1) await fuzzAmt(dice);
+});
+
+test("mutated consoles cause no crash, and can only draw on a terminal", async () => {
+  const dice = createDice(42);
+  for (let round = 0; round < 1000; round += 1) await fuzzConsole(dice);
 });
 
 test("requests generated from the OpenAPI document get documented answers, and change nothing unless the answer is 202", async () => {

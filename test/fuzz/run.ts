@@ -3,6 +3,7 @@ import { whole } from "#test/whole.ts";
 import { fuzzAmt } from "./amt.ts";
 import { createApiFuzz } from "./api.ts";
 import { createConfigFuzz } from "./config.ts";
+import { fuzzConsole } from "./console.ts";
 import { fuzzIpmi } from "./ipmi.ts";
 import { createDice, type Dice } from "./mutate.ts";
 import { fuzzTime } from "./readers.ts";
@@ -10,7 +11,7 @@ import { fuzzRedfish } from "./redfish.ts";
 
 /**
  * `npm run fuzz -- --seed N --count C` (default 1,000,000): so many mutated IPMI datagrams and Redfish bodies through everything that reads
- * them, a twentieth as many readings of AMT with mutated answers,
+ * them, a twentieth as many readings of AMT with mutated answers, and as many serial consoles,
  * a fiftieth as many requests made from the OpenAPI document to a server that listens, a hundredth as many hostile configurations, and a
  * thousandth as many parsers whose time is measured against the length of something hostile.
  * Ends with one JSON line; what must not be is shown with its input, and the seed that makes it again.
@@ -47,6 +48,7 @@ const done = {
   ipmi: await fuzz("IPMI datagrams", count, fuzzIpmi),
   redfish: await fuzz("Redfish bodies", count, fuzzRedfish),
   amt: await fuzz("readings of AMT", Math.ceil(count / 20), fuzzAmt),
+  console: await fuzz("serial consoles", Math.ceil(count / 20), fuzzConsole),
   api: await fuzz("HTTP requests", Math.ceil(count / 50), api.one),
   config: await fuzz("configurations", Math.ceil(count / 100), config.one),
   time: await fuzz("times of parsers", Math.ceil(count / 1000), fuzzTime),

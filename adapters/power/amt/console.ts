@@ -35,7 +35,7 @@ const lengths: Readonly<Record<number, readonly [fixed: number, more?: (head: Bu
 };
 
 /** Splits what AMT sends into messages. Throws at one that it does not know. */
-async function* messagesIn(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
+export async function* messagesIn(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
     rest = Buffer.concat([rest, chunk]);
