@@ -163,6 +163,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
     ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
     ...createDeclared({ config, ports, arms, refused }),
     stopFile: parts.stopped,
+    consoleOf: parts.powers.consoleOf,
     testMessages: createTestMessages(config.site, chats),
     clusterHealth: cluster.health,
     limits: stormLimits(config),

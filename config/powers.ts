@@ -21,6 +21,8 @@ export const earlyLogin =
 /** Power control for the machines, and information about their BMCs. */
 export interface OpenPowers extends Powers {
   about(machine: string, signal?: AbortSignal): Promise<BmcAbout>;
+  /** `undefined` if the machine has no BMC with a console. */
+  consoleOf(machine: string): Power["openConsole"];
   close(): Promise<void>;
 }
 
@@ -35,10 +37,12 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
   };
   const powers = new Map<string, Power & SelfDescribing>();
   const shown = new Map<string, Power>();
+  const consoles = new Map<string, Power["openConsole"]>();
   for (const { bmc, ...machine } of options.machines) {
     if (!bmc) continue;
-    const power = open(bmc.kind).create(machine, { ...bmc, port: portOf(bmc) });
+    const { openConsole, ...power } = open(bmc.kind).create(machine, { ...bmc, port: portOf(bmc) });
     powers.set(machine.name, power);
+    consoles.set(machine.name, openConsole);
   }
 
   const known = (machine: string): Power & SelfDescribing => {
@@ -57,6 +61,7 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
   return {
     of: (machine, why) => (why === "to-show" ? toShow(machine) : known(machine)),
     about: (machine, signal) => known(machine).about(signal),
+    consoleOf: (machine) => consoles.get(machine),
     async close() {
       await Promise.allSettled([...powers.values()].map((power) => power.close()));
       await Promise.allSettled([...opened.values()].map((driver) => driver.close?.()));

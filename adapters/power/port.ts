@@ -45,8 +45,8 @@ export interface Power {
   /** Whether a firmware update or a boot is running. A machine is not recovered while this fails, so every driver must answer it. */
   activity(signal?: AbortSignal): Promise<Activity>;
   /**
-   * Opens the serial console, after it has checked the identity. Absent if the protocol has none. It is for people: functions do not use it,
-   * because typing passes no guard. `signal` ends only the opening; `takeOver` disconnects whoever has the console.
+   * Opens the serial console, after it has checked the identity. Absent if the protocol has none. Typing passes no guard, so
+   * `Powers` does not hand it to functions. `signal` ends only the opening; `takeOver` disconnects whoever has the console.
    */
   openConsole?(listener: ConsoleListener, how: { readonly takeOver: boolean; readonly signal: AbortSignal }): Promise<SerialConsole>;
   /** The GPUs that the BMC knows both the uuid and the serial of. Many list none. Absent if the protocol cannot tell. */
@@ -64,6 +64,8 @@ export interface ConsoleListener {
 }
 
 export interface SerialConsole {
+  /** The BMC refuses to cut the power while this console is open. */
+  readonly blocksCut?: true;
   /** Resolves when the BMC has taken the keys. They arrive in order, and none twice. */
   type(keys: Uint8Array): Promise<void>;
   close(): Promise<void>;
@@ -207,5 +209,5 @@ export interface Powers {
    * @param why `to-show`: the result is only displayed. Simultaneous reads of the same value share one response, and all other requests go
    * first. `bmc-only`: neither outlets nor an attestation stand in for a BMC that does not answer.
    */
-  of(machine: string, why?: "to-show" | "bmc-only"): Power;
+  of(machine: string, why?: "to-show" | "bmc-only"): Omit<Power, "openConsole">;
 }

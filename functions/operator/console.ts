@@ -1,10 +1,13 @@
 import { randomUUID } from "node:crypto";
 import type { ConsoleApi, OperatorApi } from "#adapters/operator/port.ts";
-import type { SerialConsole } from "#adapters/power/port.ts";
-import { covers, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError } from "#events";
+import type { Power, SerialConsole } from "#adapters/power/port.ts";
+import { covers, type Entry, explain, LightsoutError, RefusedError, type RuntimeContext, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 
 const patienceMs = 25_000;
+
+/** How to open the console of a machine. It is not among the ports, so that no function can type. */
+export type ConsoleOf = (machine: string) => Power["openConsole"];
 
 interface Writable {
   readonly machine: string;
@@ -18,8 +21,8 @@ interface Writable {
  * otherwise Lightsout would take a machine that waits in its firmware's setup for lost, and cut its power.
  */
 export function createConsoles(
-  { clock, settings }: Pick<RuntimeContext, "clock" | "settings">,
-  { inventory, power }: Pick<Ports, "inventory" | "power">,
+  { clock, settings, store }: Pick<RuntimeContext, "clock" | "settings" | "store">,
+  { consoleOf, inventory, power }: Pick<Ports, "inventory" | "power"> & { readonly consoleOf: ConsoleOf | undefined },
   { frozen, note }: Pick<OperatorApi, "frozen" | "note">,
 ): ConsoleApi {
   const writable = new Map<string, Writable>();
@@ -35,6 +38,13 @@ export function createConsoles(
     });
   };
 
+  /** Calls `cut` when a run on any worker is about to cut the machine's power. Its second attempt then finds the console closed. */
+  const onCut = async (machine: string, cut: () => void) =>
+    store.log.follow("journal", "*.*", await store.log.position("journal"), ({ data }) => {
+      const entry = data as unknown as Entry;
+      if (entry.is === "intent" && entry.verb === "force-off" && entry.machine === machine) cut();
+    });
+
   return {
     async eventLog(machine, limit) {
       inventory.machine(machine);
@@ -47,13 +57,17 @@ export function createConsoles(
       }
     },
     async openConsole({ by, from, machine, takeOver, write }, listener) {
-      const open = inventory.machine(machine).bmc && power.of(machine).openConsole;
+      const open = consoleOf?.(machine);
       if (!open)
         throw lacks(machine, "the serial console", "Use the device's own console if it has one, or talosctl dmesg while Talos runs");
       if (write) await needHold(machine);
       const id = randomUUID();
       const tell = (detail: string) => note({ what: "console", machine, by, from, detail });
-      const ended = (why: string) => {
+      const over = Promise.withResolvers<void>();
+      let ownReason: string | undefined;
+      const ended = (given: string) => {
+        const why = ownReason ?? given;
+        over.resolve();
         tell(`ended after ${writable.get(id)?.typed ?? 0} typed bytes: ${why}`);
         writable.delete(id);
         listener.ended(why);
@@ -61,6 +75,15 @@ export function createConsoles(
       const serial = await open({ ...listener, ended }, { takeOver, signal: AbortSignal.timeout(patienceMs) });
       tell(`opened to ${write ? "type" : "watch"}${takeOver ? ", and taken over" : ""}`);
       if (write) writable.set(id, { machine, by, serial, typed: 0 });
+      if (serial.blocksCut) {
+        const close = (why: string) => {
+          ownReason ??= why;
+          void serial.close();
+        };
+        onCut(machine, () => close("Lightsout cuts the power, which the BMC refuses while a console is open"))
+          .then((stop) => over.promise.then(stop))
+          .catch((error: unknown) => close(`it could keep the machine from being fenced: ${explain(error)}`));
+      }
       return { id, close: serial.close };
     },
     async typeOnConsole({ by, id, machine }, keys) {

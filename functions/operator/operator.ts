@@ -23,7 +23,7 @@ import { readReports } from "../gpus/report.ts";
 import type { StormLimits } from "../guards/mod.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
-import { createConsoles } from "./console.ts";
+import { type ConsoleOf, createConsoles } from "./console.ts";
 import { createDeadLetters } from "./dead-letters.ts";
 import { createFigures } from "./figures.ts";
 import type { FleetSources } from "./fleet-view.ts";
@@ -49,6 +49,7 @@ export interface OperatorOptions extends Pick<OperatorApi, "configs" | "netboot"
   readonly guardsOver: (sources: FleetSources & { readonly stopFile: () => string | undefined }) => readonly Guard[];
   /** The fingerprint of a BMC's certificate, if that was trusted on first use. */
   readonly pinOf: MachineListOptions["pinOf"];
+  readonly consoleOf?: ConsoleOf;
   readonly drills: boolean;
   readonly tally?: Tally;
 }
@@ -123,7 +124,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     tokens: options.tokens,
     audit: (filter) => readAudit(runtime, filter),
     note,
-    ...createConsoles(runtime, ports, { frozen, note }),
+    ...createConsoles(runtime, { ...ports, consoleOf: options.consoleOf }, { frozen, note }),
     ...createFigures({ ...options, ...sources }),
     configs,
     netboot: options.netboot,

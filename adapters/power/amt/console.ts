@@ -191,6 +191,7 @@ function run(socket: Socket, messages: AsyncGenerator<Buffer, undefined>, listen
     await over.finally(() => clearTimeout(late));
   };
   return {
+    blocksCut: true,
     end,
     close: () => end("it was closed"),
     async type(keys) {

@@ -25,11 +25,13 @@ async function start({ atTerminal = true, pass }: { atTerminal?: boolean; pass?:
   const [notes, logged]: [Note[], string[]] = [[], []];
   const site = { isHeld: false };
   const hold = { scope: "machine", name: "m1", reason: "console", by: "admin", since: "" } as const;
-  const settings = { ...createSettings(createMemoryStore({ clock: systemClock })), holds: async () => (site.isHeld ? [hold] : []) };
+  const store = createMemoryStore({ clock: systemClock });
+  const settings = { ...createSettings(store), holds: async () => (site.isHeld ? [hold] : []) };
   const told = { frozen: async () => undefined, note: (note: Note) => void notes.push(note) };
+  const of = (name: string) => (name === "m1" ? power : plain);
   const consoles = createConsoles(
-    { clock: systemClock, settings },
-    { inventory, power: { of: (name) => (name === "m1" ? power : plain) } },
+    { clock: systemClock, settings, store },
+    { inventory, power: { of }, consoleOf: (name) => of(name).openConsole },
     told,
   );
   const screen = { shown: "", isRaw: false, press: (_: string): void => undefined };
