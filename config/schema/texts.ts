@@ -25,6 +25,9 @@ const keys = ["name", "rack", "pool"] as const;
 type Key = (typeof keys)[number];
 const isKey = (key: unknown): key is Key => keys.some((one) => one === key);
 
+/** Stands for a secret that was not read. It is long enough for every device, so that it causes no second error. */
+const unread = "not read";
+
 const placeholder = /<([^<>]*)>/g;
 const hasPlaceholder = (raw: Raw): boolean =>
   typeof raw === "string" ? raw.search(placeholder) >= 0 : raw !== undefined && Object.values(raw).some(hasPlaceholder);
@@ -56,7 +59,7 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
     if (!reference) return text;
     if ("secret" in reference) return reference.secret;
     found.push({ path: [...path], ...reference });
-    return new Secret("?");
+    return new Secret(unread);
   };
   const refuseUnknown = (text: string, path: Path) => {
     for (const [all, key] of text.matchAll(placeholder)) {
@@ -88,7 +91,7 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
   const sample = (text: string, path: Path) => {
     if (!hasPlaceholder(text)) return read(text, path);
     refuseUnknown(text, path);
-    return isReference(text) ? new Secret("?") : fill(text, { name: "name", rack: "rack", pool: "pool" });
+    return isReference(text) ? new Secret(unread) : fill(text, { name: "name", rack: "rack", pool: "pool" });
   };
   const inherits = hasPlaceholder(defaults) || hasPlaceholder(pools);
   const parts = new Map<string, Raw>();
@@ -129,7 +132,7 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
         const at = [...path];
         // Read the secret only when it is needed. The file may not exist for a machine that has its own password.
         return new Secret(() => {
-          const secret = refuseAbsent(filled, at) ? "?" : read(filled, at);
+          const secret = refuseAbsent(filled, at) ? unread : read(filled, at);
           return secret instanceof Secret ? secret.reveal() : secret;
         });
       }),

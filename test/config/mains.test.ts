@@ -72,6 +72,7 @@ it.each([
   ["{ kind: shelly, address: plug, entity: switch.a }", "mains.entity: Shelly has no entity"],
   [`{ kind: raritan, address: pdu, outlet: 1, user: u, password: ${ref("SHORT")} }`, "mains.password: SNMP v3 needs at least 8 characters"],
   [`{ kind: homeassistant, address: ha, token: ${ref("A")}, entity: light.a }`, 'mains.entity: "light.a" is not the id of a switch'],
+  [`{ kind: raritan, address: pdu, outlet: 1, user: u, password: ${ref("UNSET")} }`, "mains.password: "],
   ["shelly", "mains: This is not a map"],
   ["[]", "mains: The list is empty"],
 ])("refuses mains: %s", (mains, expected) => {
