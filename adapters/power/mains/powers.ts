@@ -4,10 +4,10 @@ import type { Capability, Power, PowerStatus, Powers } from "../port.ts";
 import { unsupportedPower } from "../unsupported.ts";
 import type { Mains, Outlet } from "./port.ts";
 
-/** A BMC without mains is silent, and its timeout is longer than the gate of an act allows. So the outlets are read after this long. */
-const bmcFirstMs = 1000;
 /** A BMC counts as silent after this long. A driver may try for longer than the step that asks can wait. */
-const silentMs = 12_000;
+const silentMs = 10_000;
+/** A BMC that was silent the last time gets only this long before the outlets are read, because the gate of an act cannot wait. */
+const stillSilentMs = 1000;
 
 /**
  * Reads the outlets where no BMC answers. A machine whose outlets are all off is off, and a machine that has only outlets is on while one
@@ -15,6 +15,8 @@ const silentMs = 12_000;
  */
 export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: Inventory; clock: Clock }): Powers {
   const { clock, inventory, mains } = sources;
+  /** The machines whose BMC has not answered since it was last asked. Outlets must not outvote a BMC that is only slow. */
+  const silent = new Set<string>();
   return {
     of(machine, why) {
       const outlets = mains.outlets(machine);
@@ -25,9 +27,32 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
         <Answer>(read: (signal: AbortSignal) => Promise<Answer>) =>
         (signal?: AbortSignal) =>
           untilSilent(machine, read, clock, signal);
+      const ask = async (signal?: AbortSignal) => {
+        const status = await power.state(signal);
+        silent.delete(machine);
+        return status;
+      };
+      const noteSilence = () => void silent.add(machine);
+      const ofBmc = (signal?: AbortSignal) =>
+        inTime(ask)(signal).catch((error: unknown) => {
+          noteSilence();
+          throw error;
+        });
+      const ofBoth = async (signal?: AbortSignal) => {
+        const [asked, waited] = [ask(signal), new AbortController()];
+        const late = clock.sleep(silent.has(machine) ? stillSilentMs : silentMs, waited.signal);
+        const early = await Promise.race([asked, late])
+          .catch((error: unknown) => {
+            if (!(error instanceof DeviceError)) throw error;
+          })
+          .finally(() => waited.abort());
+        if (!early) noteSilence();
+        // Wake-on-LAN always answers, but cannot tell that a machine is off.
+        return early && early.state !== "unknown" ? early : await unlessNoMains(asked, outlets, signal);
+      };
       return {
         ...power,
-        state: why === "bmc-only" ? inTime((signal) => power.state(signal)) : (signal) => stateOfBoth(power, outlets, clock, signal),
+        state: why === "bmc-only" ? ofBmc : ofBoth,
         activity: inTime((signal) => power.activity(signal)),
       };
     },
@@ -57,16 +82,8 @@ async function stateOf(outlets: readonly Outlet[], signal: AbortSignal | undefin
   return states.find(({ state }) => state === "unknown") ?? { state: "off", raw: "no mains" };
 }
 
-async function stateOfBoth(power: Power, outlets: readonly Outlet[], clock: Clock, signal: AbortSignal | undefined): Promise<PowerStatus> {
-  const asked = power.state(signal);
-  const waited = new AbortController();
-  const early = await Promise.race([asked, clock.sleep(bmcFirstMs, waited.signal)])
-    .catch((error: unknown) => {
-      if (!(error instanceof DeviceError)) throw error;
-    })
-    .finally(() => waited.abort());
-  // Wake-on-LAN always answers, but cannot tell that a machine is off.
-  if (early && early.state !== "unknown") return early;
+/** The answer of the BMC, unless the outlets show first that the machine has no mains. */
+async function unlessNoMains(asked: Promise<PowerStatus>, outlets: readonly Outlet[], signal: AbortSignal | undefined) {
   const noMains = stateOf(outlets, signal).then(
     (status) => (status.state === "off" ? status : asked),
     () => asked,
