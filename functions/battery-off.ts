@@ -1,7 +1,7 @@
 import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { noteWakeUndone } from "./fragments/falling-asleep.ts";
-import { switchOutletsOff } from "./fragments/mains.ts";
+import { switchOutletsOff, whileDown } from "./fragments/mains.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
 import { haltOs, haltTakes, lacksAgent, whoShutsDown } from "./fragments/switch-off.ts";
@@ -51,7 +51,7 @@ export default defineFunction(
       (await step.read("see that its outlets are proven", async (signal) => !(await unprovenNow(machine, ports, signal))))
     ) {
       if (result === "done") await step.sleep("let it finish its shutdown", haltTakes);
-      const cut = await switchOutletsOff(machine, step, ports, shedding);
+      const cut = await switchOutletsOff(machine, step, ports, (act) => shedding(result === "done" ? whileDown(machine, act, ports) : act));
       if (result !== "done") result = cut.result;
     }
     if (result === "left-undone")

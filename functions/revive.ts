@@ -1,11 +1,10 @@
 import { RefusedError, reviveRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { onlyIf } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
-import { agreeToCut, cutMains, demandSilent, type HowToCut } from "./fragments/mains.ts";
-import { conditionOf, demandRevivable, restoreAndRest } from "./fragments/revival.ts";
-import { cordon, empty, noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { agreeToCut, cutMains, type HowToCut } from "./fragments/mains.ts";
+import { conditionOf, demandRevivable, restoreAndRest, whileItHangs } from "./fragments/revival.ts";
+import { cordon, empty, noteBefore, orBackInService, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { restoreIfAsleep } from "./fragments/waking.ts";
@@ -32,26 +31,26 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
     const revivable = (signal: AbortSignal) => demandRevivable(machine, ports, signal);
-    await step.read("see that its BMC is silent", revivable);
-    const ask = `The BMC of ${machine} does not answer. Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
+    const silence = await step.read("see that its BMC is silent", revivable);
+    const ask = `The BMC of ${machine} does not answer (${silence}). Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
     await agreeToCut(machine, ask, step, ports);
     await step.read("see that its BMC is still silent", revivable);
 
-    const before = await noteBefore(machine, step, ports, { unlessAway: true });
     const condition = await step.read("see whether it runs", (signal) => conditionOf(machine, ports, signal));
-    let how: HowToCut = { isDown: true };
+    // A machine that runs cannot be drained without the cluster.
+    const before = await noteBefore(machine, step, ports, { unlessAway: condition !== "runs" });
     if (condition === "runs") {
       if (hard) throw new RefusedError(`${machine} runs, so it must be drained and shut down first`, { hint: "Leave out --hard" });
       if (before.bootId !== null) await empty(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
-      how = await halt(machine, step, ports);
-    } else if (condition === "hangs") {
-      await cordon(machine, step, ports, { unlessAway: hard });
-      how = { first: (act) => onlyIf((signal) => demandSilent(machine, ports, signal), act) };
-    }
+    } else if (condition === "hangs") await cordon(machine, step, ports, { unlessAway: hard });
+    // The budget or a drain may have taken hours.
+    await orBackInService(machine, step, ports, () => step.read("see that it still needs the cut", revivable));
+    let how: HowToCut = condition === "hangs" ? { first: whileItHangs(machine, ports) } : { isDown: true };
+    if (condition === "runs") how = await halt(machine, step, ports);
     await restoreIfAsleep(machine, step, ports);
     await disarmEarlier(machine, step, ports);
-    await cutMains(machine, step, ports, how);
+    await orBackInService(machine, step, ports, () => cutMains(machine, step, ports, how));
 
     let answers: boolean;
     if (await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine))) {

@@ -1,5 +1,6 @@
 import { type Approval, type Drill, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
+import { bmcAnswers } from "../mains.ts";
 import { isCutByOutlets, type OutletIds } from "../rules/mains.ts";
 import { agreeToCut, type Cut, type Cutting, cutMains, demandOutlets, restoreMains } from "./mains.ts";
 import { halt, switchOff } from "./switch-off.ts";
@@ -46,16 +47,21 @@ export async function proveOutlets(
   ports: Cutting,
 ): Promise<Shown> {
   if (cut === undefined || cut instanceof TerminalError) return cut ?? {};
-  await restoreMains(machine, step, ports, { as: "back on" });
   const hasBmc = !isCutByOutlets(ports.inventory.machine(machine));
+  // A BMC with mains misses a request now and then.
+  const asked = (signal: AbortSignal) => bmcAnswers(machine, ports, signal);
+  const wasSilent =
+    hasBmc && !cut.bmcAnswers && !(await step.until("see whether its BMC answers without mains", asked, { every: "15s", within: "30s" }));
+  await restoreMains(machine, step, ports, { as: "back on" });
   const failed = async (what: string, hint: string) => {
     await step.run("forget what an earlier drill has shown", () => ports.drills.forgetOutlets(machine));
     return new TerminalError(`The drill has not proven the outlets of ${machine}: ${what}`, { hint });
   };
   if (cut.result === "already") return failed("they were off before it went down", "Compare its cords with mains: in lightsout.yaml");
+  if (cut.lostCluster) return failed("the cluster stopped answering when they went off", "Check what else is plugged into them");
   if (hasBmc && !(await untilBmcAnswers(machine, step, ports))) return failed("its BMC has not answered since", "Check its BMC");
   if (await startsByItself(machine, hasBmc, step, ports)) return { outlets, startsWithMains: true };
-  if (hasBmc && !cut.bmcAnswers) return { outlets };
+  if (wasSilent) return { outlets };
   return failed(
     `${hasBmc ? "its BMC kept answering without them, and " : ""}it did not start when they came on`,
     "Check that all its cords are in these outlets, and set its firmware to power on when mains return",

@@ -109,6 +109,8 @@ export interface Cut extends ActOutcome {
   readonly isProof: boolean;
   /** Its BMC answers without mains: it has a supply of its own, or the machine has one more than is configured. */
   readonly bmcAnswers?: boolean;
+  /** The cluster answered immediately before the cut, and not after it. */
+  readonly lostCluster?: boolean;
 }
 
 /**
@@ -151,17 +153,22 @@ export async function cutMains(machine: string, step: Step, ports: Cutting, { fi
 }
 
 async function checkCut(machine: string, before: BeforeCut | null, step: Step, ports: Cutting) {
-  const { draws, renewals } = await step.read("note the leases of the others", async (signal) => {
+  const { draws, hadCluster, renewals } = await step.read("note the leases of the others", async (signal) => {
     // A Node stays Ready for some seconds without its machine, so a late look may still find one that has lost its mains.
     const others = before?.others ?? (await servingNodes(machine, ports, signal).catch(() => null));
-    return { draws: before?.draws ?? false, renewals: others && (await leasesOf(others, ports, signal).catch(() => null)) };
+    const renewals = others && (await leasesOf(others, ports, signal).catch(() => null));
+    return { draws: before?.draws ?? false, hadCluster: others !== null, renewals };
   });
   const facts = ports.inventory.machine(machine);
   const offMs = Math.max(milliseconds(facts.offFor), isCutByOutlets(facts) ? 0 : bmcDrainedMs);
   await step.sleep("let it be without mains", `${offMs / 1000}s`);
   const look = (signal: AbortSignal) => lookWithoutMains(machine, ports, signal);
-  const planned = { doubt: null, bmcAnswers: false, isProven: step.self.isPlan && (await unprovenNow(machine, ports)) === undefined };
-  const { bmcAnswers, doubt, isProven } = await step.read("see that it has no power", look, { planned, timeout: "1m" });
+  const wouldProve = step.self.isPlan && (await unprovenNow(machine, ports)) === undefined;
+  const planned = { doubt: null, mayLag: false, bmcAnswers: false, isProven: wouldProve };
+  const found = await step.read("see that it has no power", look, { planned, timeout: "1m" });
+  const agrees = (signal: AbortSignal) => look(signal).then((now) => now.doubt === null && now);
+  const late = found.mayLag ? await step.until("its outlets confirm it", agrees, { every: "20s", within: "1m" }) : undefined;
+  const { bmcAnswers, doubt, isProven } = late || found;
   const disprove = async () => {
     await step.run("forget what its drill has shown of its outlets", () => ports.drills.forgetOutlets(machine));
     await restoreMains(machine, step, ports, { as: "back on" });
@@ -173,7 +180,7 @@ async function checkCut(machine: string, before: BeforeCut | null, step: Step, p
     });
   }
   const isAlone = renewals !== null && (await onlyItWentSilent(machine, renewals, step, ports, disprove));
-  return { bmcAnswers, isProof: isProven && draws && isAlone };
+  return { bmcAnswers, isProof: isProven && draws && isAlone, lostCluster: hadCluster && !isAlone };
 }
 
 /** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
@@ -191,21 +198,21 @@ async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSigna
     servingNodes(machine, ports, soon).catch(() => null),
     ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),
   ]);
-  return { others, draws: others !== null && watts.some((one) => one !== 0) };
+  return { others, draws: others !== null && watts.some((one) => one === undefined || one >= leakWatts) };
 }
 
-function whileDown(machine: string, act: Act, ports: Cutting): Act {
+/** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
+export function whileDown(machine: string, act: Act, ports: Pick<Ports, "inventory" | "os">): Act {
   const before: Act["observe"] = async (signal) => ({ ...(await act.observe(signal)), isDown: true });
   return onlyIf((signal) => demandSilent(machine, ports, signal), { ...act, before });
 }
 
-/** Refuses a machine on which something answers. */
-export async function demandSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
+async function demandSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
   const life = await lifeOf(machine, ports, signal);
   if (life !== undefined) throw new RefusedError(`${machine} has started meanwhile (its ${life} answers), so it keeps its mains`);
 }
 
-/** `doubt` says what shows that the machine still has power. */
+/** `doubt` says what shows that the machine still has power. `mayLag`: only an outlet does, whose meter or answer may be late. */
 async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSignal) {
   const ofOutlet = async (outlet: Outlet) => {
     const [{ raw, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
@@ -219,13 +226,17 @@ async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSi
     ...ports.mains.outlets(machine).map((outlet) => ofOutlet(outlet).catch(explain)),
   ]);
   const elsewhere = "it has another power supply, or they feed another machine";
-  const doubts = [
-    ...outlets,
+  const ofMachine = [
     life && `its ${life} still answers: ${elsewhere}`,
     typeof bmc !== "string" && bmc.state === "on" && `its BMC reads ${bmc.raw}: ${elsewhere}`,
-  ];
-  const doubt = doubts.find((one) => typeof one === "string") ?? null;
-  return { doubt, bmcAnswers: typeof bmc !== "string", isProven: unproven === undefined };
+  ].find((one) => typeof one === "string");
+  const doubt = outlets.find((one) => one !== undefined) ?? ofMachine ?? null;
+  return {
+    doubt,
+    mayLag: doubt !== null && ofMachine === undefined,
+    bmcAnswers: typeof bmc !== "string",
+    isProven: unproven === undefined,
+  };
 }
 
 /**

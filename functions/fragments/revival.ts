@@ -1,9 +1,10 @@
-import { RefusedError, type Step } from "#events";
+import { DeviceError, explain, RefusedError, type Step } from "#events";
 import { bootPatience } from "../lost.ts";
-import { askBmc, lifeOf, needsHands } from "../mains.ts";
+import { lifeOf, needsHands } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
+import { onlyIf } from "./agreed.ts";
 import { finishSleep } from "./falling-asleep.ts";
-import { type Cutting, demandOutlets, restoreMains } from "./mains.ts";
+import { type Adapt, type Cutting, demandOutlets, restoreMains } from "./mains.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { savedOf } from "./sleeper.ts";
 import { halt, switchOff } from "./switch-off.ts";
@@ -21,21 +22,42 @@ export async function demandRevivable(machine: string, ports: Cutting, signal: A
       hint: "Pull its cords for half a minute, or name its outlets under mains: in lightsout.yaml",
     });
   if (isCutByOutlets(facts)) throw new RefusedError(`${machine} has no BMC to revive`, { hint: `lightsout power cycle ${machine}` });
-  const [bmc, tried] = await Promise.all([askBmc(machine, ports, signal), ports.restrictions.revivedInVain(machine)]);
-  if (typeof bmc !== "string") throw new RefusedError(`The BMC of ${machine} answers (power ${bmc.raw}), so there is nothing to revive`);
+  const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.revivedInVain(machine)]);
   if (tried) throw needsHands(machine, tried.run);
   await demandOutlets(machine, ports, signal);
-  return bmc;
+  return silence;
 }
 
-/** `runs`: something on it answers, or its Node is Ready. `rests`: it is silent, and meant to be off. `hangs`: it is silent otherwise. */
+/** The errors of a BMC that answers, and that a restart does not cure. */
+const misconfigured = ["LO_BMC_AUTH", "LO_BMC_CERTIFICATE", "LO_BMC_IDENTITY"];
+
+async function silenceOf(machine: string, { power }: Cutting, signal: AbortSignal): Promise<string> {
+  try {
+    const { raw } = await power.of(machine, "bmc-only").state(signal);
+    throw new RefusedError(`The BMC of ${machine} answers (power ${raw}), so there is nothing to revive`);
+  } catch (error) {
+    if (!(error instanceof DeviceError)) throw error;
+    if (!misconfigured.includes(error.code)) return error.message;
+    throw new RefusedError(`The BMC of ${machine} is not silent, so a cut would not help: ${explain(error)}`);
+  }
+}
+
+/** `runs`: something on it answers, or its kubelet reports to the cluster. `rests`: it is silent, and meant to be off. `hangs`: it is silent otherwise. */
 export async function conditionOf(machine: string, ports: Cutting, signal: AbortSignal): Promise<"runs" | "rests" | "hangs"> {
   if ((await lifeOf(machine, ports, signal)) !== undefined) return "runs";
   const [isMeantToBeOff, node] = await Promise.all([ports.restrictions.isMeantToBeOff(machine), nodeIfReachable(machine, ports, signal)]);
   // A Node stays Ready for a while after its machine was shut down, but it was cordoned before.
-  if (node?.ready === "true" && !(isMeantToBeOff && node.unschedulable)) return "runs";
+  if ((node?.ready === "true" || node?.ready === "false") && !(isMeantToBeOff && node.unschedulable)) return "runs";
   return isMeantToBeOff ? "rests" : "hangs";
 }
+
+/** Makes a cut without a drain end its run if the machine has come back. */
+export const whileItHangs =
+  (machine: string, ports: Cutting): Adapt =>
+  (act) =>
+    onlyIf(async (signal) => {
+      if ((await conditionOf(machine, ports, signal)) === "runs") throw new RefusedError(`${machine} runs again, so it keeps its mains`);
+    }, act);
 
 /**
  * Leaves a machine off that is meant to be off or asleep, and gives it its mains back. Its firmware may start it then, and it is shut down

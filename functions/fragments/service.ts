@@ -3,6 +3,7 @@ import type { PowerStatus } from "#adapters/power/port.ts";
 import { DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
 import { untilItAnswers } from "./arm.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -78,7 +79,16 @@ export async function takeOutOfService(
   ports: Switching,
   hard: boolean,
 ): Promise<{ readonly power: PowerStatus["state"]; readonly undone?: string; readonly isCordoned?: true }> {
-  const power = await step.read("see that its BMC answers", async (signal) => (await ports.power.of(machine).state(signal)).state);
+  const power = await step
+    .read("see that its BMC answers", async (signal) => (await ports.power.of(machine).state(signal)).state)
+    .catch((error: unknown) => {
+      const facts = ports.inventory.machine(machine);
+      if (!(error instanceof DeviceError) || !facts.mains || isCutByOutlets(facts)) throw error;
+      throw new TerminalError(error.message, {
+        hint: `If its BMC hangs, its outlets can restart it: lightsout revive ${machine}`,
+        cause: error,
+      });
+    });
   const node = await step.read("find its Node", (signal) => nodeNow(machine, hard || power === "off", ports, signal));
   if (node === null) return { power };
   if (typeof node !== "string") return { power, undone: node.undone };

@@ -47,13 +47,15 @@ export async function halt(
   ports: Switching,
   first: Adapt = (act) => act,
 ): Promise<HowToCut & { readonly fulfilled?: ActOutcome }> {
-  const found = await step.read("see whether Talos can shut it down", async (signal) => {
+  const look = async (signal: AbortSignal) => {
     await demandOutlets(machine, ports, signal);
     return (await hasNoMains(machine, ports, signal)) ? "no mains" : await channelOf(machine, ports, signal);
-  });
+  };
+  let found = await step.read("see whether Talos can shut it down", look);
   if (found === "BMC") {
     const ask = `Neither Talos nor a BMC can shut ${machine} down. Cut its mains anyway? Shut it down by hand first, if you can`;
     await orBackInService(machine, step, ports, () => step.approve("cut it without a shutdown", { ask, plan: { machine }, within: "4h" }));
+    found = await step.read("see whether Talos can shut it down by now", look);
   }
   if (found !== "Talos") return { first };
   await forfeitLeadership(machine, step, ports);

@@ -1,6 +1,6 @@
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { cannotBeCut } from "../rules/ways.ts";
+import { cannotBeCut, wakesOnly } from "../rules/ways.ts";
 import { powerOn } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, orBackInService, proveReturned, uncordon } from "./service.ts";
@@ -20,8 +20,11 @@ export async function demandWayOff(
   ports: Pick<Ports, "inventory" | "power" | "talos">,
 ): Promise<string | undefined> {
   if (!hard) await demandShutdown(machine, step, ports);
-  if (!cannotBeCut(ports.inventory.machine(machine))) return undefined;
-  const hint = "Switch it off by hand, or plug it into an outlet under mains: in lightsout.yaml";
+  const facts = ports.inventory.machine(machine);
+  if (!wakesOnly(facts) || (hard && facts.mains)) return undefined;
+  const hint = facts.mains
+    ? `Switch it off by hand, or cut its mains: lightsout power off ${machine} --hard`
+    : "Switch it off by hand, or plug it into an outlet under mains: in lightsout.yaml";
   const warning = await step.read("see that it can be switched off", async (signal) => {
     const { state } = await ports.power.of(machine).state(signal);
     if (state === "off") return null;

@@ -8,6 +8,8 @@ import { cached } from "./cached.ts";
 import { type Answer, allow, held, refuse, wait } from "./verdict.ts";
 
 const isReturn = ({ function: { on } }: ActIntent): boolean => on.type === batteryBackRequested.type;
+/** A machine that has only outlets and was shut down starts again only after a cut, so that cut goes on when mains is back. */
+const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && intent.observed.isDown === true;
 
 /**
  * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats its
@@ -29,6 +31,7 @@ export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, 
   };
   const byStore = async (intent: ActIntent): Promise<Answer> => {
     if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);
+    if (endsShutdown(intent)) return allow("it is shut down already");
     const [feeds, entry] = await Promise.all([upsSeen(feeding(intent.machine), store), ledger.of(intent.machine)]);
     if (isShedding(intent)) {
       const isDue = dueSince(inventory.machine(intent.machine), feeds, entry, clock.now()) !== undefined;
@@ -45,7 +48,7 @@ export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, 
       // Nothing will be sent, and the run must still record why the machine is off.
       if (isShedding(intent) && intent.observed.is === "done") return allow("it is off already");
       const stored = await byStore(intent);
-      if (stored.says !== "allow" || !(isShedding(intent) || isReturn(intent))) return stored;
+      if (stored.says !== "allow" || endsShutdown(intent) || !(isShedding(intent) || isReturn(intent))) return stored;
       // After a restart, the store may say what was true hours ago.
       const hasMains = (await Promise.all(feeding(intent.machine).map(({ now }) => now()))).includes("mains");
       return hasMains === isReturn(intent) ? stored : refuse(hasMains ? "mains is back" : "its UPS does not report mains");

@@ -148,7 +148,15 @@ export function identityGuard(options: {
   attested: (machine: string) => Promise<boolean>;
   /** Why the machine has no valid drill; `undefined` if it has one. */
   undrilled: (machine: string) => Promise<string | undefined>;
+  /** The identity that the machine's BMC reported when it last answered. */
+  lastReported: (machine: string) => Promise<BmcIdentity | undefined>;
 }): Guard {
+  /** Outlets are used when the BMC is silent. If the inventory has only a serial, that BMC's last answer ties the Node to it. */
+  const withoutBmc = async (machine: Machine, node: NodeView | undefined): Promise<Answer> => {
+    const last = node && machine.mains && machine.uuid === undefined ? await options.lastReported(machine.name) : undefined;
+    const then = last && judgeIdentity(machine, last, node);
+    return then?.says === "allow" ? allow(`${then.reason}, by the last answer of the BMC`) : judgeNode(machine, node);
+  };
   return {
     name: "identity",
     async check(intent) {
@@ -167,7 +175,7 @@ export function identityGuard(options: {
       // No kubelet has reported to the restored Node of a sleeper yet, so there is nothing to compare.
       const isBlank = node?.bootID === "" && node.systemUUID === "";
       const reported = isBlank ? undefined : node;
-      const answer = settled(bmc ? judgeIdentity(machine, bmc, reported) : judgeNode(machine, reported), intent);
+      const answer = settled(bmc ? judgeIdentity(machine, bmc, reported) : await withoutBmc(machine, reported), intent);
       const isBlind = bmc?.configured !== undefined && !wakesOnly(machine) && buttons.includes(intent.verb) && disrupts(intent);
       const undrilled = isBlind && answer.says !== "refuse" ? await options.undrilled(machine.name) : undefined;
       if (undrilled === undefined) return answer;

@@ -1,4 +1,4 @@
-import { type Clock, createStorms, type Guard, type GuardSources } from "#events";
+import { type Clock, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
 import type { Ports } from "../define.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
@@ -87,6 +87,8 @@ export function createGuards(
       power: ports.power,
       node,
       undrilled: (machine) => drillLapsed(machine, settings, ports),
+      lastReported: async (machine) =>
+        ((await runtime.store.kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined)?.bmc?.identity,
       attested: async (machine) => (await settings.attestation(machine, now())) !== undefined,
     }),
     ...(ports.inventory.machines().some(({ mains }) => mains) ? [mainsGuard(ports)] : []),

@@ -1,7 +1,9 @@
-import { expect } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import type { Ports } from "#functions/define.ts";
-import type { FakeMachine, FakeMachineOptions } from "#functions/testing/mod.ts";
+import { createFakeUps, type FakeMachine, type FakeMachineOptions } from "#functions/testing/mod.ts";
+import { watchUps } from "#functions/ups/watcher.ts";
 import { minutes, type Site, startSite } from "./scaling/site.ts";
+import { policy } from "./ups/closet.ts";
 
 export const machine = "box";
 /** A machine that has only a plug, and one that has a BMC and two power supplies. */
@@ -64,6 +66,15 @@ export async function startFed(
   if (drilled) expect(await fed.agreed(await fed.order("drill-requested"))).toMatch(/^ok/);
   reached.length = 0;
   return fed;
+}
+
+/** Like `startFed`, with a UPS that feeds `box` and has it switched off after two minutes on battery. */
+export async function startOnUps(options: Partial<FakeMachineOptions>, drilled?: "drilled") {
+  const device = createFakeUps();
+  const supply = { name: "eaton", device, feeds: new Set([machine]), off: [{ pools: ["edge"], after: "2m" }], back: policy.back } as const;
+  const site = await startFed(options, drilled, [supply]);
+  onTestFinished(watchUps(site.worker, site.ports));
+  return { ...site, device };
 }
 
 /** Whether each outlet of the machine is on. */

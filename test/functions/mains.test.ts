@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Act, planEvent, powerCycle } from "#events";
 import { defineFunction, type Ports } from "#functions/define.ts";
 import { cutMains, restoreMains } from "#functions/fragments/mains.ts";
@@ -6,13 +6,10 @@ import { forceOff, powerOn } from "#functions/fragments/power.ts";
 import { reboot } from "#functions/fragments/talos.ts";
 import { whyLapsed } from "#functions/guards/drill.ts";
 import revival from "#functions/revive.ts";
-import { createFakeUps } from "#functions/testing/mod.ts";
-import { watchUps } from "#functions/ups/watcher.ts";
-import { machine, outletOf, outletsOf, pi, server, serves, startFed } from "./mains-site.ts";
+import { machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
 import { lastOf, startRig } from "./rig.ts";
 import { screenOf } from "./scaling/operator.ts";
 import { minutes } from "./scaling/site.ts";
-import { policy } from "./ups/closet.ts";
 
 describe("a machine that has only a plug", () => {
   test("is shut down before its plug goes off, comes on again, and is cycled without a question after its drill", async () => {
@@ -109,16 +106,7 @@ describe("a machine that has only a plug", () => {
     ["loses its mains and gets them back", true, ["os-shutdown", "mains-off", "mains-on"]],
     ["is only shut down if no drill has proven its plug", false, ["os-shutdown"]],
   ])("on battery %s", async (_, drilled, acts) => {
-    const device = createFakeUps();
-    const supply = {
-      name: "eaton",
-      device,
-      feeds: new Set([machine]),
-      off: [{ pools: ["edge"], after: "2m" }],
-      back: policy.back,
-    } as const;
-    const { attention, box, clock, ports, sent, worker } = await startFed(pi, drilled ? "drilled" : undefined, [supply]);
-    onTestFinished(watchUps(worker, ports));
+    const { attention, box, clock, device, sent } = await startOnUps(pi, drilled ? "drilled" : undefined);
     device.set("OB");
     await clock.sleep(6 * minutes);
     expect(box.power()).toBe("off");
