@@ -67,6 +67,7 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
   }
 
   const [now, node, [report]] = await Promise.all([gpus.look(machine), cluster.node(machine), gpuRepairs.reports(machine)]);
+  for (const line of report?.text.split("\n") ?? []) say(line);
   const uuids = (some: typeof now.gpus) => some.flatMap(({ uuid }) => uuid ?? []);
   const proof = {
     waitedForJob,
@@ -82,7 +83,7 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
   };
 }
 
-export function gpuLine({ ok, powerActions: { off, on }, proof, reason, report }: GpuResult): string {
-  if (!ok) return `${report === undefined ? "" : `\n${report}\n\n`}gpu: ${reason}`;
+export function gpuLine({ ok, powerActions: { off, on }, proof, reason }: GpuResult): string {
+  if (!ok) return `gpu: ${reason}`;
   return `gpu: done. ${machine} is back with the same ${proof.gpus.length} GPUs and a new boot id, after ${off} off and ${on} on`;
 }

@@ -30,9 +30,11 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    const allowed = await step.read("what it may do", async () => {
+    const allowed = await step.read("what it may do", async (signal) => {
       if (await ports.restrictions.isMeantToBeOff(machine))
         throw new RefusedError(`${machine} is meant to be off or asleep`, { hint: "Its GPUs are checked when it is on again" });
+      if ((await ports.cluster.node(machine, signal))?.ready === "unknown")
+        throw new RefusedError(`${machine} is lost, so its GPUs cannot be read`, { hint: `lightsout recover ${machine}` });
       const { gpuFaults } = ports.inventory.machine(machine);
       if (gpuFaults) return { ...gpuFaults };
       throw new RefusedError(`Faults of the GPUs of ${machine} are only reported`, { hint: "Write gpuFaults: cold-cycle in its pool" });

@@ -79,12 +79,13 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       holder && !clusterOnly.includes(holder.function) && runs.get(holder.run)?.value.guard !== "quiet";
     const look = async (node: NodeView) => {
       const { machine } = node;
-      if (machine === undefined || node.ready === "unknown" || node.bootID === "") return;
+      if (machine === undefined || node.bootID === "") return;
       const key = encodeToken(machine);
       const [entry, record] = [ledger.get(key)?.value, seen.get(gpusKey(machine))?.value as MachineGpus | undefined];
       const stored = seen.get(requestKey(machine))?.value as RebootRequest | undefined;
       const known = { entry, record, request: await trackRequest(machine, node, stored, clock.now(), ports) };
-      const need = needOf(machine, node, known, ports);
+      // The request of a lost machine is noted all the same, so that its recovery fulfils it.
+      const need = node.ready === "unknown" ? undefined : needOf(machine, node, known, ports);
       if (!need || entry?.want === "off" || entry?.quarantine || isBusy(claims.get(key)?.value)) return void judged.delete(machine);
       const [about, before] = [`${need.event.type} ${need.since}`, judged.get(machine)];
       if (before?.about === about && clock.mono() - before.at < minuteMs) return;

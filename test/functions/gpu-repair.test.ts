@@ -290,6 +290,14 @@ describe("in the middle of a repair", () => {
     expect([await end(nth()), restarts().off, box.did.shutdown]).toEqual([expect.stringMatching(/^ok: repaired/), 1, 1]);
   });
 
+  test("a person's hard cycle while the machine is off finishes the cold cycle, and no other follows", async () => {
+    const { at, end, fail, nth, restarts, rig, state } = await start();
+    await fail();
+    await at(await nth(), "let it be off long enough");
+    expect(await end(rig.say("power-cycle", { machine, hard: true }))).toBe("ok");
+    expect([await end(nth(2)), restarts(), state()]).toEqual([expect.stringMatching(/^ok: repaired/), cycledOnce, serves]);
+  });
+
   test("a hold stops it until it is released", async () => {
     const { at, box, clock, end, fail, nth, restarts, rig } = await start({ wait: "2m" });
     box.pods = [job];
@@ -421,6 +429,15 @@ describe("storms and budgets", () => {
     expect((await rig.worker.runs.open()).map(({ guard }) => guard === "gpu-storm")).toEqual(Array(count).fill(isStorm));
   });
 
+  test("the faults of a storm make no lemon", async () => {
+    const { end, fail, nth, rig, runs } = await start({ lemon: "2/30d" });
+    await Promise.all([fail({}, "gpu-01"), fail()]);
+    for (const name of ["gpu-01", machine]) await end(rig.say("gpu-repair-requested", { machine: name }));
+    const before = (await runs()).length;
+    await fail();
+    expect(await end(nth(before + 1))).toMatch(/^ok: repaired/);
+  });
+
   test("a recovery and a repair use one budget; then GPU pods stay off and a person is asked at once", async () => {
     const { box, end, fail, listed, nth, restarts, state } = await start({ count: 6 });
     box.hang();
@@ -453,6 +470,17 @@ describe("NVSentinel's label", () => {
     box.node.labels[label] = "requested-by-nvsentinel";
     await clock.sleep(10 * minute);
     expect([restarts().reboot, box.node.unschedulable, await listed()]).toMatchObject([2, true, [{ id: "held/budget" }]]);
+  });
+
+  test("on a lost machine is fulfilled by its recovery, and no repair can be ordered meanwhile", async () => {
+    const { box, clock, end, nth, restarts, rig } = await start({ ...answering, count: 6 });
+    await rig.say("hold-requested", { scope: "machine", name: machine, reason: "looking" });
+    box.hang();
+    await clock.sleep(5 * minute);
+    box.node.labels[label] = "requested-by-nvsentinel";
+    expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^refused: gpu-02 is lost/);
+    await rig.say("hold-released", { scope: "machine", name: machine });
+    expect([await end(nth(1, machine, "reboot-request")), restarts()]).toEqual(["ok: it was restarted since the request", cycledOnce]);
   });
 
   test("is fulfilled by the repair of the same fault", async () => {
