@@ -224,7 +224,8 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
         isFailing = Boolean(error);
       }
       if (control.ended) return;
-      await control.wait(Math.min(lookAtDue(), roundAt) - clock.mono());
+      // A tiny fraction of a millisecond may not move the clock at all.
+      await control.wait(Math.ceil(Math.min(lookAtDue(), roundAt) - clock.mono()));
     }
   };
 
