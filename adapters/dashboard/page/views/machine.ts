@@ -42,7 +42,7 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
         ${story && chart(story, tile)}
         ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
         ${story && lines("What happened, and why", story.runs.map(runLine))}
-        ${row && row.ways.length > 0 && section("How it is switched", row.ways.map(way))}
+        ${row?.ways.map(way)}
         ${row && facts(tile, row, why)}
       </div>
     </div>`;
@@ -144,7 +144,8 @@ function chart({ powered, ready, runs, watts: drawn }: MachineStory, tile: Tile)
 }
 
 function way({ can, key, limits, name, proves }: MachineRow["ways"][number]): View {
-  return tree({ [key]: name, can: can.join(", "), proves: proves.join(", ") || "nothing", but: limits.join("; ") || undefined });
+  const told = { by: name, can: can.join(", "), proves: proves.join(", ") || "nothing", but: limits.join("; ") || undefined };
+  return section(key === "bmc" ? "How it is switched" : "How it is fed", tree(told));
 }
 
 function facts({ id, system }: Tile, row: MachineRow, why: Why | undefined): View {
