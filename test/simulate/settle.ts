@@ -194,9 +194,12 @@ async function remainingProblems(scene: Scene): Promise<readonly string[]> {
   const { observed, store, unfinished, world } = scene;
   const sleepers = await soundSleepers(scene);
   const claims = createClaims(store);
-  const left = world.machines().flatMap(gpuLeftovers);
+  const ledger = await createLedger(store).all();
+  // Lightsout leaves the labels alone of a machine that runs although a person wants it off.
+  const isMeant = ({ name }: FakeMachine) => !ledger.some(({ machine, want }) => machine === name && want === "off");
+  const left = world.machines().filter(isMeant).flatMap(gpuLeftovers);
   for (const { key, function: name, reason, status } of await unfinished()) left.push(`${name} of ${key} is ${status} (${reason})`);
-  for (const { machine, left: marks, quarantine } of await createLedger(store).all()) {
+  for (const { machine, left: marks, quarantine } of ledger) {
     if (quarantine) left.push(`${machine} is quarantined (${quarantine.reason})`);
     const kinds = marks?.obligations.map(({ kind }) => kind).join(", ");
     if (marks && !(sleepers.has(machine) && kinds === "cordon")) left.push(`${machine} bears ${kinds}`);
