@@ -32,10 +32,9 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
         silent.delete(machine);
         return status;
       };
-      const noteSilence = () => void silent.add(machine);
       const ofBmc = (signal?: AbortSignal) =>
         inTime(ask)(signal).catch((error: unknown) => {
-          noteSilence();
+          silent.add(machine);
           throw error;
         });
       const ofBoth = async (signal?: AbortSignal) => {
@@ -46,7 +45,7 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
             if (!(error instanceof DeviceError)) throw error;
           })
           .finally(() => waited.abort());
-        if (!early) noteSilence();
+        if (!early) silent.add(machine);
         // Wake-on-LAN always answers, but cannot tell that a machine is off.
         return early && early.state !== "unknown" ? early : await unlessNoMains(asked, outlets, signal);
       };
