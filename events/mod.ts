@@ -117,6 +117,7 @@ export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts
 export { createControl } from "./runtime/run/control.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
+export { sooner } from "./runtime/run/waits.ts";
 export type { Accepted } from "./runtime/worker/accept.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";

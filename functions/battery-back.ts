@@ -2,7 +2,7 @@ import { batteryBackRequested, nodeReady, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { bootsUnseen, lookWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
-import { restoreMains } from "./fragments/mains.ts";
+import { restoreMains } from "./fragments/outlets.ts";
 import { stayOffSince } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOn } from "./fragments/switch-on.ts";

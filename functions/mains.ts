@@ -20,6 +20,11 @@ export function outletStates(machine: string, { mains }: Pick<Ports, "mains">, s
   return Promise.all(mains.outlets(machine).map(stateOf));
 }
 
+/** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
+export async function demandOutlets(machine: string, { mains }: Pick<Ports, "mains">, signal: AbortSignal): Promise<void> {
+  await Promise.all(mains.outlets(machine).map((outlet) => outlet.state(signal)));
+}
+
 /** Whether the machine has outlets, and all of them read off. */
 export async function hasNoMains(machine: string, ports: Pick<Ports, "mains">, signal?: AbortSignal): Promise<boolean> {
   const states = await outletStates(machine, ports, signal);

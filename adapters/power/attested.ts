@@ -38,9 +38,9 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
         if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reads ${status.raw}`);
         // That reading has looked for signs of life. A second look would outlast the gate of the taint.
         const given = status.seems && (await attestation(machine));
-        return given ? { state: "off", raw: textOf(given) } : status;
+        return given ? { state: "off", attested: true, raw: textOf(given) } : status;
       } catch (error) {
-        return { state: "off", raw: await attestedOff(machine, error, signal) };
+        return { state: "off", attested: true, raw: await attestedOff(machine, error, signal) };
       }
     },
     async activity(signal) {

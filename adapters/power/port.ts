@@ -130,6 +130,8 @@ export interface PowerStatus {
    * enough to switch it on, and to end a shutdown. It is never enough to take its storage or its etcd member.
    */
   readonly seems?: "off";
+  /** With `off`: a person says so, and the device cannot tell. */
+  readonly attested?: true;
   /** With `on`: the operating system is suspended. The machine would resume where it stopped, so it is not off. `on` wakes it. */
   readonly suspended?: true;
   /** The value as the BMC gave it, for evidence. */

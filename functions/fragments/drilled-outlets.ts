@@ -1,8 +1,9 @@
 import { type Approval, type Drill, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bmcAnswers } from "../mains.ts";
-import { isCutByOutlets, type OutletIds } from "../rules/mains.ts";
-import { agreeToCut, type Cut, type Cutting, cutMains, demandOutlets, restoreMains } from "./mains.ts";
+import { bmcAnswers, demandOutlets } from "../mains.ts";
+import { isCutByOutlets, type OutletIds, whyUnproven } from "../rules/mains.ts";
+import { agreeToCut, type Cut, type Cutting, cutMains } from "./mains.ts";
+import { restoreMains } from "./outlets.ts";
 import { halt, switchOff } from "./switch-off.ts";
 import { startsByItself, untilBmcAnswers } from "./switch-on.ts";
 
@@ -58,6 +59,8 @@ export async function proveOutlets(
     return new TerminalError(`The drill has not proven the outlets of ${machine}: ${what}`, { hint });
   };
   if (cut.result === "already") return failed("they were off before it went down", "Compare its cords with mains: in lightsout.yaml");
+  if (whyUnproven(ports.inventory.machine(machine), { outlets }) !== undefined)
+    return failed("mains: has named other outlets since you agreed", `lightsout drill ${machine}`);
   if (cut.lostCluster) return failed("the cluster stopped answering when they went off", "Check what else is plugged into them");
   if (hasBmc && !(await untilBmcAnswers(machine, step, ports))) return failed("its BMC has not answered since", "Check its BMC");
   if (await startsByItself(machine, hasBmc, step, ports)) return { outlets, startsWithMains: true };

@@ -1,6 +1,7 @@
 import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { demandOutlets } from "../mains.ts";
 import { whyNot } from "../rules/fit.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
 import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
@@ -8,7 +9,6 @@ import { openRequests } from "../scaling/records.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import type { Condition } from "./agreed.ts";
 import { stillAttached } from "./detached.ts";
-import { demandOutlets } from "./mains.ts";
 import { isServing, uncordon } from "./service.ts";
 import { channelOf, lacksAgent, shutDownIf } from "./switch-off.ts";
 import { runningNow } from "./talos.ts";

@@ -1,27 +1,15 @@
-import {
-  type Act,
-  type ActOutcome,
-  DeniedError,
-  type Duration,
-  explain,
-  isDecidedByPerson,
-  RefusedError,
-  type Step,
-  TerminalError,
-} from "#events";
+import { type Act, DeniedError, type Duration, explain, isDecidedByPerson, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { ofBmc } from "../lost.ts";
-import { askBmc, bmcAnswers, hasNoMains, unprovenNow } from "../mains.ts";
+import { askBmc, bmcAnswers, demandOutlets, hasNoMains, unprovenNow } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { untilItAnswers } from "./arm.ts";
-import { agreeToCut, type Cut, type Cutting, cutMains, demandOutlets } from "./mains.ts";
+import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { mustBeOff, offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";
-
-type Fencing = Cutting;
 
 /** How long a BMC has to cut the power before a person is asked for the outlets. A BMC that restarts is back sooner. */
 const bmcPatience: Duration = "3m";
@@ -44,18 +32,68 @@ const patience: Duration = "5m";
 export async function fence(
   machine: string,
   step: Step,
-  ports: Fencing,
+  ports: Cutting,
   foundOff: () => Promise<void>,
 ): Promise<{ readonly isRevival: boolean }> {
   await cordon(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
     attempts: untilItAnswers,
   });
-  const cut = await cutPower(machine, step, ports, foundOff);
-  const byOutlets = cut !== undefined && "isProof" in cut;
-  if (byOutlets ? cut.isProof : await staysOff(machine, cut && (cut.serving ?? others), step, ports))
-    await releaseStorage(machine, step, ports);
-  return { isRevival: byOutlets && !isCutByOutlets(ports.inventory.machine(machine)) };
+  const cut = await orUncordoned(machine, step, ports, async () => {
+    const cut = await cutPower(machine, step, ports);
+    if (cut.by === "nobody") await foundOff();
+    return cut;
+  });
+  // If it was off already, no wrong machine was cut, and nodes that fell silent while a person was asked prove nothing.
+  const witnesses = cut.by === "BMC" ? (cut.serving ?? others) : undefined;
+  const isProven = cut.by === "outlets" ? cut.isProof : await staysOff(machine, witnesses, step, ports);
+  if (isProven) await releaseStorage(machine, step, ports);
+  return { isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
+}
+
+/** If a guard or a person refuses, the machine stays as it was, and may serve again. */
+async function orUncordoned<Result>(machine: string, step: Step, ports: Cutting, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (error) {
+    if (error instanceof RefusedError || error instanceof DeniedError) await uncordon(machine, step, ports);
+    throw error;
+  }
+}
+
+/** Who has cut the power: `nobody` if the machine was off already. `serving` are the other nodes at that time, if this worker saw them. */
+type PowerCut =
+  | { readonly by: "nobody" }
+  | { readonly by: "BMC"; readonly serving: readonly string[] | undefined }
+  | { readonly by: "outlets"; readonly isProof: boolean };
+
+/** Cuts the power through the BMC. Outlets do it if the machine has no BMC that can, or if that fails and a person agrees. */
+async function cutPower(machine: string, step: Step, ports: Cutting): Promise<PowerCut> {
+  const facts = ports.inventory.machine(machine);
+  if (isCutByOutlets(facts)) return await byOutlets(machine, step, ports);
+  const { cut, hasFailed } = await byBmc("power off", machine, step, ports, facts.mains && bmcPatience);
+  if (!hasFailed) return cut;
+  if (await mayCutMains(machine, step, ports)) return await byOutlets(machine, step, ports);
+  return (await byBmc("power off again", machine, step, ports)).cut;
+}
+
+async function byOutlets(machine: string, step: Step, ports: Cutting): Promise<PowerCut> {
+  const { isProof, result } = await cutMains(machine, step, ports);
+  return result === "already" ? { by: "nobody" } : { by: "outlets", isProof };
+}
+
+/** Without `within`, a BMC that fails parks the run. */
+async function byBmc(name: string, machine: string, step: Step, ports: Cutting, within?: Duration) {
+  let serving: string[] | undefined;
+  const off = forceOff(machine, ports);
+  const before: Act["observe"] = async (signal) => {
+    // A guard may have delayed the act for hours, so look again: nodes that were lost in that time were not lost because of the cut.
+    serving = await servingNodes(machine, ports, signal).catch(() => serving);
+    return off.observe(signal);
+  };
+  const { result } = await step.act(name, { ...off, before, ...(within && { within }) });
+  const cut: PowerCut = result === "already" ? { by: "nobody" } : { by: "BMC", serving };
+  return { cut, hasFailed: result === "left-undone" };
 }
 
 /**
@@ -63,7 +101,7 @@ export async function fence(
  *
  * @param others the nodes that served before the BMC cut the power; `undefined` if the machine was already off
  */
-async function staysOff(machine: string, others: readonly string[] | undefined, step: Step, ports: Fencing): Promise<boolean> {
+async function staysOff(machine: string, others: readonly string[] | undefined, step: Step, ports: Cutting): Promise<boolean> {
   const renewals =
     others &&
     (await step.until("note their leases", (signal) => leasesOf(others, ports, signal), {
@@ -86,7 +124,7 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
   return await step.read("see that no unproven outlets say so", isProven);
 }
 
-async function releaseStorage(machine: string, step: Step, ports: Fencing): Promise<void> {
+async function releaseStorage(machine: string, step: Step, ports: Cutting): Promise<void> {
   const { result } = await step.act("taint it out of service", outOfService(machine, ports));
   if (result === "left-undone") return;
   const gone = await step.until("its pods and volumes are gone", (signal) => detached(machine, ports, signal), {
@@ -98,48 +136,10 @@ async function releaseStorage(machine: string, step: Step, ports: Fencing): Prom
 }
 
 /**
- * Returns what a cut of the outlets has shown, or the nodes that served immediately before the power was cut, as far as this worker knows
- * them. `undefined` if the machine was already off: then no wrong machine was cut, and nodes that fell silent while a person was asked
- * prove nothing.
- */
-async function cutPower(
-  machine: string,
-  step: Step,
-  ports: Fencing,
-  foundOff: () => Promise<void>,
-): Promise<{ readonly serving: readonly string[] | undefined } | Cut | undefined> {
-  let serving: string[] | undefined;
-  const off = forceOff(machine, ports);
-  const byBmc: Act = {
-    ...off,
-    async before(signal) {
-      // A guard may have delayed the act for hours, so look again: nodes that were lost in that time were not lost because of the cut.
-      serving = await servingNodes(machine, ports, signal).catch(() => serving);
-      return off.observe(signal);
-    },
-  };
-  const facts = ports.inventory.machine(machine);
-  try {
-    let cut: ActOutcome | Cut;
-    if (isCutByOutlets(facts)) cut = await cutMains(machine, step, ports);
-    else cut = await step.act("power off", facts.mains ? { ...byBmc, within: bmcPatience } : byBmc);
-    if (cut.result === "left-undone")
-      cut = (await mayCutMains(machine, step, ports)) ? await cutMains(machine, step, ports) : await step.act("power off again", byBmc);
-    if (cut.result !== "already") return "isProof" in cut ? cut : { serving };
-    await foundOff();
-    return undefined;
-  } catch (error) {
-    // A guard or a person refused, so the machine stays as it was and may serve again.
-    if (error instanceof RefusedError || error instanceof DeniedError) await uncordon(machine, step, ports);
-    throw error;
-  }
-}
-
-/**
  * Asks a person for the outlets of a lost machine whose BMC has failed. Returns false instead if they cannot be used, or if the BMC answers
  * again before somebody does.
  */
-async function mayCutMains(machine: string, step: Step, ports: Fencing): Promise<boolean> {
+async function mayCutMains(machine: string, step: Step, ports: Cutting): Promise<boolean> {
   const found = await step.read("see whether its outlets can cut it", async (signal) => {
     const [bmc, outlets] = await Promise.all([askBmc(machine, ports, signal), ofBmc(() => demandOutlets(machine, ports, signal))]);
     const isSilent = typeof bmc === "string";
@@ -159,7 +159,7 @@ async function mayCutMains(machine: string, step: Step, ports: Fencing): Promise
  * The machine is on although it should stay off. The taint detaches storage from a running machine, so it is removed, however long the API
  * takes.
  */
-async function takeTaintBack(machine: string, step: Step, ports: Fencing): Promise<never> {
+async function takeTaintBack(machine: string, step: Step, ports: Cutting): Promise<never> {
   const { node } = ports.inventory.machine(machine);
   const what = `${machine} is on although it should stay off: somebody else is switching its power`;
   try {
@@ -177,7 +177,7 @@ async function takeTaintBack(machine: string, step: Step, ports: Fencing): Promi
 }
 
 /** Sets the out-of-service taint as an act: guards are asked, and the machine must still read Off immediately before the write. */
-const outOfService = (machine: string, ports: Fencing) => ({
+const outOfService = (machine: string, ports: Cutting) => ({
   machine,
   verb: "taint-out-of-service" as const,
   observe: async (signal: AbortSignal) => {
@@ -200,7 +200,7 @@ const outOfService = (machine: string, ports: Fencing) => ({
 });
 
 /** Whether the machine's pods and volumes are gone, or the machine reads On. `undefined`: not yet. */
-async function detached(machine: string, ports: Fencing, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
+async function detached(machine: string, ports: Cutting, signal: AbortSignal): Promise<"gone" | "reads on" | undefined> {
   if ((await ports.power.of(machine).state(signal)).state === "on") return "reads on";
   const pods = await ports.cluster.pods(machine, signal);
   const holding = pods.filter((pod) => !pod.mirror && !pod.daemonSet && !pod.toleratesOutOfService);

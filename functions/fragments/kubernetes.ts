@@ -122,7 +122,7 @@ async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSig
       .of(name)
       .state(signal)
       .then(
-        ({ state }) => state,
+        ({ state, seems = state }) => seems,
         () => "unknown" as const,
       );
     return { ...about, is: power === "off" ? "off" : "later", why: `its power is ${power}; ${explain(error)}` };

@@ -6,21 +6,20 @@ import {
   DeniedError,
   explain,
   milliseconds,
-  type Observation,
   RefusedError,
   type Step,
+  sooner,
   TerminalError,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { askBmc, lifeOf, outletIds, outletStates, unprovenNow } from "../mains.ts";
+import { askBmc, demandOutlets, lifeOf, outletIds, unprovenNow } from "../mains.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
 import { onlyIf } from "./agreed.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
-import { isFulfilled } from "./restarted.ts";
+import { type Adapt, restoreMains, switchOutletsOff } from "./outlets.ts";
 
 /** The ports that switching outlets off uses. */
 export type Cutting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
-type Feeding = Pick<Ports, "inventory" | "mains">;
 
 /** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
 const bmcDrainedMs = 30_000;
@@ -45,54 +44,6 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
   const text = `${ask} This switches ${Object.keys(outlets).join(" and ")} off${notes.length === 0 ? "" : `. Note that ${notes.join("; ")}`}`;
   const plan = { machine, outlets, settles: { mains: concerns } };
   return { outlets, ...(await step.approve(cutQuestion, { ask: text, plan, within: "24h", ...more })) };
-}
-
-/** Switches one outlet. */
-function switchOutlet(machine: string, outlet: Outlet, to: "on" | "off"): Act {
-  const look =
-    (ifUnknown: Observation["is"]): Act["observe"] =>
-    async (signal) => {
-      const { raw, state } = await outlet.state(signal);
-      return {
-        is: state === "unknown" ? ifUnknown : state === to ? "done" : "not-done",
-        seen: `${outlet.name} is ${state === "unknown" ? raw : state}`,
-      };
-    };
-  return {
-    machine,
-    verb: `mains-${to}`,
-    // Home Assistant cannot vouch for an outlet that has been off for long. To switch it on does no harm if it is on.
-    before: look(to === "on" ? "not-done" : "cannot-tell"),
-    observe: look("cannot-tell"),
-    perform: async (permit) => (await outlet[to](permit)).answer,
-    // A PDU may delay an outlet, to spread the inrush currents.
-    latency: "20s",
-    settle: "45s",
-    undo: to === "off" ? `lightsout power on ${machine}` : `lightsout power off ${machine} --hard`,
-  };
-}
-
-/** Changes an act before it is performed, for example with a condition. */
-export type Adapt = (act: Act) => Act;
-
-/**
- * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
- * off, so an outlet that somebody else had switched off stays off later.
- *
- * @param adapt `isFirst` is true until an outlet was switched off
- */
-export async function switchOutletsOff(machine: string, step: Step, ports: Feeding, adapt: (act: Act, isFirst: boolean) => Act) {
-  let outcome: ActOutcome = { result: "already", seen: "no mains" };
-  for (const outlet of ports.mains.outlets(machine)) {
-    const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), outlet.name])];
-    const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
-    const act = adapt({ ...switchOutlet(machine, outlet, "off"), leaves, within: "1m" }, outcome.result === "already");
-    const { result, seen } = await step.act(`switch ${outlet.name} off`, act);
-    if (result === "left-undone") return { result, seen: `${outlet.name} could not be switched off` };
-    if (isFulfilled(seen)) return { result, seen };
-    if (result === "done") outcome = { result, seen: "no mains" };
-  }
-  return outcome;
 }
 
 /** How the machine is when its mains are cut. */
@@ -183,17 +134,12 @@ async function checkCut(machine: string, before: BeforeCut | null, step: Step, p
   return { bmcAnswers, isProof: isProven && draws && isAlone, lostCluster: hadCluster && !isAlone };
 }
 
-/** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
-export async function demandOutlets(machine: string, ports: Feeding, signal: AbortSignal): Promise<void> {
-  await Promise.all(ports.mains.outlets(machine).map((outlet) => outlet.state(signal)));
-}
-
 /** `draws` is false if every meter shows nothing, because the cord may be somewhere else by now. `others` is null without a cluster. */
 type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
 
 async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSignal): Promise<BeforeCut> {
   // A cluster that is down must not use up the time of the act.
-  const soon = AbortSignal.any([signal, AbortSignal.timeout(clusterMs)]);
+  const soon = sooner(signal, clusterMs);
   const [others, ...watts] = await Promise.all([
     servingNodes(machine, ports, soon).catch(() => null),
     ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),
@@ -237,40 +183,4 @@ async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSi
     bmcAnswers: typeof bmc !== "string",
     isProven: unproven === undefined,
   };
-}
-
-/**
- * Switches on the outlets that this run or an earlier one has switched off, or all of them if the machine has no mains at all. An outlet
- * that fails does not keep the others off: it is tried again last, and then a person is asked. Returns whether any was to be switched on.
- *
- * @param how `as` names the steps; with `back on`, only what a run has switched off is switched on. `first` applies to the first act
- */
-export async function restoreMains(
-  machine: string,
-  step: Step,
-  ports: Feeding,
-  how: { readonly as?: "on" | "back on"; readonly first?: Adapt } = {},
-): Promise<boolean> {
-  const { as = "on", first } = how;
-  const all = ports.mains.outlets(machine);
-  const names = await step.read(`which outlets to switch ${as}`, async (signal) => {
-    const ours = all.map(({ name }) => name).filter((name) => step.left("no-mains")?.outlets?.includes(name));
-    if (ours.length > 0 || as === "back on") return ours;
-    const states = await outletStates(machine, ports, signal);
-    // A BMC may be able to start its machine although the outlets do not answer.
-    const isCut = ports.inventory.machine(machine).bmc ? (state: string) => state === "off" : (state: string) => state !== "on";
-    return states.every(({ state }) => isCut(state)) ? states.map(({ name }) => name) : [];
-  });
-  const failed: Outlet[] = [];
-  let isSwitched = false;
-  for (const outlet of all.filter(({ name }) => names.includes(name))) {
-    const act = switchOutlet(machine, outlet, "on");
-    const adapted: Act = first && !isSwitched ? first(act) : act;
-    const { result } = await step.act(`switch ${outlet.name} ${as}`, { ...adapted, within: "2m" });
-    if (result === "left-undone") failed.push(outlet);
-    isSwitched ||= result !== "already";
-  }
-  for (const outlet of failed) await step.act(`switch ${outlet.name} ${as}, once more`, switchOutlet(machine, outlet, "on"));
-  await step.run(`its outlets are ${as}`, () => undefined, { clears: "no-mains" });
-  return isSwitched;
 }

@@ -25,7 +25,8 @@ function judged({ raw, state, seems, suspended }: PowerStatus, want: "on" | "off
 
 /**
  * Switches a machine on. A machine that still seems off afterwards may be starting behind a loose LED wire, and a second press of its
- * button would switch it off. So that is `cannot-tell`, except with Wake-on-LAN: a machine that runs ignores the packets.
+ * button would switch it off. An attestation from before the press shows nothing either. So both are `cannot-tell`, except with
+ * Wake-on-LAN: a machine that runs ignores the packets.
  */
 export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inventory">>): Act {
   const { inventory } = ports;
@@ -36,7 +37,8 @@ export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inv
     before: (signal) => seen(machine, "on", ports, signal),
     async observe(signal) {
       const status = await ports.power.of(machine).state(signal);
-      return judged(isWoken || !status.seems ? status : { state: "unknown", raw: status.raw }, "on");
+      const mayStart = !isWoken && (status.seems || status.attested);
+      return judged(mayStart ? { state: "unknown", raw: status.raw } : status, "on");
     },
     perform: async (permit) => (await ports.power.of(machine).on(permit)).answer,
     latency,

@@ -1,10 +1,11 @@
 import { DeviceError, explain, RefusedError, type Step } from "#events";
 import { bootPatience } from "../lost.ts";
-import { lifeOf, needsHands } from "../mains.ts";
+import { demandOutlets, lifeOf, needsHands } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { onlyIf } from "./agreed.ts";
 import { finishSleep } from "./falling-asleep.ts";
-import { type Adapt, type Cutting, demandOutlets, restoreMains } from "./mains.ts";
+import type { Cutting } from "./mains.ts";
+import { type Adapt, restoreMains } from "./outlets.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { savedOf } from "./sleeper.ts";
 import { halt, switchOff } from "./switch-off.ts";

@@ -1,12 +1,13 @@
 import { type Act, type ActOutcome, type Duration, LightsoutError, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { ofBmc } from "../lost.ts";
-import { hasNoMains, lifeOf } from "../mains.ts";
+import { demandOutlets, hasNoMains, lifeOf } from "../mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { type Condition, onlyIf } from "./agreed.ts";
 import { forfeitLeadership } from "./leadership.ts";
-import { type Adapt, type Cutting, cutMains, demandOutlets, type HowToCut } from "./mains.ts";
+import { type Cutting, cutMains, type HowToCut } from "./mains.ts";
+import type { Adapt } from "./outlets.ts";
 import { forceOff, gracefulOff } from "./power.ts";
 import { isFulfilled, type StartedSince } from "./restarted.ts";
 import { orBackInService } from "./service.ts";

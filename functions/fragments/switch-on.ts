@@ -1,8 +1,9 @@
 import type { ActOutcome, Duration, Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
-import { askBmc, bmcAnswers, lifeOf, unprovenNow } from "../mains.ts";
-import { type Adapt, restoreMains } from "./mains.ts";
+import { bootPatience, ofBmc } from "../lost.ts";
+import { askBmc, bmcAnswers, demandOutlets, lifeOf, unprovenNow } from "../mains.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
+import { type Adapt, restoreMains } from "./outlets.ts";
 import { powerOn } from "./power.ts";
 
 /** The ports that switching a machine on uses. */
@@ -18,7 +19,9 @@ const bmcStart: Duration = "10m";
  * @param adapt applies to the first act that may start the machine
  */
 export async function switchOn(machine: string, step: Step, ports: Starting, adapt: Adapt = (act) => act): Promise<ActOutcome["result"]> {
-  const { bmc, mains } = ports.inventory.machine(machine);
+  const facts = ports.inventory.machine(machine);
+  const { bmc, mains } = facts;
+  if (mains && !isCutByOutlets(facts)) await untilEitherAnswers(machine, step, ports);
   if (mains && (await restoreMains(machine, step, ports, { first: adapt }))) {
     await startWithMains(machine, step, ports);
     return "done";
@@ -40,6 +43,13 @@ export async function switchOn(machine: string, step: Step, ports: Starting, ada
   else if (!(await step.read("see whether it answers", async (signal) => (await lifeOf(machine, ports, signal)) ?? null)))
     await byHand(machine, `has mains, but does not answer. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);
   return "already";
+}
+
+/** After a blackout, plugs and BMCs have to start too. A plug may stay off, and then the BMC never answers. */
+async function untilEitherAnswers(machine: string, step: Step, ports: Starting): Promise<void> {
+  const answers = async (signal: AbortSignal) =>
+    typeof (await ofBmc(() => demandOutlets(machine, ports, signal))) !== "string" || bmcAnswers(machine, ports, signal);
+  await step.until("its outlets or its BMC answer", answers, { every: "15s", within: bmcStart, planned: true });
 }
 
 /** Sees to it that a machine starts whose mains have just returned. Its outlets count for that only after a drill. */

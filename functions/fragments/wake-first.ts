@@ -1,7 +1,7 @@
 import type { Entry, Step } from "#events";
 import type { Sleep } from "../scaling/records.ts";
 import { uncordon } from "./service.ts";
-import { type Waking, wakeSleeper } from "./waking.ts";
+import { disturbedQuestion, type Waking, wakeSleeper } from "./waking.ts";
 
 const prefix = "wake: ";
 
@@ -20,7 +20,9 @@ export async function wakeFirst(
 ): Promise<Step> {
   if (!sleep) return step;
   const { machine } = event.data;
-  const waking = prefixed(step, prefix);
+  const renamed = prefixed(step, prefix);
+  // Journals have this question without the prefix, and a resumed run must find its answer.
+  const waking: Step = { ...renamed, approve: (name, question) => (name === disturbedQuestion ? step : renamed).approve(name, question) };
   await wakeSleeper({ machine }, { sleep, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
   await uncordon(machine, waking, ports);
   // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.

@@ -14,6 +14,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { bootPatience } from "../lost.ts";
+import { hasNoMains } from "../mains.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { turnStep } from "../scaling/planner.ts";
@@ -66,6 +67,10 @@ export const lineOf = ({ at, message }: LogEntry): string => (at === undefined ?
 async function happenedTo(machine: string, isCold: boolean, ports: Waking, signal: AbortSignal): Promise<string[]> {
   const { sleep } = (await ports.capacity.of(machine)).learned;
   if (!sleep || (await ports.power.of(machine).state(signal)).state === "on") return [];
+  const unexcused = (lines: readonly string[]) => [sleep.disturbed ?? [], lines].flat().filter((line) => !sleep.excused?.includes(line));
+  // A BMC without mains shows no log. Only a machine without a `bmc` loses its mains in order to sleep.
+  if (ports.inventory.machine(machine).bmc && (await hasNoMains(machine, ports, signal)))
+    return unexcused(isCold ? [] : ["its outlets were switched off"]);
   // Entries are compared, not their times: the clocks of BMCs are often wrong.
   const known = sleep.off?.log && [...sleep.off.log];
   const isNew = (entry: LogEntry) => {
@@ -76,9 +81,11 @@ async function happenedTo(machine: string, isCold: boolean, ports: Waking, signa
   };
   const isAllowed = ({ power }: LogEntry) =>
     (isCold || ports.inventory.machine(machine).foundOff === "power-on") && power?.startsWith("ac-");
-  const logged = (await disturbancesOf(machine, ports, signal)).filter((entry) => isNew(entry) && !isAllowed(entry)).map(lineOf);
-  return [sleep.disturbed ?? [], logged].flat().filter((line) => !sleep.excused?.includes(line));
+  return unexcused((await disturbancesOf(machine, ports, signal)).filter((entry) => isNew(entry) && !isAllowed(entry)).map(lineOf));
 }
+
+/** The step in which a wake asks about a sleeper that was disturbed. */
+export const disturbedQuestion = "wake it all the same";
 
 /**
  * Asks a person about a sleeper that lost mains, or that somebody switched or opened. Returns a check that nothing more has happened, for
@@ -91,7 +98,7 @@ async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold
   const happened = await step.read("see that nobody has touched it", read);
   if (happened.length > 0) {
     const ask = `Somebody may be working on ${machine}. While it slept: ${happened.slice(-3).join("; ")}. Wake it?`;
-    await step.approve("wake it all the same", { ask, plan: { machine, happened }, within: "24h" });
+    await step.approve(disturbedQuestion, { ask, plan: { machine, happened }, within: "24h" });
     await step.run("remember the answer", () => ports.capacity.excuse(machine, happened));
   }
   const readAt = await step.run("note when it was untouched", () => (happened.length > 0 ? 0 : ports.history.now()));

@@ -112,6 +112,8 @@ async function bmcIdentity(
   } catch (error) {
     const silent = error instanceof DeviceError || error instanceof UnsupportedError;
     if (silent && hasOutlets && besideBmcWithOutlets.includes(intent.verb)) return undefined;
+    // A wake asks about `power-on` before it has given the BMC its mains back.
+    if (silent && hasOutlets && intent.verb === "power-on" && (await power.of(intent.machine).state()).state === "off") return undefined;
     if (silent && isShedding(intent) && intent.verb === "os-shutdown") return undefined;
     if (silent && (besideBmc.includes(intent.verb) || isNonDisruptive(intent) || (await attested(intent.machine)))) return undefined;
     throw error;

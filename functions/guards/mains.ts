@@ -1,8 +1,9 @@
+import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard } from "#events";
 import type { Ports } from "../define.ts";
 import { bmcAnswers, needsHands, outletIds } from "../mains.ts";
-import { sleeps } from "../rules/acts.ts";
-import { concernsOf, hasOnlyOutlets, isCutByOutlets, replacedDevice } from "../rules/mains.ts";
+import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
+import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -11,12 +12,12 @@ import { type Answer, allow, ask, refuse } from "./verdict.ts";
  * for one silence of that BMC.
  */
 export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
-  const judgeCut = async (intent: ActIntent): Promise<Answer> => {
+  const judgeCut = async (intent: ActIntent, ids: OutletIds): Promise<Answer> => {
     const machine = ports.inventory.machine(intent.machine);
     const { name } = machine;
     const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.revivedInVain(name);
     if (tried && !(await bmcAnswers(name, ports))) return refuse(needsHands(name, tried.run).message);
-    const about = concernsOf(machine, await ports.drills.of(name), await outletIds(name, ports));
+    const about = concernsOf(machine, await ports.drills.of(name), ids);
     if (about.length === 0) return allow("its drill has proven its outlets");
     // Nobody waits for a sleep, so it asks nobody.
     if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
@@ -25,14 +26,21 @@ export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" |
   return {
     name: "mains",
     async check(intent) {
-      const { first, function: spec, machine, observed, verb } = intent;
+      const { first, machine, observed, verb } = intent;
+      const beginsCut = first && willCut(intent, ports.inventory.machine(machine));
       // The question comes before the machine is drained and shut down.
-      if (first && verb === "cordon" && spec.acts.includes("mains-off") && hasOnlyOutlets(ports.inventory.machine(machine)))
-        return judgeCut(intent);
+      if (beginsCut && verb === "cordon") return judgeCut(intent, await outletIds(machine, ports));
+      // Lists ask about these acts for every machine, so no device is read.
+      if (beginsCut && (verb === "force-off" || verb === "power-off")) return judgeCut(intent, {});
       if (!verb.startsWith("mains-") || observed.is === "done") return allow("no outlet is switched");
-      if (verb === "mains-off") return judgeCut(intent);
+      if (verb === "mains-off") return judgeCut(intent, await outletIds(machine, ports));
       const replaced = replacedDevice(await ports.drills.of(machine), await outletIds(machine, ports));
       return replaced === undefined ? allow("its outlets are switched on") : { ...ask(`For ${machine}, ${replaced}`), about: [replaced] };
     },
   };
 }
+
+/** Whether the run will switch the machine's outlets off. With Wake-on-LAN a shutdown needs no outlets, but a cut does. */
+const willCut = (intent: ActIntent, machine: Machine): boolean =>
+  intent.function.acts.includes("mains-off") &&
+  (hasOnlyOutlets(machine) || (isCutByOutlets(machine) && (recovers(intent) || isHardOrder(intent))));

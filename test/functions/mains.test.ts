@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { type Act, planEvent, powerCycle } from "#events";
 import { defineFunction, type Ports } from "#functions/define.ts";
-import { cutMains, restoreMains } from "#functions/fragments/mains.ts";
+import { cutMains } from "#functions/fragments/mains.ts";
+import { restoreMains } from "#functions/fragments/outlets.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";
 import { reboot } from "#functions/fragments/talos.ts";
 import { whyLapsed } from "#functions/guards/drill.ts";

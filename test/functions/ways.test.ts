@@ -197,6 +197,15 @@ describe("a machine behind a KVM", () => {
     expect(await lastOf(rig, run)).toContain("LED is dark");
   });
 
+  test("that is attested off gets one press too", async () => {
+    const { box, rig, sent } = await rigWith({ switchedBy: "kvm", off: true });
+    const { power } = rig.world.ports;
+    const attestation = async () => ({ by: "alice", reason: "I saw it off", since: "", until: "" });
+    Object.assign(power, attestedPowers({ powers: { ...power }, attestation, life: async () => undefined, end: async () => undefined }));
+    box.bmc.reads = { state: "unknown", raw: "a loose wire" };
+    expect([await rig.ended(await rig.say("power-on-requested", { machine })), sent()]).toEqual(["parked", ["power-on"]]);
+  });
+
   test("is not cut without a drill unless a person agrees", async () => {
     const { rig, sent } = await rigWith({ switchedBy: "kvm" });
     await shows(rig, await lost(rig, machine), "cannot tell whether system 0 is box");

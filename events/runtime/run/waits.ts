@@ -118,10 +118,11 @@ export async function limited<Result>(
   const { signal: letGo } = context.control;
   const stop = () => over.abort(letGo.reason);
   if (letGo.aborted) stop();
+  const timer = new AbortController();
+  sleepsOf.set(over.signal, (ms) => context.runtime.clock.sleep(ms, timer.signal));
   const working = work(over.signal);
   // A synchronous result needs no timeout.
   if (typeof (working as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return working;
-  const timer = new AbortController();
   letGo.addEventListener("abort", stop);
   const timeout = context.runtime.clock.sleep(ms, timer.signal).then(
     () => {
@@ -169,4 +170,22 @@ const mostPauseMs = 120_000;
  */
 export function pauseOf({ runtime }: Pick<RunContext, "runtime">, sinceMs: number, leastMs: number): number {
   return Math.min(mostPauseMs, Math.max(leastMs, (runtime.clock.now() - sinceMs) / 10));
+}
+
+/** For each signal that `limited` has given to some work: how to wait on the run's clock, at most until that work has ended. */
+const sleepsOf = new WeakMap<AbortSignal, (ms: number) => Promise<void>>();
+
+/**
+ * A signal that aborts with `signal`, or after `ms`: for a part of a step that must not use up the step's time. With the signal of a step
+ * or an observation, that time passes on the run's clock.
+ */
+export function sooner(signal: AbortSignal | undefined, ms: number): AbortSignal {
+  const sleep = signal && sleepsOf.get(signal);
+  if (!sleep) return AbortSignal.any([...(signal ? [signal] : []), AbortSignal.timeout(ms)]);
+  const late = new AbortController();
+  sleep(ms).then(
+    () => late.abort(new DOMException(`no answer in ${ms / 1000} s`, "TimeoutError")),
+    () => undefined,
+  );
+  return AbortSignal.any([signal, late.signal]);
 }

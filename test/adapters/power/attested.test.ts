@@ -45,7 +45,11 @@ test("a machine reads off while it is attested off, its BMC is silent and nothin
   const { machine, power } = scene();
   machine.bmc.silent = true;
   machine.press("off");
-  expect(await power.state()).toEqual({ state: "off", raw: `off, attested by alice until ${word.until}: its cord is pulled` });
+  expect(await power.state()).toEqual({
+    state: "off",
+    attested: true,
+    raw: `off, attested by alice until ${word.until}: its cord is pulled`,
+  });
   expect((await power.activity()).booting).toBe(false);
 });
 

@@ -1,0 +1,113 @@
+import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError } from "#events";
+import type { Ports } from "../define.ts";
+import { bmcAnswers, outletStates } from "../mains.ts";
+import { isFulfilled } from "./restarted.ts";
+
+// A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
+// acts follow that record: an outlet that was added meanwhile must not cut the machine a second time.
+
+type Feeding = Pick<Ports, "inventory" | "mains" | "power">;
+
+/** Switches one outlet. */
+function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Feeding): Act {
+  const outlet = () => {
+    const found = ports.mains.outlets(machine).find((one) => one.name === name);
+    if (!found) throw new RefusedError(`${name} is no longer an outlet of ${machine} in lightsout.yaml`);
+    return found;
+  };
+  const look =
+    (ifUnknown: Observation["is"]): Act["observe"] =>
+    async (signal) => {
+      const { raw, state } = await outlet().state(signal);
+      return {
+        is: state === "unknown" ? ifUnknown : state === to ? "done" : "not-done",
+        seen: `${name} is ${state === "unknown" ? raw : state}`,
+      };
+    };
+  return {
+    machine,
+    verb: `mains-${to}`,
+    // Home Assistant cannot vouch for an outlet that has been off for long. To switch it on does no harm if it is on.
+    before: look(to === "on" ? "not-done" : "cannot-tell"),
+    observe: look("cannot-tell"),
+    perform: async (permit) => (await outlet()[to](permit)).answer,
+    // A PDU may delay an outlet, to spread the inrush currents.
+    latency: "20s",
+    settle: "45s",
+    undo: to === "off" ? `lightsout power on ${machine}` : `lightsout power off ${machine} --hard`,
+  };
+}
+
+/** Changes an act before it is performed, for example with a condition. */
+export type Adapt = (act: Act) => Act;
+
+/**
+ * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
+ * off, so an outlet that somebody else had switched off stays off later.
+ *
+ * @param adapt `isFirst` is true until an outlet was switched off
+ */
+export async function switchOutletsOff(machine: string, step: Step, ports: Feeding, adapt: (act: Act, isFirst: boolean) => Act) {
+  let outcome: ActOutcome = { result: "already", seen: "no mains" };
+  for (const name of await step.read("which outlets to switch off", () => namesOf(machine, ports))) {
+    const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
+    const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
+    const act = adapt({ ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" }, outcome.result === "already");
+    const { result, seen } = await step.act(`switch ${name} off`, act);
+    if (result === "left-undone") return { result, seen: `${name} could not be switched off` };
+    if (isFulfilled(seen)) return { result, seen };
+    if (result === "done") outcome = { result, seen: "no mains" };
+  }
+  return outcome;
+}
+
+/**
+ * Switches on the outlets that this run or an earlier one has switched off, or all of them if the machine has no mains at all. An outlet
+ * that fails does not keep the others off: it is tried again last, and then a person is asked. Returns whether any was to be switched on.
+ *
+ * @param how `as` names the steps; with `back on`, only what a run has switched off is switched on. `first` applies to each act until an
+ * outlet was switched on
+ */
+export async function restoreMains(
+  machine: string,
+  step: Step,
+  ports: Feeding,
+  { as = "on", first = (act) => act }: { readonly as?: "on" | "back on"; readonly first?: Adapt } = {},
+): Promise<boolean> {
+  const names = await step.read(`which outlets to switch ${as}`, (signal) => {
+    const marked = step.left("no-mains")?.outlets ?? [];
+    return marked.length > 0 || as === "back on" ? markedOutlets(machine, marked, ports, signal) : allIfNoMains(machine, ports, signal);
+  });
+  let isSwitched = false;
+  const actOn = (name: string) => (isSwitched ? switchOutlet(machine, name, "on", ports) : first(switchOutlet(machine, name, "on", ports)));
+  const failed: string[] = [];
+  for (const name of names) {
+    const { result } = await step.act(`switch ${name} ${as}`, { ...actOn(name), within: "2m" });
+    if (result === "left-undone") failed.push(name);
+    isSwitched ||= result === "done";
+  }
+  for (const name of failed) {
+    const { result } = await step.act(`switch ${name} ${as}, once more`, actOn(name));
+    if (result === "left-undone") throw new TerminalError(`${name} could not be switched on`, { hint: "`lightsout doctor` checks it" });
+    isSwitched = true;
+  }
+  await step.run(`its outlets are ${as}`, () => undefined, { clears: "no-mains" });
+  return isSwitched;
+}
+
+/** The outlets that a run has switched off. If one of them has another name by now, every outlet that is not on may be that one. */
+async function markedOutlets(machine: string, marked: readonly string[], ports: Feeding, signal: AbortSignal): Promise<readonly string[]> {
+  const names = namesOf(machine, ports);
+  if (marked.every((name) => names.includes(name))) return names.filter((name) => marked.includes(name));
+  return (await outletStates(machine, ports, signal)).flatMap(({ name, state }) => (state === "on" ? [] : name));
+}
+
+/** All outlets if none is on. A BMC that answers can start its machine although the state of an outlet is unknown. */
+async function allIfNoMains(machine: string, ports: Feeding, signal: AbortSignal): Promise<readonly string[]> {
+  const states = (await outletStates(machine, ports, signal)).map(({ state }) => state);
+  if (states.includes("on")) return [];
+  const mayStart = states.includes("unknown") && ports.inventory.machine(machine).bmc && (await bmcAnswers(machine, ports, signal));
+  return mayStart ? [] : namesOf(machine, ports);
+}
+
+const namesOf = (machine: string, { mains }: Feeding): string[] => mains.outlets(machine).map(({ name }) => name);
