@@ -107,6 +107,8 @@ export interface Recognised {
   readonly version: string;
   /** For example `Dell Integrated Dell Remote Access Controller`. */
   readonly maker?: string;
+  /** If it is not the one of its driver: a PiKVM must not get the password of the servers. */
+  readonly usualLogin?: PowerDriver["usualLogin"];
   /** The certificate that it shows. `lightsout init` asks a person to trust it, and pins it. */
   readonly certificate?: ShownCertificate;
 }

@@ -1,13 +1,25 @@
 import { inspectStore, inspectStoreFolder, type StorePlace } from "#adapters/embedded/mod.ts";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { Config } from "../schema.ts";
+import type { Environment } from "../secret.ts";
 import { broken, type Finding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
 import type { Asked, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";
+import { findRunning, listenOf, readPins, servesSite } from "./server.ts";
 
 /** Checks the configured store. */
 export function checkStore({ store }: Pick<Config, "store">, asked: Asked): Promise<StoreSeen> {
   return store.kind === "embedded" ? checkEmbedded(store.path, asked) : checkNats(store, asked);
+}
+
+/** Reads the certificates that were pinned on first use, from the store or from a running Lightsout. `undefined` if neither tells. */
+export async function readPinned(config: Config, { LIGHTSOUT_LISTEN, LIGHTSOUT_TOKEN }: Environment): Promise<StoreSeen["pinned"]> {
+  const { site } = config;
+  const machines = config.machines.map(({ name }) => name);
+  const { pinned } = await checkStore(config, { site, machines, running: undefined, now: Date.now, signal: AbortSignal.timeout(30_000) });
+  if (pinned) return pinned;
+  const running = await findRunning(config, listenOf(config, LIGHTSOUT_LISTEN), LIGHTSOUT_TOKEN);
+  return servesSite(running, site) ? readPins(running, LIGHTSOUT_TOKEN) : undefined;
 }
 
 async function checkEmbedded(path: string, asked: Asked): Promise<StoreSeen> {

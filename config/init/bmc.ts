@@ -40,9 +40,8 @@ export async function completeThroughBmc(setup: Setup, device: Answer, machine: 
   const pin = isUnpinned(own) ? device.certificate?.fingerprint : undefined;
   const legacy = setup.asked.legacy || ("tls" in own && own.tls.legacy);
   const bmc = { ...own, port: portOf(own), ...(pin !== undefined && { tls: { verify: "pin", pin, legacy } }) } as Bmc;
-  // A machine with an identity may have been served, and then the store has the certificate that was seen first.
-  const written = pin === undefined || isIdentified(machine) ? undefined : keysOf(device, legacy, {}).tls;
-  return enter(setup, device, { bmc, written: written ? { tls: written } : undefined, host: machine.name });
+  const written = pin === undefined ? undefined : { tls: keysOf(device, legacy, {}).tls };
+  return enter(setup, device, { bmc, written, host: machine.name });
 }
 
 export const isUnpinned = (bmc: AnyBmc): boolean => "tls" in bmc && bmc.tls.verify === "first-use";
@@ -111,7 +110,7 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
   const isBmcOf = ({ bmc: own }: MachineConfig) => own !== undefined && isAt(own, device) && unit(own) === unit(bmc);
   const box = [seen.manufacturer, seen.model].filter(Boolean).join(" ") || "A machine";
   if (asked.terminal) asked.say(`  ${box}${serial === undefined ? "" : `, serial ${serial}`}, power ${seen.power}`);
-  const reported = { uuid, serial, macs, address, isBmcOf };
+  const reported = { uuid, serial, macs, address, isOneOfSeveral: unit(bmc) !== undefined, isBmcOf };
   const name = await nameOf(setup, reported, way.host);
   const machine = findMachine(machinesIn(draft), reported, name);
 

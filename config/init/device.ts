@@ -16,6 +16,8 @@ export interface Task {
 /** A task whose devices have been found. */
 export interface Setup extends Task {
   readonly logins: Logins;
+  /** The certificates that Lightsout has pinned on first use, by machine. `undefined` if its store cannot be read. */
+  stored(): Promise<ReadonlyMap<string, string> | undefined>;
 }
 
 /** How long a device may take for everything that it is asked. */

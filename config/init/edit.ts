@@ -82,12 +82,20 @@ function addMachine(document: Document, { comment, keys, name }: Entry): void {
   machines.items.push(document.createPair(key, keys));
 }
 
-/** Puts back the lines in which the YAML library has only changed spaces, such as those before aligned comments. */
+/**
+ * Puts back the lines in which the YAML library has only changed spaces, such as those before aligned comments, or has moved the comment
+ * behind a key to the next line.
+ */
 function withSpacingOf(before: string, after: string): string {
   const squeezed = (line: string) => line.trimEnd().replace(/(?<=\S)\s+/g, "");
   const written = Map.groupBy(before.split(/\r?\n/), squeezed);
-  return after
-    .split("\n")
-    .map((line) => written.get(squeezed(line))?.shift() ?? line)
-    .join(before.includes("\r\n") ? "\r\n" : "\n");
+  const lines = after.split("\n");
+  const kept: string[] = [];
+  for (let at = 0; at < lines.length; at += 1) {
+    const [line = "", next = ""] = lines.slice(at, at + 2);
+    const joined = line.endsWith(":") && /^\s*#/.test(next) ? written.get(squeezed(line + next))?.shift() : undefined;
+    if (joined !== undefined) at += 1;
+    kept.push(joined ?? written.get(squeezed(line))?.shift() ?? line);
+  }
+  return kept.join(before.includes("\r\n") ? "\r\n" : "\n");
 }

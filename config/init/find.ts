@@ -8,6 +8,7 @@ import type { MachineConfig } from "../schema.ts";
 import { isAt, isIdentified } from "./bmc.ts";
 import { machinesIn, type Task } from "./device.ts";
 import type { Draft } from "./file.ts";
+import { isSameDevice } from "./outlet.ts";
 import { type Answer, allKinds, driverOf, isBmcKind, type Kind, probe } from "./probe.ts";
 import { agrees, noTerminal } from "./questions.ts";
 import { type Subnet, scan } from "./scan.ts";
@@ -116,7 +117,7 @@ export async function findInSubnet({ asked, clock, draft }: Task, { addresses, n
   );
   asked.say(all.length === 0 ? `No device answers. ${silence(name, kinds).hint}` : `${all.length} of them answer`);
   const found = all.filter(({ device, machine }) => {
-    const fed = machinesIn(draft).find(({ mains }) => mains?.some((one) => "id" in one && one.id === device.id));
+    const fed = machinesIn(draft).find(({ mains }) => mains?.some((one) => isSameDevice(one, device.id) && one.address === device.address));
     const known = machine && isIdentified(machine) ? machine : (device.outlets ?? 1) === 1 ? fed : undefined;
     if (known) asked.say(`${device.address} is in the file, for ${known.name}`);
     return !known;

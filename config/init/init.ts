@@ -3,16 +3,17 @@ import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, LightsoutError, systemClock } from "#events";
 import { present } from "../schema/store.ts";
 import type { Environment } from "../secret.ts";
-import { completeThroughBmc, enterBmc, isUnpinned } from "./bmc.ts";
+import { completeThroughBmc, enterBmc } from "./bmc.ts";
 import { machinesIn, type Setup, type Task } from "./device.ts";
 import { openDraft } from "./file.ts";
 import { type Found, findIncomplete, findInSubnet, findNamed } from "./find.ts";
 import { createLogins } from "./logins.ts";
 import { enterOutlets } from "./outlet.ts";
 import { isBmcKind } from "./probe.ts";
-import { agrees, askTrust, described, noTerminal } from "./questions.ts";
+import { agrees, described, noTerminal } from "./questions.ts";
 import { readSubnet } from "./scan.ts";
 import { completeThroughTalos } from "./talos.ts";
+import { demandTrust } from "./trust.ts";
 
 type Entered = Pick<InitMade, "machines" | "left">;
 
@@ -33,7 +34,13 @@ export async function init(
   const byTalos = await completeThroughTalos(task, osAddress);
   const { found, silent = [], together = false } = subnet ? await findInSubnet(task, subnet) : await find(task);
   const named = found.filter(({ isAccepted }) => isAccepted).map(({ device }) => device);
-  const setup = { ...task, logins: createLogins(asked, env, named) };
+  const { config } = draft;
+  let pins: ReturnType<Setup["stored"]> | undefined;
+  const stored = () => {
+    pins ??= import("../doctor/store.ts").then(({ readPinned }) => config && readPinned(config, env));
+    return pins;
+  };
+  const setup = { ...task, logins: createLogins(asked, env, named), stored };
   const { left, machines } = await (together ? enterAll(setup, found) : enterEach(setup, found));
   await draft.save();
   return {
@@ -55,8 +62,9 @@ async function find(task: Task) {
   return /^[\d.]+\/\d+$/.test(given) ? findInSubnet(task, readSubnet(given)) : findNamed(task, [given]);
 }
 
-async function enter(setup: Setup, { device, isAccepted, machine }: Found): Promise<readonly InitMachine[]> {
-  if (!machine?.bmc || isUnpinned(machine.bmc) || setup.asked.pin !== undefined) await askTrust(setup.asked, device, !isAccepted);
+async function enter(setup: Setup, found: Found): Promise<readonly InitMachine[]> {
+  const { device, machine } = found;
+  await demandTrust(setup, found);
   if (machine?.bmc) return [await completeThroughBmc(setup, device, machine, machine.bmc)];
   return isBmcKind(device.kind) ? enterBmc(setup, device) : enterOutlets(setup, device);
 }

@@ -4,7 +4,7 @@ import { drivers } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
 import { LightsoutError } from "#events";
 import type { Environment } from "../secret.ts";
-import { type Answer, driverOf, isBmcKind, type Kind } from "./probe.ts";
+import { type Answer, driverOf, isBmcKind } from "./probe.ts";
 import { askFor, noTerminal } from "./questions.ts";
 
 /** How to log in to a device. */
@@ -31,8 +31,8 @@ export interface Logins {
 const ofBmcs = "BMC_PASSWORD";
 
 /** Under which key a kind takes its secret, and the usual names. A PDU takes a password only from a user of SNMP v3. */
-function usualOf(kind: Kind, user: string | undefined): { key: string; variable: string; user?: string } {
-  if (isBmcKind(kind)) return { key: "password", variable: ofBmcs, ...(drivers[kind] as PowerDriver).usualLogin };
+function usualOf({ kind, usualLogin }: Answer, user?: string): { key: string; variable: string; user?: string } {
+  if (isBmcKind(kind)) return { key: "password", variable: ofBmcs, ...(usualLogin ?? (drivers[kind] as PowerDriver).usualLogin) };
   const key = ["token", ...(user === undefined ? ["community"] : [])].find((one) => one in driverOf(kind).keys) ?? "password";
   return { key, variable: `${kind}_${key}`.toUpperCase().replace("-", "_") };
 }
@@ -47,14 +47,15 @@ export function createLogins(asked: InitAsked, env: Environment, named: readonly
 
   // The password of the BMCs must not reach a plug just because both are in one command.
   const bmcs = named.filter(({ kind }) => isBmcKind(kind));
-  const variables = new Set(
-    (bmcs.length > 0 || asked.scan !== undefined ? bmcs : named).map(({ kind }) => usualOf(kind, undefined).variable),
-  );
+  const variables = new Set((bmcs.length > 0 || asked.scan !== undefined ? bmcs : named).map((device) => usualOf(device).variable));
   const [optionsAreFor] = variables.size === 1 ? variables : [ofBmcs];
 
-  const askUser = async (usual: string | undefined) => {
-    const otherwise = usual ?? noTerminal("No account is given", "Add --user <name>");
-    return askFor(terminal, "Account", usual ?? "lightsout", otherwise);
+  const askUser = async (device: Answer) => {
+    if ("community" in driverOf(device.kind).keys)
+      return (await askFor(terminal, "Account of SNMP v3, or Enter for v2c, which sends its community in the clear", "")) || undefined;
+    if (!isBmcKind(device.kind)) return undefined;
+    const { user } = usualOf(device);
+    return askFor(terminal, "Account", user ?? "lightsout", user ?? noTerminal("No account is given", "Add --user <name>"));
   };
   const secretIn = async (variable: string, what: string): Promise<string> => {
     if (!/^[A-Za-z_][A-Za-z0-9_]*$/.test(variable)) {
@@ -74,12 +75,13 @@ export function createLogins(asked: InitAsked, env: Environment, named: readonly
   };
 
   return {
-    async of({ kind, maker }) {
+    async of(device) {
+      const { kind, maker } = device;
       const known = chosen.get(`${kind} ${maker}`);
       if (known) return known;
-      const given = asked.kind !== undefined || usualOf(kind, undefined).variable === optionsAreFor ? asked : undefined;
-      const { key, ...usual } = usualOf(kind, given?.user);
-      const user = given?.user ?? (isBmcKind(kind) ? await askUser(usual.user) : undefined);
+      const given = asked.kind !== undefined || usualOf(device).variable === optionsAreFor ? asked : undefined;
+      const user = given?.user ?? (await askUser(device));
+      const { key, ...usual } = usualOf(device, user);
       const variable = given?.passwordEnv ?? (await askFor(terminal, `Environment variable for its ${key}`, usual.variable));
       const account = user !== undefined && "user" in driverOf(kind).keys ? { user } : {};
       const real = { ...account, [key]: new Secret(await secretIn(variable, key)) };

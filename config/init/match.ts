@@ -7,6 +7,8 @@ export interface Reported extends Identity {
   readonly macs: readonly string[];
   /** The device's own address. Intel AMT shares it with the machine. */
   readonly address: string;
+  /** The device has several machines, so its address says nothing about this one. */
+  readonly isOneOfSeveral: boolean;
   /** Whether the file already names this device as the machine's BMC. */
   isBmcOf(machine: MachineConfig): boolean;
 }
@@ -16,12 +18,12 @@ function recognised(machine: MachineConfig, reported: Reported): string | undefi
   if (compareIdentity(machine, { serial: reported.serial }).matches) return "serial";
   if (machine.macs.some((mac) => reported.macs.includes(mac))) return "MAC address";
   if (reported.isBmcOf(machine)) return "BMC address";
-  return machine.address === reported.address ? "address" : undefined;
+  return !reported.isOneOfSeveral && machine.address === reported.address ? "address" : undefined;
 }
 
 /**
  * Finds the machine of the file that a device has reported. Returns `undefined` if it is none of them. Throws if there are signs of two
- * machines, or if the one that fits has another uuid or serial.
+ * machines, or if the one that fits has another uuid or serial, or if only the name fits and that machine has another BMC.
  *
  * @param name the machine that a person says it is
  */
@@ -37,10 +39,15 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
   if (second) throw refuse(`is ${described}, but it can only be one`, "Look at the machines, and correct the one that is wrong");
   if (name !== undefined && name !== match.machine.name) throw refuse(`is ${described}, not ${name}`, "Leave out the name");
   const { differs } = compareIdentity(match.machine, reported);
-  if (differs === undefined) return match.machine;
+  const { bmc, name: own } = match.machine;
+  if (differs !== undefined) {
+    const hint = match.by === "name" ? "Give it another name" : `Look at the machine, and correct ${own} in the file`;
+    throw refuse(`would be ${described}, but reports ${differs}`, hint);
+  }
+  if (match.by !== "name" || !bmc) return match.machine;
   throw refuse(
-    `would be ${described}, but reports ${differs}`,
-    match.by === "name" ? "Give it another name" : `Look at the machine, and correct ${match.machine.name} in the file`,
+    `would be ${described}, but ${own} has another bmc: ${bmc.kind} at ${bmc.address}`,
+    `Give it another name, or first take bmc out of ${own} in the file`,
   );
 }
 

@@ -26,6 +26,8 @@ export async function enterOutlets(setup: Setup, device: Answer): Promise<readon
   return machines;
 }
 
+export const isSameDevice = (outlet: AnyOutlet, id: string | undefined): boolean => id !== undefined && "id" in outlet && outlet.id === id;
+
 async function enter(setup: Setup, device: Answer, which: object): Promise<InitMachine> {
   const { asked, clock, draft, logins } = setup;
   const { address, kind } = device;
@@ -42,6 +44,13 @@ async function enter(setup: Setup, device: Answer, which: object): Promise<InitM
   if (asked.terminal) asked.say(`  It is ${reads}`);
   const about = { kind, address, mains: `${outletName(settings)} (${reads})`, macs: [] };
 
+  for (const { mains, name } of machinesIn(draft)) {
+    const moved = mains?.find((one) => isSameDevice(one, id) && one.address !== address);
+    if (!moved) continue;
+    throw new Failure("failed", `${address} is the device ${id}, which the file has at ${moved.address}, for ${name}`, {
+      hint: "Give that address; or correct it in the file, and let your DHCP server always give it the same one",
+    });
+  }
   const fed = machinesIn(draft).find(({ mains = [] }) => mains.some((one) => placeOf(one) === placeOf(settings)));
   const name = (asked.feeds ?? asked.name) === undefined && fed ? fed.name : await askFed(setup, address);
   if (fed?.name === name) return { name, ...about, completed: [], notes: [] };

@@ -1,7 +1,6 @@
 import { Failure, type InitAsked, type Terminal } from "#adapters/cli/mod.ts";
-import { fingerprintOf } from "#adapters/power/tls.ts";
 import { writtenMachine } from "../schema/machine.ts";
-import { type Answer, isPlain, speaks } from "./probe.ts";
+import { type Answer, speaks } from "./probe.ts";
 
 export const noTerminal = (what: string, hint: string) => new Failure("usage", `${what}, and there is no terminal to ask at`, { hint });
 
@@ -23,30 +22,6 @@ export function described(device: Answer): string[] {
     `${address} speaks ${speaks(device)}`,
     ...(certificate ? [`  its certificate: sha256 ${certificate.fingerprint}, ${certificate.subject || "without a name"}`] : []),
   ];
-}
-
-/**
- * Throws unless the way to a device is trusted: its certificate by `--pin` or by a person, a way without TLS by `--plain` or by a person.
- * Without a pin and a terminal a certificate is trusted, as on every first use.
- *
- * @param isShown a person has just seen the certificate, and has accepted the device
- */
-export async function askTrust({ pin, plain, terminal }: InitAsked, device: Answer, isShown: boolean): Promise<void> {
-  const { address, certificate } = device;
-  if (!certificate) {
-    if (pin !== undefined) throw new Failure("usage", `--pin is for a certificate, and ${address} has none`, { hint: "Leave it out" });
-    if (!isPlain(device) || plain || (await agrees(terminal, "  It has no TLS: others on the network can take it over. Go on?"))) return;
-    throw new Failure("failed", `${address} answers only without TLS. No password was sent`, {
-      hint: "Turn on TLS at the device, or accept this with --plain",
-    });
-  }
-  const hint = "Compare the fingerprint with the one on the device's own web page; if they differ, somebody intercepts the connection";
-  if (pin !== undefined && fingerprintOf(pin) !== certificate.fingerprint) {
-    const message = `The certificate of ${address} has the fingerprint sha256 ${certificate.fingerprint}, not the one in --pin`;
-    throw new Failure("failed", message, { hint });
-  }
-  if (pin !== undefined || isShown || !terminal || (await agrees(terminal, "  Is this its own certificate? If so, it is pinned."))) return;
-  throw new Failure("failed", `The certificate of ${address} is not trusted. No password was sent`, { hint });
 }
 
 const isName = (text: string): boolean => writtenMachine.shape.name.safeParse(text).success;

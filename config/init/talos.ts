@@ -13,7 +13,7 @@ import { scan } from "./scan.ts";
  * told apart. A machine that does not answer stays as it is.
  */
 export async function completeThroughTalos(
-  { clock, draft }: Task,
+  { asked: { say }, clock, draft }: Task,
   osAddress: ((machine: string) => ProbeAddress | undefined) | undefined,
 ): Promise<{ machines: InitMachine[]; left: InitLeft[] }> {
   const done = { machines: [] as InitMachine[], left: [] as InitLeft[] };
@@ -22,10 +22,19 @@ export async function completeThroughTalos(
   if (config?.talos?.talosconfig === undefined || !open?.length) return done;
   const { addressesOf, openTalos } = await import("../os.ts");
   const inventory = createInventory({ site: config.site, machines: machinesOf(config) });
-  const talos = openTalos(config, { inventory, addressOf: osAddress ?? addressesOf(inventory, () => undefined) });
+  let talos: ReturnType<typeof openTalos>;
+  try {
+    talos = openTalos(config, { inventory, addressOf: osAddress ?? addressesOf(inventory, () => undefined) });
+  } catch (error) {
+    say(`Talos is not asked for uuids: ${explain(error)}`);
+    return done;
+  }
   const ask = async ({ address, name }: (typeof open)[number], signal: AbortSignal) => {
     try {
-      const system = await talos.of(name).system(signal);
+      const [system, is] = await Promise.all([talos.of(name).system(signal), talos.of(name).node(signal)]);
+      // All machines of a cluster accept its talosconfig, so an address that has moved would give this one the identity of another.
+      if (is && is.name !== inventory.machine(name).node)
+        throw new Error(`the Node at its address is ${is.name}. Correct the address, or write node: ${is.name}`);
       const keys = present({
         uuid: system.uuid === undefined || isPlaceholderUuid(system.uuid) ? undefined : system.uuid,
         serial: system.serial === undefined || isPlaceholderSerial(system.serial) ? undefined : system.serial,

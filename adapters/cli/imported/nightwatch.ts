@@ -23,7 +23,7 @@ function drivenAs({ plain, type }: ImportedNode["bmc"]): { readonly kind: BmcKin
 
 /** What Nightwatch's other keys mean for Lightsout. */
 const meanings: Readonly<Record<string, string>> = {
-  elastic_eligible: "Lightsout does not switch idle machines off; `lightsout power off` drains and shuts down as drain-shutdown did",
+  elastic_eligible: "idle machines sleep if their pool has scale:, unless they are pets (docs/scaling.md)",
   wake_policy: "write scale: in the pool, so that its machines sleep and wake (docs/scaling.md)",
   labels: "Nightwatch uses them only as a description; write the labels that the Node should have in talos.labels",
   iscsi_initiator_addr: "write it in storage.addresses, and the login to TrueNAS in storage.truenas",
@@ -123,6 +123,6 @@ const general = (logins: readonly string[]): string[] => [
         "Nightwatch does not check certificates. Lightsout remembers the first one that it sees: compare it, or write tls.pin or tls.ca",
       ]
     : []),
-  "Write the uuid, serial and macs of each machine: Nightwatch does not know them, and Lightsout needs them to be sure that it acts on the right machine",
+  "Nightwatch knows no uuid, serial and macs, which tell Lightsout that it acts on the right machine. When this section is in lightsout.yaml, run: lightsout init --add",
   "Write cluster.kubeconfig and talos.talosconfig: Nightwatch is given them on its command line",
 ];

@@ -20,6 +20,7 @@ export function talhelperSection(cluster: ImportedCluster, folder: string): { se
     ...cluster.notes,
     `Run talhelper genconfig again after each change: machines are installed from ${at("clusterconfig")}`,
     ...machines.flatMap(machineNotes),
+    "talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add",
   ];
   const talos = {
     talosconfig: at("clusterconfig/talosconfig"),
@@ -60,13 +61,11 @@ function diskOf({ installDiskSelector: selector = {} }: ImportedMachine): { seri
 }
 
 function machineNotes(machine: ImportedMachine): string[] {
-  const { macs, name, schematicId } = machine;
+  const { name, schematicId } = machine;
   return [
     ...(diskOf(machine) ? [] : [`${name}: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)`]),
-    ...(macs.length > 0 ? [] : [`${name}: write its macs: talhelper does not know them`]),
     ...(schematicId === undefined
       ? [`${name}: write talos.schematic: without it Lightsout does not know what the machine should run`]
       : []),
-    `${name}: write its bmc, uuid and serial: talhelper does not know them`,
   ];
 }

@@ -98,14 +98,17 @@ async function pick(
   expect: Expected,
   read: (path: string) => Promise<Fields>,
 ): Promise<{ path: string; body: Fields }> {
-  const choices = paths.length > 0 ? `, or bmc.system to one of ${paths.slice(0, 21).map(idOf).join(", ")}` : "";
-  const refuse = (why: string) =>
-    new DeviceError("LO_BMC_IDENTITY", { target: machine, operation: "discovery", effect: "none" }, why, {
-      hint: `Set this machine's uuid or serial in lightsout.yaml to what its BMC reports${choices}`,
-    });
+  const ids = paths.slice(0, 21).map(idOf).join(", ");
+  const correct = `Set this machine's uuid or serial in lightsout.yaml to what its BMC reports${ids && `, or bmc.system to one of ${ids}`}`;
+  const refuse = (why: string, hint = correct) =>
+    new DeviceError("LO_BMC_IDENTITY", { target: machine, operation: "discovery", effect: "none" }, why, { hint });
   const [first] = expect.system === undefined ? paths : paths.filter((path) => idOf(path) === expect.system);
   if (first === undefined) throw refuse(`the BMC lists no system${expect.system === undefined ? "" : ` ${expect.system}`}`);
   if (paths.length === 1 || expect.system !== undefined) return { path: first, body: await read(first) };
+  if ((expect.uuid ?? expect.serial) === undefined) {
+    const hint = `Name one of ${ids}: with lightsout init --system, or in bmc.system`;
+    throw refuse(`the BMC has ${paths.length} systems, and nothing says which one is meant`, hint);
+  }
   const matching: { path: string; body: Fields }[] = [];
   for (const path of paths) {
     const body = await read(path);

@@ -31,7 +31,10 @@ export const redfish = powerDriver({
     const certificate = await fetchBmcCertificate({ target: host, host, port, legacy, signal });
     const check = { pin: certificate.fingerprint, legacy };
     const root = await probeRedfish({ target: host, address: authority(host, port), tls: check, signal });
-    return root && { version: root.version, certificate, ...(root.maker !== "" && { maker: root.maker }) };
+    if (!root) return undefined;
+    const { maker, version } = root;
+    const usualLogin = { user: "admin", variable: "PIKVM_PASSWORD" };
+    return { version, certificate, ...(maker !== "" && { maker }), ...(maker === "PiKVM" && { usualLogin }) };
   },
   open(options) {
     const { clock, os, pins } = options;

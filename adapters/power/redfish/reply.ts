@@ -76,7 +76,7 @@ export function accepted(reply: Reply, about: About): Reply {
   if (status === 503 || status === 429 || keys.some((key) => temporary.has(key))) {
     return fail("LO_BMC_BUSY", `the BMC is busy: ${reply.summary}`, "Try again later");
   }
-  const hint = status === 403 ? "Give this BMC user the Operator role" : undefined;
+  const hint = status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
   return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, hint);
 }
 

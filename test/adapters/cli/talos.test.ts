@@ -244,11 +244,9 @@ describe("import talhelper", () => {
     `);
     expect(err.replaceAll(folder, "FOLDER")).toMatchInlineSnapshot(`
       "# Run talhelper genconfig again after each change: machines are installed from FOLDER/clusterconfig
-      # cp-01: write its bmc, uuid and serial: talhelper does not know them
       # gpu-01: write talos.disk with the serial or wwid of its disk (talosctl get disks -o yaml)
-      # gpu-01: write its macs: talhelper does not know them
       # gpu-01: write talos.schematic: without it Lightsout does not know what the machine should run
-      # gpu-01: write its bmc, uuid and serial: talhelper does not know them"
+      # talhelper knows no bmc, uuid and serial, and often no macs. When this section is in lightsout.yaml, run: lightsout init --add"
     `);
     const { machines } = parseConfig(out, { file: "lightsout.yaml", folder, env: {} });
     expect(machines.map(({ name, role, talos }) => [name, role, talos?.version, talos?.schematic?.extensions, talos?.disk])).toEqual([

@@ -4,6 +4,8 @@ import { describe, expect, test } from "vitest";
 import { Failure } from "#adapters/cli/mod.ts";
 import { readSubnet, scan } from "#config/init/scan.ts";
 import { loadConfig } from "#config/load.ts";
+import { createPins } from "#config/pins.ts";
+import { openStore } from "#config/stores.ts";
 import { scaledClock, systemClock } from "#events";
 import { forTest } from "#test/contracts/chat/rig.ts";
 import { createAmtBmc } from "#test/lab/amt-bmc.ts";
@@ -53,7 +55,7 @@ describe("every kind of box", () => {
     await expect(run(file, port, flags).made).rejects.toMatchObject({ hint: expect.stringContaining("101 (talos-b)") });
     await expect(run(file, port, { ...flags, vm: ["9000"] }).made).rejects.toThrow('has no VM "9000"');
     await run(file, port, { ...flags, vm: ["talos-b"] }).made;
-    const answers = ["y", "", "BMC_PASSWORD", "100, 101", ""];
+    const answers = ["", "BMC_PASSWORD", "100, 101", ""];
     const { made, said } = run(file, port, { kind: "proxmox", add: true, answers });
     expect((await made).machines).toMatchObject([{ name: "talos-a" }, { name: "talos-b", completed: [] }]);
     expect(said).toContain("  101 talos-b, running; it is in the file as talos-b");
@@ -63,11 +65,29 @@ describe("every kind of box", () => {
     ]);
   });
 
+  test("a VM is not taken for its host, and the token goes only to the certificate that the file has for that host", async () => {
+    const user = "lightsout@pve!power";
+    const { port } = await forTest(createProxmox({ hosts: ["a", "b"].map(hostOf), user, password: login.password }));
+    const file = newFile(`machines:\n  pve: { address: 127.0.0.1, bmc: { kind: wol }, macs: ["02:00:00:00:00:01"] }\n`);
+    const flags = { kind: "proxmox", user, add: true };
+    await run(file, port, { ...flags, vm: ["a"] }).made;
+    expect(machinesOf(file).map(({ name }) => name)).toEqual(["pve", "a"]);
+    writeFileSync(file, readFileSync(file, "utf8").replace(/pin: \w+/, `pin: ${"ab".repeat(32)}`));
+    await expect(run(file, port, { ...flags, vm: ["b"] }).made).rejects.toThrow("is not the one that was pinned before");
+  });
+
+  test("a plug that has got another address does not become a second outlet", async () => {
+    const { id, port } = await forTest(startOutlets("shelly", [hostOf("pi")]));
+    const file = newFile(`machines:\n  pi: { mains: { kind: shelly, address: 10.0.30.13, id: ${id} } }\n`);
+    await expect(run(file, port, { kind: "shelly", add: true, feeds: "pi" }).made).rejects.toThrow("has at 10.0.30.13, for pi");
+  });
+
   test("a PiKVM cannot tell which machine it switches, so a person says it", async () => {
     const { port } = await forTest(createPikvm({ ...login, host: hostOf("a"), ports: [hostOf("b")] }));
     const file = newFile("machines:\n  nuc: { serial: G6BE9 }\n");
     const flags = { kind: "pikvm", add: true, system: "SwitchPort0" };
     await expect(run(file, port, flags).made).rejects.toThrow("may be a new machine or nuc");
+    await expect(run(file, port, { add: true }).made).rejects.toMatchObject({ hint: expect.stringMatching(/SwitchPort0.*--system/) });
     await run(file, port, { ...flags, name: "nuc" }).made;
     expect(machinesOf(file)).toMatchObject([{ name: "nuc", bmc: { kind: "redfish", system: "SwitchPort0" } }]);
   });
@@ -82,7 +102,7 @@ describe("every kind of box", () => {
     await run(file, shelly.port, { ...plug, name: "pi" }).made;
     expect((await run(file, shelly.port, plug).made).machines).toMatchObject([{ name: "pi", completed: [] }]);
     await expect(run(file, shelly.port, { ...plug, feeds: "r740" }).made).rejects.toThrow("The same");
-    const answers = ["1", "BMC_PASSWORD", "r740", "2", "r74", "no", "r740", ""];
+    const answers = ["1", "", "BMC_PASSWORD", "r740", "2", "r74", "no", "r740", ""];
     await run(file, pdu.port, { add: true, kind: "apc", answers }).made;
     expect(machinesOf(file)).toMatchObject([
       { name: "r740", mains: [1, 2].map((outlet) => ({ kind: "apc", outlet, id: pdu.id })) },
@@ -186,10 +206,19 @@ describe("a scan", () => {
     expect(said).toContain(`${at(2)} is in the file, for elite-01`);
   });
 
-  test("a PDU that speaks SNMP v3 is found without a secret", async () => {
-    const { port } = await forTest(startOutlets("raritan", [undefined]));
-    const { left } = await run(newFile(), port, { addresses: [], scan: "127.0.0.1/32", yes: true }).made;
-    expect(left).toMatchObject([{ kind: "raritan" }]);
+  test("a PDU that speaks SNMP v3 is found without a secret, and is added with an account", async () => {
+    const { port } = await forTest(startOutlets("raritan", [undefined], { password: login.password }));
+    const [file, flags] = [newFile(), { addresses: [], scan: "127.0.0.1/32", yes: true }];
+    expect((await run(file, port, flags).made).left).toMatchObject([{ kind: "raritan" }]);
+    await run(file, port, { ...flags, answers: ["y", "1", "lightsout", "", login.password, "pi", "y", ""] }).made;
+    expect(readFileSync(file, "utf8")).toMatch(/user: lightsout\s+password: \$\{env:RARITAN_PASSWORD\}/);
+  });
+
+  test("keeps the servers' password from a PiKVM", async () => {
+    const { port } = await forTest(createPikvm({ ...login, host: hostOf("a") }));
+    const flags = { addresses: [], scan: "127.0.0.1/32", yes: true, passwordEnv: "BMC_PASSWORD" };
+    const { variables } = await run(newFile(), port, { ...flags, answers: ["y", login.user, "", login.password, "kvm"] }).made;
+    expect(variables).toEqual(["PIKVM_PASSWORD"]);
   });
 });
 
@@ -197,11 +226,11 @@ describe("--add completes a machine", () => {
   test("from Nightwatch, with the login that the file has, and changes no other line", async () => {
     const { add, bmc, host } = await dell();
     const before = `site: cellar      # aligned
-defaults:
+defaults:                  # for all
   bmc: {user: "\${env:NW_USER}", password: "\${env:NW_PASSWORD}"}
 machines:
   # The loud one.
-  gpu-01:
+  gpu-01:         # top shelf
     gpus: 2       # for now
     bmc:
       kind: redfish
@@ -219,11 +248,36 @@ machines:
     expect(machinesOf(file)).toMatchObject([{ uuid: host.identity.uuid, macs: host.macs, bmc: { tls: { verify: "pin" } } }]);
   });
 
+  test("but sends no password to another certificate than the one that Lightsout has pinned on first use", async () => {
+    const { add, bmc } = await dell();
+    const own = `{ kind: redfish, address: 127.0.0.1, port: ${bmc.port}, user: ${login.user}, password: "\${env:BMC_PASSWORD}" }`;
+    const file = newFile(`store: { embedded: { path: ./s.db } }\nmachines:\n  a: { serial: SN-r740, bmc: ${own} }\n`);
+    const store = await openStore(loadConfig(file, { env }).config.store, "default", clock);
+    await createPins(store).set("a", "ab".repeat(32));
+    await expect(add(file).made).rejects.toThrow("cannot be read");
+    await store.close();
+    await expect(add(file).made).rejects.toThrow("is not the one that was pinned before");
+    expect(bmc.requests.filter(({ method }) => method === "POST")).toEqual([]);
+    await add(file, { pin: bmc.fingerprint() }).made;
+    expect(machinesOf(file)).toMatchObject([{ bmc: { tls: { verify: "pin" } } }]);
+  });
+
+  test("from talhelper, also before its talosconfig exists", async () => {
+    const { add } = await dell();
+    const file = newFile("talos: { talosconfig: ./talosconfig }\nmachines:\n  a: { address: 10.0.0.11 }\n");
+    const { made, said } = add(file, { name: "a" });
+    expect((await made).machines).toMatchObject([{ name: "a", serial: "SN-r740" }]);
+    expect(said[0]).toMatch(/^Talos is not asked.*ENOENT/);
+  });
+
   test("from talhelper, which Talos tells from the others", async () => {
     const rack = await forTest(createRack({ machines: ["a", "b"].map((name) => ({ name, bmc: "ipmi", model: "X11" })), scale: 1, clock }));
     const file = newFile("talos: { talosconfig: ./talosconfig }\nmachines:\n  a: { address: 10.0.0.11 }\n  b: { address: 10.0.0.12 }\n");
     writeFileSync(join(dirname(file), "talosconfig"), rack.talosconfig, { mode: 0o600 });
     const flags = { kind: "ipmi", add: true, around: rack, env: { BMC_PASSWORD: rack.env.LAB_BMC_PASSWORD ?? "" } };
+    const moved = { ...rack, osAddress: (name: string) => rack.osAddress(name === "a" ? "b" : "a") };
+    const { left } = await run(file, rack.bmcs.get("b")?.port, { ...flags, addresses: [], around: moved }).made;
+    expect(left[0]?.todo).toContain("the Node at its address is b");
     await run(file, rack.bmcs.get("b")?.port, flags).made;
     expect(machinesOf(file).map(({ bmc, name, serial }) => [name, serial, bmc?.kind])).toEqual([
       ["a", "SN-A", undefined],
@@ -260,6 +314,7 @@ machines:
       [`a: { ${mac}, serial: X1 }`, undefined, "would be a by its MAC address, but reports serial"],
       ["a: { serial: X1 }", "a", "would be a by its name, but reports serial"],
       [`a: { ${serial} }`, "b", "is a by its serial, not b"],
+      [`a: { bmc: { kind: ipmi, address: 10.0.10.21, user: u, password: '\${env:BMC_PASSWORD}' } }`, "a", "a has another bmc"],
       ["a: {}, b: {}", undefined, "may be a new machine or a, b"],
       ["a: &same { gpus: 1 }, b: *same", "a", "the anchor &same"],
     ] as const) {

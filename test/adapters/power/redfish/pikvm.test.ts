@@ -43,7 +43,7 @@ test("behind a switch only the named port is switched, and without a name none",
   const { host, open, ports } = await rig("off", ["w2", "w3"]);
   const powers = open({ w1: undefined, w2: "SwitchPort7", w3: "SwitchPort1" });
   await expect(powers.of("w1").on(permitFor("power-on"))).rejects.toMatchObject({
-    hint: expect.stringContaining("bmc.system to one of 0, SwitchPort0, SwitchPort1"),
+    hint: expect.stringContaining("one of 0, SwitchPort0, SwitchPort1"),
   });
   await expect(powers.of("w2").on(permitFor("power-on", "w2"))).rejects.toThrow("lists no system SwitchPort7");
   await powers.of("w3").on(permitFor("power-on", "w3"));
