@@ -96,7 +96,7 @@ export function watchPower(options: {
     identifies: boolean,
     signal: AbortSignal,
   ) => {
-    if (silent.delete(machine)) log.note("info", `the BMC of ${machine} answers again`);
+    if (silent.delete(machine)) log.note("info", `the power state of ${machine} can be read again: ${raw}`);
     const state = seems ?? proven;
     const isDoubtNew = state !== "unknown" && (seems !== undefined) !== (before?.unproven === true);
     // Almost every reading shows what is already stored.

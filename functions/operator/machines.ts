@@ -26,7 +26,7 @@ import {
   witnessesThatAgree,
 } from "../guards/mod.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
-import { whyUnproven } from "../rules/mains.ts";
+import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
 import { wakesOnly, waysOf } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 
@@ -97,6 +97,8 @@ async function rowOf(
     waysNow(machine, look),
   ]);
   const pinned = await pinOf(name);
+  // Outlets that answer prove nothing before a drill.
+  const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
   return {
     name,
     role,
@@ -106,6 +108,7 @@ async function rowOf(
     ready: nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
     bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",
     ...seen,
+    ...(isCutByOutlets(machine) && { canProveOff: isRead && !needsDrill }),
     // Silence is all that a machine can show for a shutdown that was asked of it.
     ...(seemsOff && ledger.want === "off" && { powerState: "off" }),
     ways,
@@ -123,6 +126,7 @@ async function rowOf(
     ...(holder && { run: holder.run }),
     ...(pinned && { pinned }),
     objections: [
+      ...(needsDrill ? [ofUnprovenOutlets(machine)] : []),
       ...ofBmc(machine, isRead && !seen.canProveOff && !isConfigured),
       ...(bmc || machine.mains ? against : against.filter(({ guard }) => guard !== "identity")),
     ],
@@ -130,6 +134,13 @@ async function rowOf(
 }
 
 type Seen = Pick<MachineRow, "powerState" | "power" | "identity" | "agree" | "identityDetail" | "witnesses" | "canProveOff">;
+
+const ofUnprovenOutlets = (machine: Machine): Objection => ({
+  against: hasOnlyOutlets(machine) ? ["recovery", "off"] : ["recovery"],
+  guard: "mains",
+  says: "ask",
+  reason: `no drill has shown that its outlets feed it: lightsout drill ${machine.name}`,
+});
 
 /** Objections because of what the BMC cannot do, whatever the guards say. */
 function ofBmc({ bmc, mains }: Machine, cannotProveOff: boolean): Objection[] {

@@ -98,7 +98,7 @@ test("keeps the last state of a silent BMC's machine, and logs the silence once 
   box.bmc.silent = false;
   await clock.sleep(300_000);
   expect(await told()).toEqual([]);
-  expect(notes.at(-1)).toBe("the BMC of gpu-02 answers again");
+  expect(notes.at(-1)).toMatch(/^the power state of gpu-02 can be read again: /);
 });
 
 test("ignores a transitional state", async () => {

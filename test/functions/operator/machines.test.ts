@@ -4,6 +4,7 @@ import { parseConfig } from "#config/load.ts";
 import { createPowers } from "#config/powers.ts";
 import { listMachines } from "#functions/operator/machines.ts";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";
+import { pi, startFed } from "#test/functions/mains-site.ts";
 import { guardsOf, startRig } from "#test/functions/rig.ts";
 
 /** Lists over a rack of one machine with a BMC on the wire. All that are asked for at once reach its BMC at once. */
@@ -53,6 +54,16 @@ machines:
   };
   return { asked, lists };
 }
+
+test("a machine with only a plug cannot prove off, and asks before a cut, until it has passed a drill", async () => {
+  const site = await startFed(pi);
+  const { ports, runtime, worker } = site;
+  const options = { runtime, runs: worker.runs, ports, drills: false, pinOf: async () => undefined };
+  const list = listMachines({ ...options, guardsOver: () => [] }, { names: ["box"], live: true });
+  expect((await list).machines).toMatchObject([
+    { canProveOff: false, objections: [{ against: ["recovery", "off"], guard: "mains", says: "ask" }] },
+  ]);
+});
 
 test("a hundred people who list the machines at the same time cause no more BMC requests than one", async () => {
   const { asked, lists } = await rackOfOne();
