@@ -8,13 +8,13 @@ import { type Lab, labSpeed } from "./lab.ts";
 export const closet: readonly RackMachine[] = [
   { name: "cp-01", bmc: "amt", model: "EliteDesk 800 G9", role: "control-plane", bootMs: 40_000 },
   { name: "cp-02", bmc: "amt", model: "EliteDesk 800 G9", role: "control-plane", bootMs: 40_000 },
-  { name: "cp-03", bmc: "amt", model: "EliteDesk 800 G6", role: "control-plane", bootMs: 40_000, mains: ["shelly"] },
+  { name: "cp-03", bmc: "amt", model: "EliteDesk 800 G6", role: "control-plane", bootMs: 40_000, watts: 14, mains: ["shelly"] },
   { name: "gpu-01", bmc: "dell", model: "PowerEdge R740", gpus: 4, bootMs: 120_000, mains: ["apc", "apc"] },
   { name: "gpu-02", bmc: "ipmi", model: "SuperWorkstation SYS-551A-T", gpus: 2, bootMs: 90_000 },
   { name: "worker-01", bmc: "dell", model: "PowerEdge R740", bootMs: 60_000 },
   { name: "kvm-01", bmc: "pikvm", model: "Tower PC", bootMs: 30_000 },
   { name: "mini-01", bmc: "wol", model: "Mini PC N100", bootMs: 30_000 },
-  { name: "pi-01", bmc: "none", model: "Raspberry Pi 4", bootMs: 30_000, mains: ["shelly"] },
+  { name: "pi-01", bmc: "none", model: "Raspberry Pi 4", bootMs: 30_000, watts: 6, mains: ["shelly"] },
   { name: "vm-01", bmc: "proxmox", model: "Standard PC (Q35)", bootMs: 15_000 },
 ];
 
@@ -57,7 +57,7 @@ interface Loss {
   readonly needsHands?: true;
 }
 
-const losses: readonly Loss[] = [
+export const losses: readonly Loss[] = [
   { machine: "cp-01", kind: "amt" },
   { machine: "worker-01", kind: "redfish" },
   { machine: "gpu-02", kind: "ipmi" },
@@ -68,21 +68,26 @@ const losses: readonly Loss[] = [
   { machine: "gpu-01", kind: "apc", bmcDies: true },
 ];
 
+/** The fault that is typical of Intel AMT. It takes as long as all others together, because the driver tries again in real time. */
+export const deafAmt: readonly Loss[] = [{ machine: "cp-03", kind: "amt and shelly", bmcDies: true }];
+
 /** Neither a plug nor a PiKVM knows which machine it switches. Only a drill shows it. */
 const drilled = ["pi-01", "kvm-01"];
 /** The speed of the lab's clock while a machine boots, or is not missed yet. Devices answer in real time, so acts need a slower one. */
 const waitingSpeed = 80;
+/** The evidence waits eight real seconds for a deaf AMT, and its step has thirty of the lab. */
+const retrySpeed = 3;
 const byHand = "a person";
 
 /** Loses one machine of each kind in turn. If Lightsout asks, a person says yes. */
-export async function playCloset(lab: Lab, say: (line: string) => void): Promise<ClosetResult> {
-  for (const machine of drilled) {
+export async function playCloset(lab: Lab, say: (line: string) => void, lost = losses): Promise<ClosetResult> {
+  for (const { machine } of lost.filter((one) => drilled.includes(one.machine))) {
     say(`A drill shows that the way to ${machine} switches this machine`);
     const { runs } = await lab.lightsout.worker.accept({ type: drillRequested.type, data: { machine }, ...person });
     await followAndApprove(runs[0] ?? "", lab);
   }
   const machines: Recovered[] = [];
-  for (const loss of losses) machines.push(await lose(lab, loss, say));
+  for (const loss of lost) machines.push(await lose(lab, loss, say));
   return { ok: machines.every(({ outcome }) => outcome !== "failed"), story: "closet", machines };
 }
 
@@ -101,7 +106,9 @@ async function lose(lab: Lab, { bmcDies = false, kind, machine, needsHands }: Lo
   const answered = new Map<string, string>();
   let beforeAnswer = 0;
   const look = async (entries: readonly Entry[]) => {
-    lab.clock.speed(entries.length === 0 || host.posting() ? waitingSpeed : labSpeed);
+    const last = entries.at(-1);
+    const asksDeadBmc = bmcDies && last?.is === "done" && last.step === "nothing on it answers";
+    lab.clock.speed(entries.length === 0 || host.posting() ? waitingSpeed : asksDeadBmc ? retrySpeed : labSpeed);
     const asked = entries.findLast((entry) => entry.is === "asked");
     if (!asked || answered.has(asked.nonce)) return;
     if (answered.size === 0) beforeAnswer = switched().off + switched().on;

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
-import { closet, closetLine, closetRack, playCloset } from "./demo-closet.ts";
+import { closet, closetLine, closetRack, deafAmt, playCloset } from "./demo-closet.ts";
 import { gpuLine, gpuRack, playGpu } from "./demo-gpu.ts";
 import { type PeopleResult, playPeople, startPhone } from "./demo-people.ts";
 import { playScale, type ScaleResult, scalingRack } from "./demo-scale.ts";
@@ -94,7 +94,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
     if (story === "scale") return end(await playScale(lab, { say, bootFails: fault === "boot" }), scaleLine);
     if (story === "gpu") return end(await playGpu(lab, { say, isLemon: fault === "lemon" }), gpuLine);
     if (story !== "bootstrap") await healthy(lab);
-    if (story === "closet") return end(await playCloset(lab, say), closetLine);
+    if (story === "closet") return end(await playCloset(lab, say, fault === "deaf" ? deafAmt : undefined), closetLine);
     if (phone) return end(await playPeople(lab, phone.ntfy, say), peopleLine);
     if (story && story !== "people") return end(await playStory(story, lab, { say, rollback: fault === "rollback" }), storyLine);
     return end(await recoverOne(lab, say), recoveryLine);

@@ -167,5 +167,5 @@ export interface DemoAsked {
   readonly once: boolean;
   readonly store?: string;
   readonly story?: "closet" | "upgrade" | "rebuild" | "bootstrap" | "scale" | "people" | "gpu";
-  readonly fault?: "rollback" | "boot" | "lemon";
+  readonly fault?: "rollback" | "boot" | "lemon" | "deaf";
 }

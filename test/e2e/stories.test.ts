@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { closetLine, closetRack, playCloset } from "#config/demo-closet.ts";
+import { closetLine, closetRack, losses, playCloset } from "#config/demo-closet.ts";
 import { blank, playStory, type Story } from "#config/demo-stories.ts";
 import { healthy } from "#config/demo-story.ts";
 import { startLab } from "#config/lab.ts";
@@ -74,13 +74,15 @@ test("a lost machine of each kind is proven back, or a person is asked before an
   const lab = await startLab({ log: { fact: () => undefined, note: () => undefined }, ...closetRack });
   onTestFinished(() => lab.close());
   await healthy(lab);
-  const result = await playCloset(lab, () => undefined);
+  // Other tests recover servers over Redfish and IPMI.
+  const others = losses.filter(({ kind }) => kind !== "redfish" && kind !== "ipmi");
+  const result = await playCloset(lab, () => undefined, others);
   const once = { off: 1, on: 1, beforeAnswer: 0 };
   expect(
     result.machines.map(({ fenced, kind, outcome, powerActions }) => [kind, outcome, fenced, powerActions]),
     closetLine(result),
   ).toEqual([
-    ...["amt", "redfish", "ipmi", "proxmox", "shelly"].map((kind) => [kind, "back", true, once]),
+    ...["amt", "proxmox", "shelly"].map((kind) => [kind, "back", true, once]),
     ["pikvm", "back", false, once],
     ["wol", "asked", false, { ...once, off: 0 }],
     // No drill has shown that these outlets feed it.

@@ -16,6 +16,8 @@ export interface RackMachine extends Ways {
   readonly gpus?: number;
   readonly role?: "worker" | "control-plane";
   readonly bootMs?: number;
+  /** What a small box draws while it is idle. @default that of a server */
+  readonly watts?: number;
   readonly faults?: Partial<Faults>;
   /** `off`: installed, and off at the start. `blank`: off, and nothing on its disks. @default "installed", which runs */
   readonly state?: "installed" | "off" | "blank";
@@ -95,6 +97,7 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
   const manufacturer = makers[machine.bmc] ?? "ACME";
   const identity = { serial: `SN-${name.toUpperCase()}`, manufacturer, model };
   const host = createHost({ name, clock, gpus, bootMs, faults, identity, power: state === "installed" ? "on" : "off" });
+  if (machine.watts) Object.assign(host.draw, { standby: 1, booting: machine.watts, idle: machine.watts, busy: 2 * machine.watts });
   const slot = { version: machine.version ?? "v1.13.9", schematic: schematicOf(machine) };
   const blank = state === "blank";
   const storage = createTalosStorage({

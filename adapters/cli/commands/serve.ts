@@ -22,7 +22,7 @@ export function serveCommand(program: Command, shell: Shell): void {
 
 type Flags = Pick<DemoAsked, "fault" | "store"> & { readonly once?: boolean };
 
-const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu" } as const;
+const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "closet" } as const;
 
 /** `demo`: starts the lab, a simulated rack, and shows on it how a lost machine is recovered, or another story. */
 export function demoCommand(program: Command, shell: Shell): void {
@@ -45,7 +45,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .addOption(
       new Option(
         "--fault <fault>",
-        "rollback: the upgrade does not start; boot: the first machine to wake does not; lemon: a GPU keeps failing",
+        "rollback: the upgrade does not start; boot: the first machine to wake does not; lemon: a GPU keeps failing; deaf: an AMT hangs",
       ).choices(Object.keys(storyOf)),
     )
     .action(
