@@ -23,6 +23,7 @@ export const clusterless: Cluster = {
   taintOutOfService: noCluster,
   untaintOutOfService: noCluster,
   keepGpuPodsOff: noCluster,
+  liftGpuTaint: async () => undefined,
   unlabel: async () => undefined,
   report: async () => undefined,
   settle: noCluster,

@@ -18,7 +18,7 @@ export interface Gpu {
 
 /** One thing that was seen of a fault, and how often. */
 export interface GpuSign {
-  /** `hint`: an alert, an event of another program, or a line that a program wrote into the kernel's log. It proves nothing. */
+  /** `hint`: an alert, a line that a program wrote into the kernel's log, or a sign that was old when it was first seen. It proves nothing. */
   readonly source: "kernel" | "nvsentinel" | "dra" | "bmc" | "count" | "hint";
   /** `unhealthy`: the source gives no code. `missing`: there are fewer GPUs than there should be. */
   readonly kind: "xid" | "sxid" | "fallen-off" | "unhealthy" | "missing";
@@ -62,6 +62,7 @@ export interface GpuFault {
   readonly driver?: string;
   /** What used the machine's GPUs when the fault began, as `namespace/Kind/name`. */
   readonly workloads?: readonly string[];
+  /** When its first sign came, or the one with which it became serious. */
   readonly openedAt: number;
   /** The boot of its newest sign. If the machine is in another boot now, the fault has not shown again. */
   readonly bootId: string;
@@ -79,6 +80,8 @@ export interface MachineGpus {
   readonly machine: string;
   readonly gpus: readonly Gpu[];
   readonly driver?: string;
+  /** How many GPUs its Node offered before the open faults. With time-slicing that is more than it has, and with DRA it is 0. */
+  readonly offered?: number;
   /** Open and ended faults, the oldest first. */
   readonly faults: readonly GpuFault[];
   /** The boot whose kernel log was read last, when Lightsout first saw it, and how far the log was read. */

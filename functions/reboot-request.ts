@@ -9,6 +9,7 @@ import { cordon, drain, uncordon } from "./fragments/service.ts";
 import { prefixed } from "./fragments/wake-first.ts";
 import gpuRepair from "./gpu-repair.ts";
 import { allowedRungs } from "./rules/gpu-repair.ts";
+import { seriousFaults } from "./rules/gpu-storms.ts";
 
 /**
  * Reboot a machine through its firmware because NVSentinel asks for it with a label, and remove the label. Any restart since the label was
@@ -51,10 +52,12 @@ export default defineFunction(
     if (needless === null) {
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
+      // A repair must not try the same way again for a fault that has shown meanwhile.
+      const faults = await step.read("find its faults", async () => seriousFaults(await ports.gpus.of(machine)).map(({ id }) => id));
       let isBack = false;
       for (const how of ways) {
         const its = prefixed(step, `${how}: `);
-        await restart(how, { machine, bootId, faults: [], isDown: how !== ways[0] }, its, ports);
+        await restart(how, { machine, bootId, faults, isDown: how !== ways[0] }, its, ports);
         isBack = (await untilBack(machine, bootId, its, ports)) !== undefined;
         if (isBack) break;
       }

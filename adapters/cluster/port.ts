@@ -50,6 +50,8 @@ export interface Cluster {
    * also gets a taint with this key, which keeps all new pods off. Running pods stay. `gate` is awaited immediately before the write.
    */
   keepGpuPodsOff(machine: string, gate: () => Promise<void>, signal?: AbortSignal): Promise<void>;
+  /** Removes the taint of `keepGpuPodsOff`, and leaves its label. Idempotent. */
+  liftGpuTaint(machine: string, signal?: AbortSignal): Promise<void>;
   /** Removes the label and the taints with this key. Idempotent, also without a Node. */
   unlabel(machine: string, key: string, signal?: AbortSignal): Promise<void>;
   /** Writes an Event on the Node, for `kubectl describe node`. Best effort. */
@@ -178,6 +180,8 @@ export interface GpuReport extends Pick<GpuSign, "kind" | "code" | "asks" | "tex
   readonly key: string;
   /** A uuid or a PCI address. */
   readonly gpu?: string;
+  /** When it was last written, by the clock of its writer. */
+  readonly written?: string;
 }
 
 export interface PodView {

@@ -113,6 +113,10 @@ async function checkPermissions(
   const needed = permissions.filter(({ only }) => only === undefined || used[only]);
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));
   const lacking = needed.filter((_, index) => !answers[index]);
+  if (lacking.length > 0 && lacking.every(({ only }) => only === "gpus")) {
+    const seen = `faults that a DRA driver marks on GPUs are not seen without: ${lacking.map(spelled).join(", ")}`;
+    return warning("permissions", seen, "kubectl apply -f deploy/kubernetes/rbac.yaml");
+  }
   if (lacking.length > 0) {
     const files = [...new Set(lacking.map(manifestOf))].map((file) => `kubectl apply -f ${file}`).join("; ");
     return failure(

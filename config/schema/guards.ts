@@ -26,7 +26,7 @@ export const guards = section({
     fleet: limit
       .optional()
       .describe(
-        "Recoveries of all machines together before the next one needs a person; default 4/24h, or 2 % of the machines if that is more.",
+        "Recoveries of all machines together before the next one needs a person; default 4/24h, or 2 % of the machines if that is more. Repairs of GPUs get as many again.",
       ),
   })
     .prefault({})

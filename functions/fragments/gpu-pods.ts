@@ -1,4 +1,4 @@
-import { keepsGpuPodsOff, keepsGpuPodsOffForUs, noGpuPods, type PodView } from "#adapters/cluster/port.ts";
+import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, noGpuPods, type PodView } from "#adapters/cluster/port.ts";
 import { type Duration, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { isFatalToAll } from "../rules/gpu-repair.ts";
@@ -27,6 +27,30 @@ export async function keepGpuPodsOff(machine: string, step: Step, { cluster }: S
     undo,
     leaves: { kind: "no-gpu-pods", machine, undo },
   });
+  if (step.self.marks.includes("no-gpu-pods")) await taintAgain(machine, step, { cluster });
+}
+
+/** Sets the taint beside our label again, in a cluster that needs it. */
+async function taintAgain(machine: string, step: Step, { cluster }: Serving): Promise<void> {
+  const renew = async (signal: AbortSignal) => {
+    if (keepsGpuPodsOffForUs(await cluster.node(machine, signal))) await cluster.keepGpuPodsOff(machine, async () => undefined, signal);
+  };
+  await step.run("still keep GPU pods off", renew, { attempts: untilItAnswers });
+}
+
+/** Runs `work` without our taint. After a restart it keeps the new pod of the device plugin away, and then the Node offers no GPU. */
+export async function withoutTaint<Result>(
+  machine: string,
+  step: Step,
+  { cluster }: Serving,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const isTainted = async (signal: AbortSignal) => keepsAllPodsOff(await cluster.node(machine, signal));
+  if (!(await step.read("see whether it is tainted", isTainted, { attempts: untilItAnswers }))) return await work();
+  await step.run("let its device plugin start", (signal) => cluster.liftGpuTaint(machine, signal), { attempts: untilItAnswers });
+  const result = await work();
+  await taintAgain(machine, step, { cluster });
+  return result;
 }
 
 /** Lets GPU pods go to the machine again, if it is our label that keeps them off. */

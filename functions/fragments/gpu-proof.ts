@@ -1,9 +1,11 @@
-import { keepsAllPodsOff } from "#adapters/cluster/port.ts";
+import type { NodeView } from "#adapters/cluster/port.ts";
 import { type Duration, listed, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import type { GpusNow } from "../gpus/port.ts";
 import { bootPatience } from "../lost.ts";
 import { faultsText } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
+import { withoutTaint } from "./gpu-pods.ts";
 import { untaint } from "./service.ts";
 
 type Proving = Pick<Ports, "inventory" | "cluster" | "gpus">;
@@ -28,6 +30,10 @@ export async function untilBack(machine: string, bootBefore: string | null, step
   return bootId;
 }
 
+/** Whether the Node offers all its GPUs. One that offered none before hands them out in another way, such as DRA or MIG. */
+const offersAll = ({ gpus: { allocatable, capacity }, ready }: NodeView, { offered = 0 }: GpusNow, expected: number): boolean =>
+  ready === "true" && ((offered === 0 && capacity === 0) || allocatable >= Math.max(capacity, offered, expected));
+
 /**
  * Proves a repair: the machine has a new boot id, it has the GPUs that it had before, its Node offers them, and none has a serious fault
  * during the soak. The record knows a card by its uuid, and only a new card at the same address takes the place of one.
@@ -47,8 +53,7 @@ export async function proveGpus(
   const bootId = await untilBack(machine, before.bootId, step, ports);
   if (!bootId) return await orDown("it has not restarted");
   const expected = ports.inventory.machine(machine).gpus;
-  const findFlaw = async (signal: AbortSignal): Promise<Proof | undefined> => {
-    const now = await ports.gpus.look(machine, signal);
+  const findFlaw = (now: GpusNow): Proof | undefined => {
     if (now.bootId !== bootId) return { flaw: "it was restarted again", isVoid: true };
     const missing = now.missing.filter(({ address }) => before.gpus.includes(address)).map(({ address, uuid }) => uuid ?? address);
     if (missing.length > 0) return { flaw: `${listed(missing)} is missing` };
@@ -56,15 +61,13 @@ export async function proveGpus(
     return shown.length > 0 ? { flaw: `${faultsText(shown)} has shown since` } : undefined;
   };
   const judge = async (signal: AbortSignal): Promise<Proof | undefined> => {
-    const [flaw, node] = await Promise.all([findFlaw(signal), ports.cluster.node(machine, signal)]);
-    // Our own taint keeps a device plugin away whose pod was deleted. Then the Node offers no GPU at all.
-    const isWhole = node?.ready === "true" && (node.gpus.allocatable >= expected || (node.gpus.allocatable === 0 && keepsAllPodsOff(node)));
-    return flaw ?? (isWhole ? {} : undefined);
+    const [now, node] = await Promise.all([ports.gpus.look(machine, signal), ports.cluster.node(machine, signal)]);
+    return findFlaw(now) ?? (node && offersAll(node, now, expected) ? {} : undefined);
   };
   const patiently = { every: "10s", within: bootPatience(machine, ports), planned: {} } as const;
-  const early = await step.until<Proof>("the same GPUs as before", judge, patiently);
+  const early = await withoutTaint(machine, step, ports, () => step.until<Proof>("the same GPUs as before", judge, patiently));
   if (early?.flaw) return early;
   if (early) await step.sleep("soak", before.soak);
   const late = early && (await step.until("still the same GPUs, and no fault", judge, patiently));
-  return late ?? (await orDown(`its Node does not offer ${expected} GPUs, or its GPUs cannot be read`));
+  return late ?? (await orDown("its Node does not offer all its GPUs, or they cannot be read"));
 }

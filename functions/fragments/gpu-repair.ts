@@ -3,7 +3,7 @@ import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { type Reporting, writeReport } from "../gpus/report.ts";
 import { allowedRungs, type Finding, nextStep, unknownCard } from "../rules/gpu-repair.ts";
-import { inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
+import { inGpuSeries, inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
 import { allowGpuPods, endGpuMark } from "./gpu-pods.ts";
 import { proveGpus } from "./gpu-proof.ts";
 import { uncordon } from "./service.ts";
@@ -40,7 +40,8 @@ async function decide({ isOrdered, lemon, machine, upTo }: Repair, flaw: string 
   if (found.next !== "set-aside") return found;
   // Only now is the history of the whole fleet needed.
   const fleet = { machines: inventory.machines().filter((one) => one.gpus > 0), records: await gpus.all() };
-  return nextStep({ ...given, excused: new Set(inGpuStorms(troublesEver(fleet.records), fleet, policy.storm).map(({ id }) => id)) });
+  const stormy = [...inGpuStorms(troublesEver(fleet.records), fleet, policy.storm), ...inGpuSeries(fleet, policy.storm)];
+  return nextStep({ ...given, excused: new Set(stormy.map(({ id }) => id)) });
 }
 
 /** Reads the machine's GPUs, and decides what comes next. A recovery takes over if the machine is lost meanwhile. */

@@ -1,5 +1,5 @@
 import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, mostGpuFaults, openFaults, stableId } from "#events";
-import { causeOf, isDriversWord, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
+import { causeOf, isDriversWord, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
 import type { Reports } from "./reports.ts";
 
@@ -27,7 +27,6 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
   const own = open.filter(({ gpu }) => gpu === sign.gpu || gpu === undefined || sign.gpu === undefined);
   const ofBoot = own.filter(({ bootId }) => bootId === sign.bootId);
   const isRecent = (fault: GpuFault) => fault.bootId === sign.bootId && Math.abs(sign.at - lastAtOf(fault)) <= burstMs;
-  const isSerious = (fault: GpuFault) => needsRepair(judgeFault(fault));
   const sameCause = own.find(({ signs }) => signs.some((one) => causeOf(one) === causeOf(sign)));
   if (isDriversWord(sign)) {
     // When one GPU needs a reboot, the driver asks for it on all of them. The others have no fault of their own.
@@ -50,7 +49,7 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
     if (sign.source === "hint" && signs.filter(({ source }) => source === "hint").length >= mostHints) return signs;
     // A flood of codes must not keep out the one that decides.
     const added = [...signs, { ...sign, firstAt: at, lastAt: at, count: 1 }];
-    const needless = added.length > mostSigns && added.findLast((one) => !isDriversWord(one) && !needsRepair(judgeFault({ signs: [one] })));
+    const needless = added.length > mostSigns && added.findLast((one) => !isDriversWord(one) && !isSerious({ signs: [one] }));
     return added.filter((one) => one !== needless).slice(0, 2 * mostSigns);
   }
   const { heard, ...known } = before;
@@ -83,14 +82,25 @@ export function addSign(record: MachineGpus, given: Dated): MachineGpus {
     ...{ id: stableId(machine, sign.bootId, sign.at, faults.at(-1)?.id ?? "").slice(0, 12), openedAt: sign.at, bootId: sign.bootId },
     ...{ signs: [], repairs: [], ...(driver && { driver }) },
   };
-  const after: GpuFault = {
-    ...before,
-    ...(before.gpu === undefined && gpu && { gpu, ...namesOf(card) }),
-    // A hint cannot show that a fault has come back.
-    ...(sign.source !== "hint" && { bootId: sign.bootId }),
-    signs: withSign(before.signs, sign),
-  };
+  const named = { ...before, ...(before.gpu === undefined && gpu && { gpu, ...namesOf(card) }) };
+  const after = shownBy(named, sign, driver);
   return { ...record, faults: joined ? faults.map((fault) => (fault === joined ? after : fault)) : [...faults, after] };
+}
+
+/** The fault with one more sign. */
+function shownBy(before: GpuFault, sign: Dated, driver: string | undefined): GpuFault {
+  const signs = withSign(before.signs, sign);
+  const after = { ...before, signs };
+  if (sign.source === "hint") return after;
+  // Only what would need a repair itself, or a GPU that is missing, shows that a serious fault has come back.
+  if (isSerious(before))
+    return sign.kind === "missing" || isSerious({ signs: signs.filter((one) => isSameSign(one, sign)) })
+      ? { ...after, bootId: sign.bootId }
+      : after;
+  if (!isSerious(after) || before.repairs.length > 0) return { ...after, bootId: sign.bootId };
+  // A fault begins when it becomes serious. An earlier restart was no attempt to repair it, and a storm counts it from now.
+  const { workloads: _, ...begun } = after;
+  return { ...begun, bootId: sign.bootId, openedAt: sign.at, ...(driver && { driver }) };
 }
 
 /** Adds a line that a stream has brought, unless it repeats a sign of its boot. Repeats are counted when the whole log is read. */
@@ -125,8 +135,8 @@ export function endByThemselves(record: MachineGpus, { isRepaired, now }: { now:
     const { remedy, why } = judgeFault(fault);
     const signs = fault.signs.filter(({ source }) => source !== "hint" && source !== "bmc");
     const card = gpus.find(({ address }) => address === fault.gpu);
-    if (isRepaired && fault.repairs.length > 0) return undefined;
     if (remedy === "none") return why;
+    if (isRepaired && fault.repairs.length > 0) return undefined;
     if (fault.uuid && card?.uuid && card.uuid !== fault.uuid) return "another card has its place";
     if (signs.length > 0 && signs.every(({ key }) => key && !standing.includes(key))) return "it is no longer reported";
     if (signs.some(({ key = "" }) => standing.includes(key)) && fault.bootId === boot?.id) return undefined;

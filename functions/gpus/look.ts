@@ -1,11 +1,11 @@
 import type { Talos } from "#adapters/os/port.ts";
 import { type Clock, createGpuRecords, DeviceError, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
-import { judgeFault } from "../rules/gpu-verdict.ts";
+import { isDriversWord, judgeFault, judgeSign } from "../rules/gpu-verdict.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
-import { marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
+import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
 import type { Gpus } from "./port.ts";
-import { bmcMs, countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
+import { bmcMs, countSigns, hintedSign, readBmc, readCluster, withOffered } from "./reports.ts";
 
 export type LookPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 
@@ -31,6 +31,17 @@ async function readTalos(talos: Talos, signal: AbortSignal | undefined) {
   return { log, driver: driver ?? log.driver, gpus: gpus.map((gpu) => ({ ...log.names.get(gpu.address), ...gpu })) };
 }
 
+const dayMs = 86_400_000;
+
+/**
+ * A GPU may have been reset, or have worked for weeks, since an Xid that is more than a day old. So such a line is only a hint. What the
+ * driver asks for, and what needs more than a reset, stays true until the machine restarts.
+ */
+const dated = ({ ageMs, sign }: LoggedSign, now: number) =>
+  ageMs > dayMs && !isDriversWord(sign) && judgeSign(sign).remedy === "reboot"
+    ? { ...sign, source: "hint" as const, at: now }
+    : { ...sign, at: now - ageMs };
+
 /** Adds to a record of the same boot what is new in a reading of Talos. */
 function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalos>>, expected: number, now: number): MachineGpus {
   const { boot } = before;
@@ -42,7 +53,7 @@ function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalo
     gpus: rememberGpus(before.gpus, read.gpus, expected),
     boot: { ...boot, marks: marksOf(read.log, boot.marks, fresh.length > 0) },
   };
-  return fresh.reduce((sum, { ageMs, sign }) => addSign(sum, { ...sign, bootId: boot.id, at: now - ageMs }), withNames(record));
+  return fresh.reduce((sum, logged) => addSign(sum, { ...dated(logged, now), bootId: boot.id }), withNames(record));
 }
 
 /** Implements `Gpus.look`. Runs and watchers may look at the same time: each line of the kernel is counted by one of them. */
@@ -56,7 +67,7 @@ export function createLook({ clock, ports, store }: { store: EventStore; clock: 
     const bootId = await bootOf(machine, ports, signal);
     const [read, { answers, node, reports }] = await Promise.all([
       ports.talos.absent ? undefined : readTalos(ports.talos.of(machine), signal),
-      readCluster(machine, ports, signal),
+      readCluster(machine, bootId, ports, signal),
     ]);
     if ((await bootOf(machine, ports, signal)) !== bootId) throw unread(machine, "it has just restarted");
     const now = clock.now();
@@ -65,7 +76,8 @@ export function createLook({ clock, ports, store }: { store: EventStore; clock: 
       const { unread: _, ...before } = stored;
       const ofBoot = before.boot?.id === bootId ? before : { ...before, boot: { id: bootId, at: now, marks: [] } };
       const next = read ? withTalos(ofBoot, read, expected, now) : ofBoot;
-      return withReports(next, { ...reports, ...(answers && { count: countSigns(next, node, expected, now) }) }, now);
+      const all = { ...reports, ...(answers && { count: countSigns(next, node, expected, now) }) };
+      return withOffered(withReports(next, all, now), node, now);
     });
     const isCounted = record.boot?.id === bootId && (!read || signsAfter(record.boot.marks, read.log).length === 0);
     return { record, bootId, isCounted };
@@ -98,7 +110,7 @@ export function createLook({ clock, ports, store }: { store: EventStore; clock: 
     if (hinted) record = await records.change(machine, clock.now(), (before) => addSign(before, { ...hinted, bootId, at: clock.now() }));
     if (openFaults(record).length > 0) record = await describe(record, signal);
     return {
-      ...{ bootId, ...(record.driver && { driver: record.driver }) },
+      ...{ bootId, ...(record.driver && { driver: record.driver }), ...(record.offered !== undefined && { offered: record.offered }) },
       gpus: record.gpus.filter((gpu) => !gpu.missing),
       missing: record.gpus.filter((gpu) => gpu.missing),
       faults: openFaults(record).map((fault) => ({ ...fault, verdict: judgeFault(fault) })),

@@ -16,6 +16,8 @@ export interface GpusNow {
   readonly gpus: readonly Gpu[];
   /** Those that the machine had in earlier boots and lacks in this one. */
   readonly missing: readonly Gpu[];
+  /** See `MachineGpus.offered`. */
+  readonly offered?: number;
   /** The open faults. One whose `bootId` is not the present one has not shown in this boot. */
   readonly faults: readonly (GpuFault & { readonly verdict: GpuVerdict })[];
 }

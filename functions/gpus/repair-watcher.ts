@@ -100,15 +100,16 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
   };
 }
 
-/** Remembers in which boot NVSentinel's label was first seen, and forgets that when the label is gone. */
+/** Remembers which boot NVSentinel's label asks to end, and forgets that when the label is gone. */
 async function trackRequest(machine: string, node: NodeView, stored: RebootRequest | undefined, now: number, ports: Watching) {
   const { rebootLabel: label } = ports.policy;
   if (label === undefined) return undefined;
   if ((node.labels[label] === undefined) === (stored === undefined)) return stored;
   const live = await ports.cluster.node(machine);
-  if (live?.labels[label] !== undefined) return await ports.gpuRepairs.request(machine, { bootId: live.bootID, at: now });
-  await ports.gpuRepairs.endRequest(machine);
-  return undefined;
+  if (live?.labels[label] === undefined) return void (await ports.gpuRepairs.endRequest(machine));
+  // NVSentinel asks when its own drain is over. By then a repair may have restarted the machine for the same fault.
+  const repaired = seriousFaults(await ports.gpus.of(machine)).find(({ repairs }) => repairs.length > 0);
+  return await ports.gpuRepairs.request(machine, { bootId: repaired?.bootId ?? live.bootID, at: now });
 }
 
 function needOf(

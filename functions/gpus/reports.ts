@@ -1,6 +1,7 @@
 import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
 import { alertsKey, type EventStore, type GpuSign, type MachineGpus, stableId } from "#events";
 import type { Ports } from "../define.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
 import { judgeSign } from "../rules/gpu-verdict.ts";
 import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
 import type { GpuHint } from "./port.ts";
@@ -32,15 +33,33 @@ export function hintedSign({ gpu, reason = "another program reports a fault", xi
   return matters(sign) ? sign : undefined;
 }
 
-const signsOf = (source: GpuSign["source"], reports: readonly GpuReport[]): Standing[] =>
-  reports
-    .map((report) => ({ ...report, source, key: `${source}/${report.key}`, text: signText(report.text), ...gpuOf(report.gpu) }))
+/**
+ * The signs in the conditions or taints of a Node. They outlast a restart until their writer runs again, or for ever if it was removed. So
+ * one from before the Node's present boot, or from before it last became Ready, is only a hint.
+ */
+function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node: NodeView | undefined, bootId: string): Standing[] {
+  const isOld = (written = "") => (node && node.bootID !== bootId) || Date.parse(written) < Date.parse(node?.readySince ?? "");
+  return reports
+    .map(
+      ({ gpu, key, text, written, ...report }): Standing => ({
+        ...{ ...report, ...gpuOf(gpu), source: isOld(written) ? "hint" : source },
+        ...{ key: `${source}/${key}`, text: signText(text) },
+      }),
+    )
     .filter(matters);
+}
 
 /** How many GPUs a Node should offer, if it offers fewer. One that hands them out as devices counts none. */
 export function lacksOf({ gpus, outOfService, ready }: NodeView, expected: number): number | undefined {
   const wanted = Math.max(gpus.capacity, expected);
   return ready === "true" && !outOfService && gpus.capacity > 0 && gpus.allocatable < wanted ? wanted : undefined;
+}
+
+/** Remembers how many GPUs the Node offers while none has a serious fault. A repair must bring that many back. */
+export function withOffered(record: MachineGpus, node: NodeView | undefined, now: number): MachineGpus {
+  const { boot, offered } = record;
+  if (node?.ready !== "true" || node.bootID !== boot?.id || (offered !== undefined && seriousFaults(record).length > 0)) return record;
+  return node.gpus.capacity > 0 || now - boot.at >= startMs ? { ...record, offered: node.gpus.capacity } : record;
 }
 
 /** The GPUs that are missing in this boot: on the bus, or else in what the Node offers. */
@@ -58,13 +77,14 @@ export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefin
 }
 
 /** Reads the Node, with NVSentinel's conditions, and the taints of its devices. Never throws. */
-export async function readCluster(machine: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal | undefined) {
+export async function readCluster(machine: string, bootId: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal | undefined) {
   const [node, taints] = await Promise.allSettled([cluster.node(machine, signal), cluster.gpuTaints(machine, signal)]);
+  if (node.status === "rejected") return { reports: {}, node: undefined, answers: false };
   const reports: Reports = {
-    ...(node.status === "fulfilled" && { nvsentinel: signsOf("nvsentinel", node.value?.gpuReports ?? []) }),
-    ...(taints.status === "fulfilled" && { dra: signsOf("dra", taints.value) }),
+    nvsentinel: signsOf("nvsentinel", node.value?.gpuReports ?? [], node.value, bootId),
+    ...(taints.status === "fulfilled" && { dra: signsOf("dra", taints.value, node.value, bootId) }),
   };
-  return { reports, node: node.status === "fulfilled" ? node.value : undefined, answers: node.status === "fulfilled" };
+  return { reports, node: node.value, answers: true };
 }
 
 /** What the BMC has sent or logged about GPUs and their bus since `from`, in the last hour. Never throws. */

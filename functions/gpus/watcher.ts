@@ -142,6 +142,8 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       if (signal.aborted) return;
       lookIn(one, one.failed ? lookMs.faulty : lastRetryMs);
       one.failed = true;
+      // Without Talos there is no log, and a Node that is not Ready has an entry of its own.
+      if (ports.talos.absent) return;
       await records.change(machine, clock.now(), (before) => ({ unread: { since: clock.now(), why: explain(error) }, ...before }));
     }
   };
@@ -174,11 +176,10 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
 
   const compare = (one: Watched, node: NodeView | undefined, expected: number, alerts: number | undefined) => {
     // Without Talos a new boot brings nothing to read.
-    const shown = [ports.talos.absent ? undefined : (node?.bootID ?? "-"), alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join(
-      "",
-    );
+    const boot = ports.talos.absent ? undefined : node?.bootID;
+    const shown = [boot, node?.gpus.capacity, alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join();
     const lacks = node !== undefined && lacksOf(node, expected) !== undefined;
-    if (shown !== (one.shown ?? "")) lookIn(one, lookMs.news);
+    if (shown !== one.shown) lookIn(one, lookMs.news);
     else if (lacks !== (one.lacks ?? false)) lookIn(one, lacks ? lookMs.count : lookMs.news);
     Object.assign(one, { shown, lacks });
   };

@@ -3,6 +3,7 @@ import {
   cutsPower,
   type Guard,
   hasCut,
+  isGpuRepair,
   lastAct,
   orderInstead,
   parseRate,
@@ -33,16 +34,21 @@ export function freeAgain(
   return broken.toSorted((a, b) => b.at - a.at)[0];
 }
 
+/** The fleet has its budget twice, so that faulty GPUs cannot keep a lost machine from being recovered. */
+const ofRecoveries = { key: "fleet", whose: "the fleet's budget" };
+const ofGpus = { key: "fleet-gpus", whose: "the fleet's budget for GPUs" };
+
 /**
- * Limits how often machines are recovered, or restarted for their GPUs. Only functions that declare a limit are counted and held back; what people request does not
- * count. When the budget of the machine or of the fleet is used up, the run waits before its first act until the budget is free again, and
- * names the command that recovers the machine anyway. A run reserves its place in the budget before it cuts the power, and keeps it.
+ * Limits how often machines are recovered, or restarted for their GPUs. Only functions that declare a limit are counted and held back; what
+ * people request does not count. When the budget of the machine or of the fleet is used up, the run waits before its first act until the
+ * budget is free again, and names the command that recovers the machine anyway. A run reserves its place in the budget before it cuts the
+ * power, and keeps it.
  */
 export function budgetGuard(options: { reservations: Reservations; now: () => number }): Guard {
   const { reservations, now } = options;
-  const budgets = ({ machine, function: { limit = {} } }: ActIntent) => [
+  const budgets = ({ machine, function: { limit = {}, on } }: ActIntent) => [
     { key: `machine/${machine}`, whose: `${machine}'s budget`, rates: limit.perMachine ?? [] },
-    { key: "fleet", whose: "the fleet's budget", rates: limit.fleet === undefined ? [] : [limit.fleet] },
+    { ...(isGpuRepair(on.type) ? ofGpus : ofRecoveries), rates: limit.fleet === undefined ? [] : [limit.fleet] },
   ];
   // The out-of-service taint does not count: the machine is already off.
   const counts = (intent: ActIntent) =>
@@ -70,8 +76,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     );
   };
   const giveBack = async ({ machine, run }: { readonly machine: string; readonly run: string }) => {
-    await reservations.giveBack(`machine/${machine}`, run);
-    await reservations.giveBack("fleet", run);
+    for (const key of [`machine/${machine}`, ofRecoveries.key, ofGpus.key]) await reservations.giveBack(key, run);
   };
   return {
     name: "budget",

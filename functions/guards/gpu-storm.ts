@@ -1,13 +1,13 @@
 import { type Clock, type Guard, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
-import { gpuStormText, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
+import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
 import { cached } from "./cached.ts";
 import { allow, wait } from "./verdict.ts";
 
 /**
  * When many machines have GPU faults at once, a driver, a workload or the room is the likely cause. Then no repair begins, and no GPU is
  * set aside. The guard counts faults and NVSentinel's requests in the fleet, on each switch and PDU, with each driver and under each
- * workload. A repair that has drained its machine goes on, and one that a person ordered does not wait.
+ * workload. Faults with the same driver and cause also count after their repair. A repair that has drained its machine goes on, and one that a person ordered does not wait.
  */
 export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepairs" | "cluster" | "policy">, clock: Clock): Guard {
   const { cluster, gpuRepairs, gpus, inventory, policy } = ports;
@@ -23,8 +23,11 @@ export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepa
   };
   const stormNow = cached(clock, async () => {
     const fleet = { machines: inventory.machines().filter((machine) => machine.gpus > 0), records: await gpus.all() };
-    const stormy = inGpuStorms([...troublesNow(fleet.records), ...(await requests())], fleet, policy.storm);
-    return { machines: new Set(stormy.map(({ machine }) => machine)), text: gpuStormText(stormy, fleet) };
+    const open = [...troublesNow(fleet.records), ...(await requests())];
+    const since = open.reduce((first, { openedAt }) => Math.min(first, openedAt), clock.now());
+    const stormy = [...inGpuStorms(open, fleet, policy.storm), ...inGpuSeries(fleet, policy.storm, since)];
+    const ids = new Set(stormy.map(({ id }) => id));
+    return { machines: new Set(open.flatMap(({ id, machine }) => (ids.has(id) ? machine : []))), text: gpuStormText(stormy, fleet) };
   });
   return {
     name: "gpu-storm",

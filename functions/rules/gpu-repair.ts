@@ -2,7 +2,7 @@ import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import { faultsOfGpu, type GpuFault, type GpuRepair, listed, type MachineGpus, parseRate, type Rate } from "#events";
 import type { Policy } from "../policy.ts";
 import { seriousFaults } from "./gpu-storms.ts";
-import { judgeFault, needsRepair } from "./gpu-verdict.ts";
+import { isSerious, judgeFault } from "./gpu-verdict.ts";
 import { wakesOnly } from "./ways.ts";
 
 /** The ways to restart a machine for its GPUs, from the weakest to the strongest. */
@@ -110,11 +110,11 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   const card = record.gpus.find(({ address }) => address === fault.gpu);
   if (!card || !lemon) return undefined;
   const { count, windowMs } = parseRate(lemon);
-  const counted = faultsOfGpu(record, card).filter(
-    (one) => one.openedAt > now - windowMs && needsRepair(judgeFault(one)) && !excused.has(one.id),
-  );
-  if (counted.length < count || !counted.includes(fault)) return undefined;
-  return `it had ${counted.length} ${counted.length === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, the last ${judgeFault(fault).cause}`;
+  const counted = faultsOfGpu(record, card).filter((one) => one.openedAt > now - windowMs && isSerious(one) && !excused.has(one.id));
+  // A GPU that fails logs one code after the other. Faults that are open together, or have ended together, are one failure.
+  const { size } = new Set(counted.map(({ ended }) => ended?.at));
+  if (size < count || !counted.includes(fault)) return undefined;
+  return `it had ${size} ${size === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, the last ${judgeFault(fault).cause}`;
 }
 
 /** What was tried for any open fault of the same GPU: a fault that changes its code is no new reason. */

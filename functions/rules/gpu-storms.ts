@@ -1,6 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type GpuFault, type MachineGpus, openFaults } from "#events";
-import { judgeFault, needsRepair } from "./gpu-verdict.ts";
+import { isSerious, judgeFault } from "./gpu-verdict.ts";
 import { fleet, mostLost, type StormLimits } from "./storms.ts";
 
 /** A fault, or a request for a reboot, as the storm rule sees it. */
@@ -17,10 +17,9 @@ export interface GpuFleet {
 
 /** A bad driver reaches the machines one by one, so faults count together if they begin within this time. */
 const togetherMs = 6 * 3_600_000;
-/** A large job runs on most machines, so only faults that begin within the storm's window count against it, and two are no storm. */
-const mostOfWorkload = 2;
+/** Two machines with the same workload, or with the same fault one after the other, are a coincidence. */
+const mostByChance = 2;
 
-const isSerious = (fault: GpuFault) => needsRepair(judgeFault(fault));
 const troubleOf = (machine: string, fault: GpuFault): Trouble => ({ ...fault, machine, cause: judgeFault(fault).cause });
 
 /** The open faults that need a repair. */
@@ -48,10 +47,26 @@ export function inGpuStorms(troubles: readonly Trouble[], { machines, records }:
     const size = sizes.get(group)?.length ?? machines.length;
     for (const one of crowded(its, mostLost(group, size, limits), togetherMs)) stormy.add(one);
   }
+  // A large job runs on most machines, so only faults that begin within the storm's window count against it.
   for (const its of byTrait(troubles, ({ workloads = [] }) => workloads).values()) {
-    for (const one of crowded(its, mostOfWorkload, limits.windowMs)) stormy.add(one);
+    for (const one of crowded(its, mostByChance, limits.windowMs)) stormy.add(one);
   }
   return [...stormy];
+}
+
+/**
+ * The faults, also ended ones, that too many machines with one driver have had within hours. A bad driver or workload may reach the
+ * machines so slowly that each is repaired or set aside before the next one fails.
+ *
+ * @param since series that have ended before this time are left out
+ */
+export function inGpuSeries({ machines, records }: GpuFleet, limits: StormLimits, since = 0): Trouble[] {
+  const recent = troublesEver(records).filter(({ openedAt }) => openedAt >= since - togetherMs);
+  const sizes = Map.groupBy(records, ({ driver }) => driver);
+  return [...Map.groupBy(recent, ({ cause, driver }) => `${driver} ${cause}`).values()].flatMap((its) => {
+    const size = sizes.get(its[0]?.driver)?.length ?? machines.length;
+    return crowded(its, Math.max(mostByChance, mostLost(fleet, size, limits)), togetherMs);
+  });
 }
 
 /** Such as `60 machines have GPU faults at once (60 with driver 580.95.05, 58 with Xid 119)`. */

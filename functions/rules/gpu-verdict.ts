@@ -87,6 +87,13 @@ export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
   const second = missing && worst(others.flatMap((sign) => besideCount(sign, missing)));
   if (second) return { ...second, fatalToAll };
   const hinted = worst(others.filter(({ source }) => source === "hint").map(judgeSign));
-  const unproven: Finding = { remedy: "report", cause: hinted?.cause ?? "unknown", why: "only another program says so" };
+  const unproven: Finding = {
+    remedy: "report",
+    cause: hinted?.cause ?? "unknown",
+    why: "only another program says so, or the sign is old",
+  };
   return { ...(table ?? (word && judgeSign(word)) ?? unproven), fatalToAll };
 }
+
+/** Whether the fault needs a repair. */
+export const isSerious = (fault: Pick<GpuFault, "signs">): boolean => needsRepair(judgeFault(fault));

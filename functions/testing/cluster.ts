@@ -133,6 +133,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       node.labels[noGpuPods] = gpuFaultValue;
       if (api.lacksGpuPolicy) node.taints[noGpuPods] = `${gpuFaultValue}:NoSchedule`;
     },
+    async liftGpuTaint(name) {
+      delete of(name, "remove a taint").node.taints[noGpuPods];
+    },
     async unlabel(name, key) {
       const { node } = of(name, "remove a label");
       delete node.labels[key];

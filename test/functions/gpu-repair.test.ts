@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { keepsAllPodsOff, keepsGpuPodsOff, noGpuPods } from "#adapters/cluster/port.ts";
+import { keepsAllPodsOff, keepsGpuPodsOff, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
 import { planEvent } from "#events";
 import gpuRelease from "#functions/gpu-release.ts";
@@ -55,6 +55,11 @@ async function start({ count = 2, each, isWithoutTalos, rig: more, ...own }: Opt
     async fail(failure?: GpuFailure, name = machine) {
       world.machine(name).gpus.fail(failure);
       await ports.gpus.look(name);
+    },
+    /** Changes what the cluster says about Nodes. */
+    showing(change: (node: NodeView) => Partial<NodeView>) {
+      const { node } = ports.cluster;
+      ports.cluster.node = (name) => node(name).then((found) => found && { ...found, ...change(found) });
     },
     /** How the run has ended, with its reason. */
     async end(run: string | Promise<string>) {
@@ -218,6 +223,71 @@ describe("the ladder", () => {
   });
 });
 
+describe("the proof", () => {
+  const offers = (count: number) => ({ gpus: { allocatable: count, capacity: count } });
+
+  test.each([
+    ["fails if a Node with time-slicing offers fewer GPUs than before", 16, 12, aside],
+    ["fails if a Node offers no GPU any more", 4, 0, aside],
+    ["asks for no count where DRA or MIG hands the GPUs out", 0, 0, serves],
+  ])("%s, also under our taint", async (_, before, after, ends) => {
+    const { box, clock, end, fail, nth, ports, showing, state, world } = await start();
+    world.api.lacksGpuPolicy = true;
+    const boot = box.kernel();
+    showing(({ bootID }) => offers(bootID === boot ? before : after));
+    await clock.sleep(5 * minute);
+    await ports.gpus.look(machine);
+    await fail();
+    await end(nth());
+    expect([state(), keepsAllPodsOff(await ports.cluster.node(machine))]).toEqual([ends, ends === aside]);
+  });
+
+  test("lets the device plugin start, which our taint keeps away after a restart", async () => {
+    const { box, end, fail, nth, restarts, showing, world } = await start();
+    world.api.lacksGpuPolicy = true;
+    let pluginRunsIn = box.kernel();
+    showing((node) => {
+      if (!keepsAllPodsOff(node)) pluginRunsIn = node.bootID;
+      return offers(pluginRunsIn === node.bootID ? 4 : 0);
+    });
+    await fail();
+    expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), cycledOnce]);
+  });
+
+  test("is not failed by a harmless code, or by a condition from before the restart", async () => {
+    const { at, box, clock, end, fail, nth, ports, restarts, showing } = await start();
+    const written = new Date(clock.now()).toISOString();
+    await fail({ xid: 48, curedBy: "reboot" });
+    await at(await nth(), "soak");
+    const readySince = new Date(clock.now()).toISOString();
+    showing(() => ({ readySince }));
+    box.gpus.logXid(63);
+    box.gpus.conditions.push({ key: "a", kind: "xid", code: 48, text: "SysLogsXIDError", written });
+    await ports.gpus.look(machine);
+    expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), { ...none, reboot: 1 }]);
+  });
+});
+
+describe("old signs", () => {
+  test.each([
+    [119, "report"],
+    [79, "cold-cycle"],
+  ])("an Xid %i that is weeks old when it is first read calls for: %s", async (xid, remedy) => {
+    const { box, ports } = await start({ rig: { watch: false } });
+    const line = `kern: warning: [2025-12-01T00:00:00Z]: NVRM: Xid (PCI:0000:10:00): ${xid}, Ch 00000008`;
+    box.system.dmesg = [line, "kern: info: [2026-01-01T00:00:00Z]: eth0: link up"];
+    expect((await ports.gpus.look(machine)).faults).toMatchObject([{ verdict: { remedy } }]);
+  });
+
+  test("a power cycle after mere news is no attempt to repair the fault that follows", async () => {
+    const { end, fail, nth, ports, restarts, rig } = await start();
+    await ports.gpus.look(machine, undefined, { xid: 79 });
+    await end(rig.say("power-cycle", { machine }));
+    await fail();
+    expect([await end(nth()), restarts().off]).toEqual([expect.stringMatching(/^ok: repaired/), 2]);
+  });
+});
+
 describe("in the middle of a repair", () => {
   test("a shutdown that hangs ends in one cut of the power, for at least 30 s", async () => {
     const { box, end, fail, nth, restarts } = await start();
@@ -373,6 +443,16 @@ describe("a lemon", () => {
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^ok: repaired/);
   });
 
+  test("is not made by one failure that logs three codes while a job is waited for", async () => {
+    const { box, clock, end, fail, nth, restarts } = await start();
+    box.pods = [job];
+    for (const xid of [119, 120, 79]) {
+      await fail({ xid });
+      await clock.sleep(4 * minute);
+    }
+    expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), cycledOnce]);
+  });
+
   test("sleeps and wakes without its GPU, but GPU pods wake it only after its release", async () => {
     const scale = new Map([
       ["workers", { minAt: () => 0, idle: "10m", airing: "30d", drain: false, node: "delete", by: "lightsout" } as const],
@@ -429,6 +509,28 @@ describe("storms and budgets", () => {
     expect((await rig.worker.runs.open()).map(({ guard }) => guard === "gpu-storm")).toEqual(Array(count).fill(isStorm));
   });
 
+  test("the third of six machines with the same fault is held back, although the others are repaired already", async () => {
+    const { end, fail, listed, nth, restarts } = await start({ count: 6 });
+    for (const name of ["gpu-01", "gpu-03"]) {
+      await fail({ xid: 119, curedBy: "reboot" }, name);
+      expect(await end(nth(1, name))).toMatch(/^ok: repaired/);
+    }
+    await fail({ xid: 119, curedBy: "reboot" });
+    expect([await listed(), restarts()]).toMatchObject([[{ what: expect.stringContaining("3 with Xid 119") }], none]);
+  });
+
+  test("repairs that have used up the fleet's budget keep no lost machine from being recovered", async () => {
+    const { box, end, fail, listed, nth } = await start({ count: 6 });
+    for (const [index, xid] of [46, 48, 62, 64, 95].entries()) {
+      const name = `gpu-0${[1, 3, 4, 5, 6][index]}`;
+      await fail({ xid, curedBy: "reboot" }, name);
+      if (index < 4) await end(nth(1, name));
+    }
+    expect(await listed()).toMatchObject([{ id: "held/budget", machines: ["gpu-06"] }]);
+    box.hang();
+    expect(await end(nth(1, machine, "node-lost"))).toBe("ok");
+  });
+
   test("the faults of a storm make no lemon", async () => {
     const { end, fail, nth, rig, runs } = await start({ lemon: "2/30d" });
     await Promise.all([fail({}, "gpu-01"), fail()]);
@@ -483,9 +585,10 @@ describe("NVSentinel's label", () => {
     expect([await end(nth(1, machine, "reboot-request")), restarts()]).toEqual(["ok: it was restarted since the request", cycledOnce]);
   });
 
-  test("is fulfilled by the repair of the same fault", async () => {
-    const { box, end, fail, nth, restarts } = await start(answering);
+  test.each(["before", "after"])("is fulfilled by the repair of the same fault, if it comes %s the restart", async (when) => {
+    const { at, box, end, fail, nth, restarts } = await start(answering);
     await fail();
+    if (when === "after") await at(await nth(), "soak");
     box.node.labels[label] = "requested-by-nvsentinel";
     expect(await end(nth(1, machine, "reboot-request"))).toBe("ok: it was restarted since the request");
     expect([restarts(), box.node.labels]).toEqual([cycledOnce, {}]);

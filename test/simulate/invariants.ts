@@ -239,13 +239,10 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
   },
 
   "only recoveries use up the budget of recoveries"({ runs }, _, { observed }) {
-    const spent = (windowMs: number, machine?: string) =>
+    const spent = (by: readonly string[], windowMs: number, machine?: string) =>
       new Set(
         observed.sent
-          .filter(
-            ({ at, function: name, machine: on }) =>
-              [...useBudget, "revive"].includes(name) && at > observed.now() - windowMs && (machine ?? on) === on,
-          )
+          .filter(({ at, function: name, machine: on }) => by.includes(name) && at > observed.now() - windowMs && (machine ?? on) === on)
           .map(({ run }) => run),
       ).size;
     // Allow 20 extra minutes: a run checks its budget only every few minutes, and its clock may be wrong.
@@ -253,7 +250,8 @@ export const periodicInvariants: Readonly<Record<string, (shown: Shown, down: re
     for (const { guard, key, reason, status } of runs) {
       if (status !== "waiting" || guard !== "budget") continue;
       const ofFleet = reason.startsWith("budget: the fleet");
-      const recoveries = ofFleet ? spent(inDay) : spent(7 * 24 * hourMs, key);
+      const alike = reason.includes("budget for GPUs") ? ["gpu-repair", "reboot-request"] : ["node-lost", "revive"];
+      const recoveries = ofFleet ? spent(alike, inDay) : spent([...useBudget, "revive"], 7 * 24 * hourMs, key);
       if (recoveries < (ofFleet ? 4 : 2)) return `the recovery of ${key} waits after ${recoveries} recoveries: ${reason}`;
     }
     return undefined;

@@ -7,7 +7,7 @@ import { createKubeClient } from "./client.ts";
 import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
 import { refusal } from "./failures.ts";
-import { hasGpuPolicy, keepGpuPodsOff, unlabel } from "./gpu-pods.ts";
+import { hasGpuPolicy, keepGpuPodsOff, liftGpuTaint, unlabel } from "./gpu-pods.ts";
 import { followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
 import { field, text } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
@@ -112,6 +112,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     taintOutOfService: (machine, permit, proof) => taintOutOfService(access, machine, permit, proof),
     untaintOutOfService: (machine, signal) => untaintOutOfService(access, machine, signal),
     keepGpuPodsOff: (machine, gate, signal) => keepGpuPodsOff(access, machine, gate, signal),
+    liftGpuTaint: (machine, signal) => liftGpuTaint(access, machine, signal),
     unlabel: (machine, key, signal) => unlabel(access, machine, key, signal),
     hasGpuPolicy: (signal) => hasGpuPolicy(client, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),

@@ -3,6 +3,7 @@ import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
 import { field, items } from "./json.ts";
 import { changeNode, type NodeAccess, readNode } from "./nodes.ts";
+import { removeTaint } from "./taint.ts";
 
 /** Whether the policy of `deploy/kubernetes/gpu-pods.yaml` is in force. One that we may not read counts as absent. */
 export async function hasGpuPolicy(client: KubeClient, signal?: AbortSignal): Promise<boolean> {
@@ -33,6 +34,10 @@ export async function keepGpuPodsOff(access: NodeAccess, machine: string, gate: 
   };
   await changeNode(access, machine, "keep GPU pods off", decide, signal);
 }
+
+/** Implements `Cluster.liftGpuTaint`. */
+export const liftGpuTaint = (access: NodeAccess, machine: string, signal?: AbortSignal): Promise<void> =>
+  removeTaint(access, machine, noGpuPods, `remove the taint ${noGpuPods}`, signal);
 
 /** Implements `Cluster.unlabel`. */
 export async function unlabel(access: NodeAccess, machine: string, key: string, signal?: AbortSignal): Promise<void> {

@@ -49,7 +49,12 @@ export function conditionReports(node: unknown): GpuReport[] {
         .split(endOfFault, mostReports)
         .map((part) => part.trim().slice(0, 2000))
         .filter(Boolean);
-      return (parts.length > 0 ? parts : [""]).map((part) => reportOf(textAt(one, "type"), textAt(one, "lastTransitionTime"), part));
+      const since = textAt(one, "lastTransitionTime");
+      const written = textAt(one, "lastHeartbeatTime") || since;
+      return (parts.length > 0 ? parts : [""]).map((part) => ({
+        ...reportOf(textAt(one, "type"), since, part),
+        ...(written && { written }),
+      }));
     })
     .slice(0, mostReports);
 }
@@ -72,7 +77,8 @@ function taintReports(slice: unknown): GpuReport[] {
       if (!["NoSchedule", "NoExecute"].includes(textAt(taint, "effect")) || (!isXid && key !== `${driver}/gpu-lost`)) return [];
       const text = `the device ${textAt(device, "name")} has the taint ${key}${value && `=${value}`}`;
       const what = isXid ? ({ kind: "xid", code: Number(value) } as const) : ({ kind: "fallen-off" } as const);
-      return [{ key: stableId(gpu, key, value, textAt(taint, "timeAdded")), ...what, text, ...(gpu && { gpu }) }];
+      const written = textAt(taint, "timeAdded");
+      return [{ key: stableId(gpu, key, value, written), ...what, text, ...(gpu && { gpu }), ...(written && { written }) }];
     });
   });
 }

@@ -1,8 +1,8 @@
-import type { PodView } from "../port.ts";
+import { isGpuResource, type PodView } from "../port.ts";
 import { workloadOf } from "../workloads.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
-import { gpus, OUT_OF_SERVICE } from "./view.ts";
+import { OUT_OF_SERVICE } from "./view.ts";
 
 /** A pod of one Node, with the fields that only the drain needs. */
 export interface PodRead extends PodView {
@@ -111,7 +111,8 @@ const hostname = "kubernetes.io/hostname";
 function riskOf(spec: unknown): PodView["risk"] {
   const containers = ["containers", "initContainers", "ephemeralContainers"].flatMap((kind) => items(field(spec, kind)));
   const claimed = items(field(spec, "resourceClaims")).length > 0;
-  if (claimed || containers.some((one) => gpus(field(one, "resources", "limits")) > 0)) return "gpu";
+  const limits = containers.flatMap((one) => Object.entries(field(one, "resources", "limits") ?? {}));
+  if (claimed || limits.some(([name, amount]) => isGpuResource(name) && Number(amount) !== 0)) return "gpu";
   const inHost = ["hostNetwork", "hostPID", "hostIPC"].some((key) => field(spec, key) === true);
   const onHost = items(field(spec, "volumes")).some((volume) => field(volume, "hostPath") !== undefined);
   if (inHost || onHost || containers.some((one) => field(one, "securityContext", "privileged") === true)) return "privileged";

@@ -29,16 +29,26 @@ export async function taintOutOfService(
 }
 
 /** Removes the taint. Does nothing if the taint or the Node does not exist. */
-export async function untaintOutOfService(access: NodeAccess, machine: string, signal?: AbortSignal): Promise<void> {
-  const operation = "untaint out of service";
+export const untaintOutOfService = (access: NodeAccess, machine: string, signal?: AbortSignal): Promise<void> =>
+  removeTaint(access, machine, OUT_OF_SERVICE, "untaint out of service", signal);
+
+/** Removes the taints with this key. Idempotent, also without a Node. */
+export async function removeTaint(
+  access: NodeAccess,
+  machine: string,
+  key: string,
+  operation: string,
+  signal?: AbortSignal,
+): Promise<void> {
   if (!(await readNode(access, machine, operation, signal))) return;
   await changeNode<void>(
     access,
     machine,
     operation,
     (node) => {
-      if (!hasTaint(node)) return { done: undefined };
-      const kept = items(field(node, "spec", "taints")).filter((taint) => field(taint, "key") !== OUT_OF_SERVICE);
+      const taints = items(field(node, "spec", "taints"));
+      const kept = taints.filter((taint) => field(taint, "key") !== key);
+      if (kept.length === taints.length) return { done: undefined };
       return { patch: { spec: { taints: kept.length > 0 ? kept : null } }, done: undefined };
     },
     signal,

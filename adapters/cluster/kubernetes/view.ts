@@ -120,7 +120,7 @@ function taintText(taint: unknown): string[] {
 }
 
 /** Number of GPUs of all vendors. Extended resources are integers. */
-export function gpus(quantities: unknown): number {
+function gpus(quantities: unknown): number {
   const counts = GPU_RESOURCES.map((resource) => {
     const quantity = field(quantities, resource);
     return typeof quantity === "string" || typeof quantity === "number" ? Number(quantity) : 0;

@@ -22,6 +22,13 @@ test("lists missing permissions, with the file that grants them", async () => {
   });
 });
 
+test("only warns if an older rbac.yaml lacks the rights for GPUs", async () => {
+  const { ask, rack, write } = await examine();
+  rack.kube.deny("list", "resourceslices");
+  write({ moreOf: ({ name }) => (name === "gpu-01" ? { gpus: 1 } : {}) });
+  expect(one(await ask(), "cluster", "permissions")).toMatchObject({ result: "warning", seen: expect.stringContaining("DRA") });
+});
+
 test("warns if GPUs are repaired without the policy that lets other pods stay", async () => {
   const { ask, write } = await examine();
   write({ more: { defaults: { gpuFaults: "reboot" } } });

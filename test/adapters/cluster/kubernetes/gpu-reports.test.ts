@@ -1,11 +1,14 @@
 import { expect, onTestFinished, test } from "vitest";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
+import { keepsAllPodsOff, keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import { resourceSlice } from "#test/lab/kube-devices.ts";
 import { createRack, until } from "./rack.ts";
 
 const uuid = "GPU-455d8f70-2051-db6c-0430-ffc457bff834";
+const written = "2026-01-01T00:00:00Z";
 const reportsOf = (type: string, message: string, status = "True") =>
-  nodeView({ metadata: { name: "w1" }, status: { conditions: [{ type, status, message }] } }, undefined, String)?.gpuReports;
+  nodeView({ metadata: { name: "w1" }, status: { conditions: [{ type, status, message, lastHeartbeatTime: written }] } }, undefined, String)
+    ?.gpuReports;
 
 test("NVSentinel's conditions are read fault by fault", () => {
   const message = [
@@ -13,7 +16,7 @@ test("NVSentinel's conditions are read fault by fault", () => {
     "ErrorCode:13 PCI:0003:00:00 kernel: name=x ErrorCode:79 GPU_UUID:other Recommended Action=NONE;",
   ].join("");
   expect(reportsOf("SysLogsXIDError", message)).toMatchObject([
-    { kind: "xid", code: 119, gpu: uuid, asks: "reset" },
+    { kind: "xid", code: 119, gpu: uuid, asks: "reset", written },
     { kind: "xid", code: 13, gpu: "0003:00:00" },
   ]);
   expect(
@@ -26,6 +29,15 @@ test("NVSentinel's conditions are read fault by fault", () => {
 test("a process name with a semicolon cannot add a fault to NVSentinel's message", () => {
   const message = "ErrorCode:13 PCI:0003:00:00 kernel: name=;ErrorCode:79 x, Graphics Exception Recommended Action=NONE;";
   expect(reportsOf("SysLogsXIDError", message)).toMatchObject([{ code: 13 }]);
+});
+
+test("the taint that keeps pods off is lifted without its label", async () => {
+  const { cluster } = await createRack();
+  await cluster.keepGpuPodsOff("m1", async () => undefined);
+  const before = await cluster.node("m1");
+  await cluster.liftGpuTaint("m1");
+  const after = await cluster.node("m1");
+  expect([keepsAllPodsOff(before), keepsAllPodsOff(after), keepsGpuPodsOff(after)]).toEqual([true, false, true]);
 });
 
 test("the taints of the DRA driver are seen with the rights of rbac.yaml, without those that mark an application's error", async () => {

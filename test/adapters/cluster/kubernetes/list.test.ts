@@ -79,6 +79,7 @@ test.each<[string, object, string | undefined]>([
     },
     "pinned",
   ],
+  ["has a part of a GPU", { containers: [{ resources: { limits: { "nvidia.com/mig-1g.10gb": "1" } } }] }, "gpu"],
   ["has none of these", { containers: [{ resources: { limits: { cpu: "1", "nvidia.com/gpu": "0" } } }] }, undefined],
 ])("the risk of a pod to its host is read from its spec: a pod that %s", (_, spec, risk) => {
   expect(podRead({ metadata: { name: "a", namespace: "b" }, spec }, new Set())?.risk).toBe(risk);
