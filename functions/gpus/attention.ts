@@ -1,5 +1,6 @@
 import { encodeToken, type Found, type GpuFault, listed, type MachineGpus, openFaults, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
+import { setAside } from "../rules/gpu-repair.ts";
 import { type GpuVerdict, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import type { Remedy } from "../rules/xids.ts";
 
@@ -66,7 +67,9 @@ export async function findInGpus(
     const { machine } = record;
     const mayRepair = ports.inventory.machine(machine).gpuFaults !== undefined;
     if (mayRepair && claims.has(encodeToken(machine))) return [];
-    return openFaults(record).map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair }));
+    // A GPU that is set aside has an entry of its own.
+    const faults = openFaults(record).filter(({ gpu }) => !setAside(record).some(({ address }) => address === gpu));
+    return faults.map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair }));
   });
   const idOf = ({ cause, mayRepair, remedy }: Judged) =>
     `gpu-fault/${cause.replace(/ \(.*/, "")}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;

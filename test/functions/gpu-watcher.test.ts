@@ -197,12 +197,13 @@ test("a GPU that a restart does not bring back stays the same fault, and is reme
 });
 
 test("another card at the address is no lemon, and has none of the faults of the old one", async () => {
-  const { box, cycle, open, ports } = await start();
+  const { box, cycle, open, ports, told } = await start();
   box.gpus.fail({ xid: 54, curedBy: "never" });
   await open();
   await ports.gpus.setLemon("gpu", "0000:10:00.0", "it fails too often");
   await cycle();
   expect((await ports.gpus.look("gpu")).gpus[0]).toHaveProperty("lemon");
+  expect(await told()).toEqual([]);
   const card = { address: "0000:10:00.0", model: "NVIDIA L40S", uuid: "GPU-new" };
   box.gpus.cards[0] = { ...card, serial: "1" };
   await cycle();
