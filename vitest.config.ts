@@ -1,17 +1,28 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** The beginnings of the names of the files that take longest. Vitest would begin with the largest files, and these are small. */
-const slow = [
-  ...["e2e/crash", "peers/container", "chaos/", "docs/pages", "peers/kubernetes", "simulate/", "peers/nats-users", "peers/dashboard"],
-  ...["deploy/package", "functions/everywhere", "peers/schemathesis", "e2e/", "fuzz/", "soak/", "peers/"],
-];
+/** The files that take longest, in the order in which they start. */
+const slow = `
+  e2e/crash peers/nats-users e2e/cluster peers/kubernetes-recovery peers/container peers/dashboard simulate/simulate docs/pages
+  e2e/stories functions/everywhere-rebuild chaos/chaos e2e/ways soak/soak functions/everywhere-power deploy/package peers/schemathesis
+  functions/quorum-histories e2e/demo functions/everywhere-bootstrap chaos/command fuzz/fuzz functions/everywhere-node-lost e2e/recovery
+`
+  .trim()
+  .split(/\s+/);
+/** So many other files start between two slow ones. */
+const between = 14;
 
-/** Starts the slow files first, so that no core is idle at the end. */
-class SlowFirst extends BaseSequencer {
+/**
+ * Spreads the slow files over the run. At its end they would leave a core idle. All at its beginning, their dozens of processes would make
+ * each other miss deadlines.
+ */
+class SpreadSlow extends BaseSequencer {
   override async sort(files: TestSpecification[]) {
-    const rank = ({ moduleId }: TestSpecification) => [...slow, ""].findIndex((name) => moduleId.includes(`/test/${name}`));
-    return (await super.sort(files)).toSorted((one, other) => rank(one) - rank(other));
+    const placed = (await super.sort(files)).map((file, index) => {
+      const rank = slow.findIndex((name) => file.moduleId.endsWith(`/test/${name}.test.ts`));
+      return { file, place: rank === -1 ? index : rank * between };
+    });
+    return placed.toSorted((one, other) => one.place - other.place).map(({ file }) => file);
   }
 }
 
@@ -24,7 +35,7 @@ export default defineConfig({
     pool: "forks",
     // Many tests wait for other programs, so two workers would leave the cores idle for a third of the time.
     maxWorkers: 4,
-    sequence: { sequencer: SlowFirst },
+    sequence: { sequencer: SpreadSlow },
     // Node loads the files itself, as it does outside of tests. Files share their process, so Lightsout is loaded and optimised only once.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     isolate: false,
