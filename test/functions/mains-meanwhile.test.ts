@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { loadFunctions } from "#config/functions.ts";
+import { planEvent } from "#events";
 import { createPreflight } from "#functions/preflight.ts";
 import { type FedSite, machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
 import { reload } from "./reload.ts";
@@ -95,4 +96,12 @@ test("a BMC that becomes very slow costs a recovery its evidence, and no more", 
   const power = rig.world.ports.power.of("gpu-02");
   power.eventLog = (_, signal) => rig.clock.sleep(10 * minutes, signal).then(() => []);
   expect(await rig.ended(run)).toBe("ok");
+});
+
+test("the plan of a revival waits for the silent BMC once, so that the API answers in time", async () => {
+  const { box, clock, runtime } = await startFed(server, "drilled");
+  Object.assign(box.bmc, { silent: true, answerMs: 9000 });
+  const begun = clock.mono();
+  const [plan] = await planEvent(runtime, { type: "revive-requested", data: { machine }, origin: "operator", source: "test" });
+  expect([plan?.steps.at(-1)?.step, clock.mono() - begun]).toEqual(["note that its BMC answers", 9000]);
 });

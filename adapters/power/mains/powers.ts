@@ -8,6 +8,8 @@ import type { Mains, Outlet } from "./port.ts";
 const silentMs = 10_000;
 /** A BMC that was silent the last time gets only this long before the outlets are read, because the gate of an act cannot wait. */
 const stillSilentMs = 1000;
+/** After a reading has waited in vain, the next ones fail at once for this long. The plan of a revival would wait a dozen times otherwise. */
+const notAskedMs = 5000;
 
 /**
  * Reads the outlets where no BMC answers. A machine whose outlets are all off is off, and a machine that has only outlets is on while one
@@ -17,6 +19,7 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
   const { clock, inventory, mains } = sources;
   /** The machines whose BMC has not answered since it was last asked. Outlets must not outvote a BMC that is only slow. */
   const silent = new Set<string>();
+  const waitedForOnce = createSilences(clock);
   return {
     of(machine, why) {
       const outlets = mains.outlets(machine);
@@ -33,12 +36,12 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
         return status;
       };
       const ofBmc = (signal?: AbortSignal) =>
-        inTime(ask)(signal).catch((error: unknown) => {
+        waitedForOnce(machine, inTime(ask), signal).catch((error: unknown) => {
           silent.add(machine);
           throw error;
         });
       const ofBoth = async (signal?: AbortSignal) => {
-        const [asked, waited] = [ask(signal), new AbortController()];
+        const [asked, waited] = [waitedForOnce(machine, ask, signal), new AbortController()];
         const late = clock.sleep(silent.has(machine) ? stillSilentMs : silentMs, waited.signal);
         const early = await Promise.race([asked, late])
           .catch((error: unknown) => {
@@ -52,9 +55,27 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
       return {
         ...power,
         state: why === "bmc-only" ? ofBmc : ofBoth,
+        identity: (signal) => waitedForOnce(machine, (signal) => power.identity(signal), signal),
         activity: inTime((signal) => power.activity(signal)),
       };
     },
+  };
+}
+
+/** Returns a function that reads a BMC, unless a reading of it has just waited in vain. */
+function createSilences(clock: Clock) {
+  const last = new Map<string, { readonly at: number; readonly error: DeviceError }>();
+  return async <Answer>(machine: string, read: (signal?: AbortSignal) => Promise<Answer>, signal?: AbortSignal): Promise<Answer> => {
+    const [silence, begun] = [last.get(machine), clock.mono()];
+    if (silence && begun - silence.at < notAskedMs) throw silence.error;
+    try {
+      return await read(signal);
+    } catch (error) {
+      // A quick error costs no time, and a caller that gave up says nothing about the BMC.
+      const hasWaited = clock.mono() - begun >= stillSilentMs && !signal?.aborted;
+      if (error instanceof DeviceError && hasWaited) last.set(machine, { at: clock.mono(), error });
+      throw error;
+    }
   };
 }
 
