@@ -51,6 +51,8 @@ export interface BmcFaults {
   reportsEarly: boolean;
   /** Reports `PoweringOff` or `PoweringOn` until the power has changed. */
   transitional: boolean;
+  /** It is a KVM whose wire to the power LED is loose: a silent machine seems off, and `on` presses a button that toggles. */
+  looseLed: boolean;
   /** The power state that it reports instead of the real one. */
   reads: PowerStatus | undefined;
   /** The identity that it reports; default the one in the inventory. */
@@ -140,6 +142,7 @@ export const honestBmc = (): BmcFaults => ({
   unreachable: 0,
   reportsEarly: false,
   transitional: false,
+  looseLed: false,
   reads: undefined,
   identity: {},
   activity: { firmwareUpdate: false, raw: "idle" },

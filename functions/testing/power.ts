@@ -20,6 +20,8 @@ const everything: readonly Capability[] = [
   "boot-progress",
 ];
 
+const darkLed: PowerStatus = { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
+
 /** What the inventory has for ways that cannot prove off. */
 export const lesserWays = {
   wol: { bmc: { kind: "wol", address: "10.0.20.255", can: ["on"] }, offFor: "1m" },
@@ -51,8 +53,10 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     ...bmc.identity,
   });
 
+  const lives = () => machine.up() || host.kubeletAnswers || (machine.answers() !== undefined && !machine.system.faults.silent);
   const status = (): PowerStatus => {
     if (bmc.reads) return bmc.reads;
+    if (bmc.looseLed && !lives()) return darkLed;
     const is = machine.power();
     const to = machine.asked();
     if (to !== undefined && to !== is) {
@@ -85,6 +89,8 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     return state === to && !suspended ? { did: "already", answer: `PowerState ${raw}` } : undefined;
   };
 
+  const toggles = () => bmc.looseLed && machine.power() === "on";
+
   /** Waits as long as a slow BMC takes to answer. */
   const slow = async (signal?: AbortSignal) => {
     if (bmc.answerMs > 0) await clock.sleep(bmc.answerMs, signal);
@@ -104,7 +110,7 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     async on(permit) {
       admit(permit, name, "power-on");
       await slow(permit.signal);
-      return already("on") ?? write(permit, "power-on", () => machine.press("on", bmc.latencyMs, true));
+      return already("on") ?? write(permit, "power-on", () => machine.press(toggles() ? "off" : "on", bmc.latencyMs, true));
     },
     async off(permit, how) {
       admit(permit, name, how === "hard" ? "force-off" : "power-off");
@@ -175,11 +181,10 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     identity: async () => ({ uuids: [], configured: can.includes("off") ? "system 0" : `MAC ${facts.macs[0]}` }),
     async state(signal) {
       const { state } = await power.state(signal);
-      return state === "on" ? { state, raw: "On" } : { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
+      return state === "on" ? { state, raw: "On" } : darkLed;
     },
   };
   if (can.includes("off")) return lesser;
-  const lives = () => machine.up() || host.kubeletAnswers || (machine.answers() !== undefined && !machine.system.faults.silent);
   return {
     ...{ ...lesser, off: lacks("off"), reset: lacks("reset") },
     state: async () =>

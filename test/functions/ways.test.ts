@@ -202,8 +202,13 @@ describe("a machine behind a KVM", () => {
     const { power } = rig.world.ports;
     const attestation = async () => ({ by: "alice", reason: "I saw it off", since: "", until: "" });
     Object.assign(power, attestedPowers({ powers: { ...power }, attestation, life: async () => undefined, end: async () => undefined }));
-    box.bmc.reads = { state: "unknown", raw: "a loose wire" };
-    expect([await rig.ended(await rig.say("power-on-requested", { machine })), sent()]).toEqual(["parked", ["power-on"]]);
+    box.bmc.looseLed = true;
+    box.host.bootMs = 4 * minutes;
+    expect([await rig.ended(await rig.say("power-on-requested", { machine })), sent(), box.power()]).toEqual([
+      "parked",
+      ["power-on"],
+      "on",
+    ]);
   });
 
   test("is not cut without a drill unless a person agrees", async () => {

@@ -40,6 +40,22 @@ const sabotages = [
     happenings: [happening(600, "revive, agreed", "worker-3")],
   },
   {
+    does: "takes a cluster that is away for one without the Node",
+    invariant: "a revival shuts down no machine that takes pods",
+    sabotage: misled("revive", ({ ports }) => ({
+      ports: { ...ports, cluster: { ...ports.cluster, node: (name, signal) => ports.cluster.node(name, signal).catch(() => undefined) } },
+    })),
+    happenings: [happening(600, "revive, and the API is away", "worker-5")],
+  },
+  {
+    does: "believes a dark LED after a press",
+    invariant: "no run presses the button of a machine that it has started",
+    sabotage: misled("power-cycle", ({ step }) => ({
+      step: { ...step, act: (name, act) => step.act(name, act.verb === "power-on" ? { ...act, observe: act.before ?? act.observe } : act) },
+    })),
+    happenings: [happening(600, "power cycle with a loose LED", "worker-4")],
+  },
+  {
     does: "forgets that a revival did not help",
     invariant: "mains are cut once for one silence of a BMC",
     sabotage: misled("revive", ({ ports }) => ({
@@ -76,8 +92,14 @@ test.each(sabotages)("the judge finds a program that $does", { timeout: 120_000 
 });
 
 test("the same histories break no promise without the sabotage", { timeout: 120_000 }, async () => {
-  const happenings = sabotages.flatMap((one, index) => one.happenings.map((what) => ({ ...what, at: what.at + 3600 * index })));
-  const { story, violations } = await simulate({ seed: 1, days: 0.22, machines: 10, processes: 1, outlets: true, happenings });
+  const doubts = [
+    happening(600, "hangs, and readings of its outlet are lost", "worker-1"),
+    happening(1800, "hangs beside idle outlets, with a slow BMC", "worker-5", 900),
+  ];
+  const happenings = [...sabotages.map((one) => one.happenings), doubts].flatMap((some, index) =>
+    some.map((what) => ({ ...what, at: what.at + 3600 * index })),
+  );
+  const { story, violations } = await simulate({ seed: 1, days: 0.35, machines: 10, processes: 1, outlets: true, happenings });
   expect(violations, story.join("\n")).toEqual([]);
 });
 

@@ -1,4 +1,4 @@
-import { reviveRequested } from "#events";
+import { powerCycle, reviveRequested } from "#events";
 import type { FakeMachine, FakeOutlet, FakeWorld } from "#functions/testing/mod.ts";
 import type { Shown } from "./attention.ts";
 import { forAWhile, forDuration } from "./faults.ts";
@@ -29,6 +29,12 @@ function agreeSoon(scene: Scene, machine: string): void {
   for (const minutes of [1, 8, 20, 60]) scene.later(minutes * 60, agree);
 }
 
+/** Calls `then` once, as soon as `isMet` holds in the next half hour. */
+function when(scene: Scene, isMet: () => unknown, then: () => void, looks = 900): void {
+  if (isMet()) then();
+  else if (looks > 0) scene.later(2, () => when(scene, isMet, then, looks - 1));
+}
+
 /**
  * What happens to machines with outlets. A cord that moves after a drill can fool every check, so only undrilled machines have wrong cords.
  */
@@ -57,6 +63,71 @@ export const atOutlets = {
       agreeSoon(scene, machine);
     },
     tell: ({ machine }) => `the BMC of ${machine} is silent: lightsout revive ${machine}, and yes`,
+  },
+  "revive, and the API is away": {
+    weight: 2,
+    happen(scene, { lasts, machine }) {
+      const { api } = scene.world;
+      scene.world.machine(machine).bmc.silent = true;
+      scene.send(reviveRequested.type, { machine });
+      agreeSoon(scene, machine);
+      scene.later(50, () => void Object.assign(api, { reachable: false }));
+      scene.later(70 + (lasts % 120), () => void Object.assign(api, { reachable: true }));
+    },
+    tell: ({ machine }) => `lightsout revive ${machine}, and yes while the cluster's API is away`,
+  },
+  "hangs, and readings of its outlet are lost": {
+    weight: 2,
+    happen(scene, { machine }) {
+      const box = scene.world.machine(machine);
+      const [outlet] = box.outlets;
+      if (box.power() === "on") scene.observed.failed(machine);
+      box.hang();
+      agreeSoon(scene, machine);
+      if (!outlet) return;
+      const loseReadings = () => {
+        scene.later(3, () => void Object.assign(outlet, { silent: true }));
+        scene.later(20, () => void Object.assign(outlet, { silent: false }));
+      };
+      when(scene, () => !outlet.isOn(), loseReadings);
+    },
+    tell: ({ machine }) => `${machine} hangs; its outlet misses the readings after a cut`,
+  },
+  "hangs beside idle outlets, with a slow BMC": {
+    weight: 2,
+    happen(scene, { lasts, machine }) {
+      const box = scene.world.machine(machine);
+      if (fed[machine]?.drilled !== false || !box.facts.bmc || isCut(box)) return;
+      // It keeps its power, because a machine without a cord in any outlet has mains.
+      for (const outlet of box.outlets) Object.assign(outlet, { feeds: undefined }).press("off");
+      scene.observed.failed(machine);
+      box.bmc.answerMs = 2000;
+      box.hang();
+      agreeSoon(scene, machine);
+      scene.later(lasts, () => {
+        box.bmc.answerMs = 0;
+        for (const outlet of box.outlets) Object.assign(outlet, { feeds: machine }).press("on");
+      });
+    },
+    tell: (happening) => `${happening.machine} may hang with a slow BMC, and with its cords elsewhere ${forDuration(happening)}`,
+  },
+  "power cycle with a loose LED": {
+    weight: 2,
+    happen({ later, send, world }, { machine }) {
+      const { bmc, facts, host } = world.machine(machine);
+      if (!facts.bmc || facts.mains || facts.role !== "worker" || bmc.looseLed) return;
+      const { bootMs } = host;
+      // It boots for longer than a press takes to settle.
+      host.bootMs = 200_000;
+      bmc.looseLed = true;
+      send(powerCycle.type, { machine, hard: true });
+      later(300, () => {
+        host.bootMs = bootMs;
+        bmc.looseLed = false;
+      });
+    },
+    tell: ({ machine }) =>
+      `${machine} may have a button that toggles and a dark LED for 5 minutes: lightsout power cycle ${machine} --hard`,
   },
   revive: order(1, reviveRequested.type, "lightsout revive %"),
   "its outlet is silent": ofOutlet(2, "has an outlet that does not answer", (outlet, silent) => Object.assign(outlet, { silent })),
@@ -95,7 +166,7 @@ export const atOutlets = {
 /** Puts every cord back, mends every outlet, and lets BMCs answer. */
 export function repairOutlets(world: FakeWorld): void {
   for (const { bmc, name, outlets } of world.machines()) {
-    bmc.broken = false;
+    Object.assign(bmc, { broken: false, looseLed: false });
     for (const outlet of outlets) {
       if (outlet.feeds !== name) outlet.press("on");
       Object.assign(outlet, { feeds: name, silent: false, losesAnswers: false, ignores: 0, welded: false });
@@ -129,6 +200,18 @@ export function createMainsJudge({ observed, world }: Site) {
       const { machine, run, verb } = sent;
       if (verb !== "mains-off" || !world.machine(machine).up() || observed.runs.get(run)?.hard) return undefined;
       return yesOf(sent).some((yes) => yes.includes("Cut its mains anyway?")) ? undefined : `${machine} loses its mains while it runs`;
+    },
+
+    "a revival shuts down no machine that takes pods"({ function: name, machine, run, served, verb }) {
+      const takesPods = served && !world.machine(machine).node.unschedulable && !observed.runs.get(run)?.acts.has("cordon");
+      return name === "revive" && verb === "os-shutdown" && takesPods ? `${machine} is shut down without a drain` : undefined;
+    },
+
+    "no run presses the button of a machine that it has started"(sent) {
+      const { bmc, power } = world.machine(sent.machine);
+      if (sent.verb !== "power-on" || !bmc.looseLed || power() !== "on") return undefined;
+      const first = observed.sent.find(({ run, verb }) => run === sent.run && verb === "power-on");
+      return first && first.at < sent.at && first.offs === sent.offs ? `a second press switches ${sent.machine} off` : undefined;
     },
 
     "mains are cut once for one silence of a BMC"({ machine, run, verb }) {
