@@ -35,6 +35,7 @@ export const clusterless: Cluster = {
   version: () => noCluster("cluster"),
   components: async () => [],
   gpuTaints: async () => [],
+  draGpus: async () => 0,
   watchGpuTaints: async () => undefined,
   watch: async () => async () => undefined,
   seen: () => undefined,

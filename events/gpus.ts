@@ -80,8 +80,10 @@ export interface MachineGpus {
   readonly machine: string;
   readonly gpus: readonly Gpu[];
   readonly driver?: string;
-  /** How many GPUs its Node offered before the open faults. With time-slicing that is more than it has, and with DRA it is 0. */
+  /** How many GPUs its Node offered before the open faults. With time-slicing or MIG that is more than it has. */
   readonly offered?: number;
+  /** Set if a DRA driver offered them, so that the Node itself shows none. */
+  readonly byDra?: true;
   /** Open and ended faults, the oldest first. */
   readonly faults: readonly GpuFault[];
   /** The boot whose kernel log was read last, when Lightsout first saw it, and how far the log was read. */

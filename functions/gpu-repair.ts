@@ -2,9 +2,9 @@ import { gpuRepairDue, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
-import { conclude, examine, examineAgain, prove, repairPorts, type State } from "./fragments/gpu-repair.ts";
-import { mayCutMains, restart } from "./fragments/gpu-restart.ts";
-import { cordon, drain } from "./fragments/service.ts";
+import { conclude, examine, examineAgain, prove, repairPorts, type State, whyOutdated } from "./fragments/gpu-repair.ts";
+import { cordonUnless, mayCutMains, restart } from "./fragments/gpu-restart.ts";
+import { drain } from "./fragments/service.ts";
 import { prefixed } from "./fragments/wake-first.ts";
 import nodeLost from "./node-lost.ts";
 import { rungs } from "./rules/gpu-repair.ts";
@@ -45,10 +45,11 @@ export default defineFunction(
     if (found.next === "nothing") return conclude(repair, found, step, ports);
     await keepGpuPodsOff(machine, step, ports);
     let state = await examineAgain("after the label", repair, found, step, ports);
-    if (needsRestart(state)) {
-      await waitForJobs(machine, repair.wait, step, ports);
-      await cordon(machine, step, ports);
-      state = await examineAgain("after the wait", repair, found, step, ports);
+    for (let round = 1, isCordoned = false; needsRestart(state) && !isCordoned; round += 1) {
+      const its = round === 1 ? step : prefixed(step, `round ${round}: `);
+      await waitForJobs(machine, repair.wait, its, ports);
+      isCordoned = (await cordonUnless(machine, () => whyOutdated(machine, state, ports), its, ports)) === null;
+      state = await examineAgain("after the wait", repair, found, its, ports);
     }
     if (needsRestart(state)) {
       await drain(machine, step, ports);

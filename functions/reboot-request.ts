@@ -4,8 +4,8 @@ import { untilItAnswers } from "./fragments/arm.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { untilBack } from "./fragments/gpu-proof.ts";
 import { repairPorts } from "./fragments/gpu-repair.ts";
-import { restart } from "./fragments/gpu-restart.ts";
-import { cordon, drain, uncordon } from "./fragments/service.ts";
+import { cordonUnless, restart } from "./fragments/gpu-restart.ts";
+import { drain, uncordon } from "./fragments/service.ts";
 import { prefixed } from "./fragments/wake-first.ts";
 import gpuRepair from "./gpu-repair.ts";
 import { allowedRungs } from "./rules/gpu-repair.ts";
@@ -44,11 +44,9 @@ export default defineFunction(
       if (node?.labels[label] === undefined) return "the request was withdrawn";
       return node.bootID === bootId ? null : "it was restarted since the request";
     };
-    let needless = await step.read("see that it is still wanted", whyNot);
-    if (needless === null) {
-      await cordon(machine, step, ports);
-      needless = await step.read("look again", whyNot, { attempts: untilItAnswers });
-    }
+    let needless: string | null = await step.read("see that it is still wanted", whyNot);
+    needless ??= await cordonUnless(machine, whyNot, step, ports);
+    needless ??= await step.read("look again", whyNot, { attempts: untilItAnswers });
     if (needless === null) {
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);

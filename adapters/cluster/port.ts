@@ -83,6 +83,8 @@ export interface Cluster {
   watch(onChange: (picture: Picture) => void): Promise<() => Promise<void>>;
   /** The faults that the DRA driver has marked on the machine's GPUs. Throws if the cluster has no DRA. */
   gpuTaints(machine: string, signal?: AbortSignal): Promise<readonly GpuReport[]>;
+  /** How many cards the DRA driver offers on the machine, whole or in parts. 0 if the cluster has no DRA, or we may not read it. */
+  draGpus(machine: string, signal?: AbortSignal): Promise<number>;
   /** Calls `onChange` with each machine whose `gpuTaints` change. Resolves when `signal` has ended it, and never rejects. */
   watchGpuTaints(onChange: (machine: string) => void, signal: AbortSignal): Promise<void>;
   /** The last picture that a watch reported, if any. It is used for display and for checks of the whole fleet. */
@@ -165,6 +167,7 @@ export interface NodeView {
   readonly hold?: { readonly reason: string; readonly until?: string };
   readonly taints: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
+  /** What device plugins offer. A GPU that is shared in time, or divided by MIG, counts as many. */
   readonly gpus: { readonly allocatable: number; readonly capacity: number };
   /** The faults that NVSentinel reports in its conditions. */
   readonly gpuReports?: readonly GpuReport[];
@@ -251,6 +254,10 @@ export const keepsGpuPodsOffForUs = (node: Pick<NodeView, "labels"> | undefined)
 /** Whether a taint does that, because the cluster lacks the policy. It keeps other new pods off too. */
 export const keepsAllPodsOff = (node: Pick<NodeView, "taints"> | undefined): boolean =>
   node?.taints.some((taint) => taint.startsWith(noGpuPods)) === true;
+
+/** Whether this extended resource is among a Node's `gpus`. NVIDIA's plugin has names of their own for shares and for MIG. */
+export const countsGpus = (name: string): boolean =>
+  /^(nvidia\.com\/(gpu|gpu\.shared|mig-.+)|amd\.com\/gpu|gpu\.intel\.com\/(i915|xe))$/.test(name);
 
 /** Whether a pod that asks for this extended resource asks for a GPU, or a part of one. The policy uses the same pattern. */
 export const isGpuResource = (name: string): boolean =>

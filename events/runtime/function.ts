@@ -12,6 +12,8 @@ export interface Observation {
   readonly seen: string;
   /** Before `mains-off`: the machine was shut down, so guards need not treat the cut as an interruption. */
   readonly isDown?: true;
+  /** With `done`: the run no longer wants the act or what would follow it, so guards need not treat it as an interruption. */
+  readonly isNeedless?: true;
 }
 
 /** An action that must never be repeated without first checking whether it happened. */

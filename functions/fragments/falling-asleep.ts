@@ -1,6 +1,7 @@
 import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { demandOutlets } from "../mains.ts";
 import { whyNot } from "../rules/fit.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
@@ -9,7 +10,7 @@ import { openRequests } from "../scaling/records.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import type { Condition } from "./agreed.ts";
 import { stillAttached } from "./detached.ts";
-import { isServing, uncordon } from "./service.ts";
+import { uncordon } from "./service.ts";
 import { channelOf, lacksAgent, shutDownIf } from "./switch-off.ts";
 import { runningNow } from "./talos.ts";
 import { disturbancesOf, lineOf } from "./waking.ts";
@@ -62,7 +63,7 @@ export async function demandMaySleep(
 
 /** A machine that is on but does not serve is never switched off: somebody may be in its BIOS. */
 async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal) {
-  const [node, loss] = await Promise.all([ports.cluster.node(machine, signal), ports.history.loss(machine)]);
+  const [node, loss] = await Promise.all([nodeWithGpus(machine, ports, signal), ports.history.loss(machine)]);
   if (node && isServing(machine, node, ports) && !loss) return node;
   throw new RefusedError(`${machine} is left as it is: its Node is not Ready with all its GPUs`, { hint: `lightsout why ${machine}` });
 }
@@ -160,7 +161,7 @@ export async function save(
   ports: Sleeping,
   signal: AbortSignal,
 ): Promise<SavedNode> {
-  const [{ bootID, gpus, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
+  const [{ bootID, byDra, gpus, kubeletVersion, osImage }, node, channel, watts] = await Promise.all([
     servingNode(machine, ports, signal),
     ports.scheduling.saveNode(machine, signal),
     channelOf(machine, ports, signal),
@@ -180,7 +181,7 @@ export async function save(
   const system = running ? { version: running.version, schematic: running.schematic } : null;
   await ports.capacity.fallAsleep(
     machine,
-    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, gpus: gpus.allocatable, system },
+    { run: about.run, node, bootId: bootID, osImage, kubelet: kubeletVersion, gpus: byDra ? 0 : gpus.allocatable, system },
     { ...about, idleWatts: isPossibleDraw(watts) ? watts : undefined },
   );
   return node;

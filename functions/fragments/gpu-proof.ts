@@ -1,6 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type Duration, listed, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { nodeWithGpus } from "../gpus/offered.ts";
 import type { GpusNow } from "../gpus/port.ts";
 import { bootPatience } from "../lost.ts";
 import { faultsText } from "../rules/gpu-repair.ts";
@@ -30,7 +31,7 @@ export async function untilBack(machine: string, bootBefore: string | null, step
   return bootId;
 }
 
-/** Whether the Node offers all its GPUs. One that offered none before hands them out in another way, such as DRA or MIG. */
+/** Whether the Node offers all its GPUs. One that offered none before hands them out in another way, such as passthrough. */
 const offersAll = ({ gpus: { allocatable, capacity }, ready }: NodeView, { offered = 0 }: GpusNow, expected: number): boolean =>
   ready === "true" && ((offered === 0 && capacity === 0) || allocatable >= Math.max(capacity, offered, expected));
 
@@ -61,7 +62,7 @@ export async function proveGpus(
     return shown.length > 0 ? { flaw: `${faultsText(shown)} has shown since` } : undefined;
   };
   const judge = async (signal: AbortSignal): Promise<Proof | undefined> => {
-    const [now, node] = await Promise.all([ports.gpus.look(machine, signal), ports.cluster.node(machine, signal)]);
+    const [now, node] = await Promise.all([ports.gpus.look(machine, signal), nodeWithGpus(machine, ports, signal)]);
     return findFlaw(now) ?? (node && offersAll(node, now, expected) ? {} : undefined);
   };
   const patiently = { every: "10s", within: bootPatience(machine, ports), planned: {} } as const;

@@ -65,6 +65,13 @@ export async function examineAgain(when: string, repair: Repair, before: Finding
   return state;
 }
 
+/** Why a decision to restart the machine no longer holds; `null` if it does. */
+export async function whyOutdated(machine: string, { bootId }: State, { gpus }: Pick<Ports, "gpus">): Promise<string | null> {
+  const record = await gpus.of(machine);
+  if (seriousFaults(record).length === 0) return "its faults have ended";
+  return record.boot && record.boot.id !== bootId ? "it was restarted" : null;
+}
+
 /** Proves the repair after a restart. If the proof fails, decides what comes next. */
 export async function prove(repair: Repair, before: State, bootId: string | null, step: Step, ports: Repairing): Promise<State> {
   const { flaw, isDown, isVoid } = await proveGpus(repair.machine, { ...before, bootId, soak: repair.soak }, step, ports);

@@ -1,13 +1,15 @@
 import { type Act, DeniedError, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { hasBmcThatCuts, type Rung } from "../rules/gpu-repair.ts";
+import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
 import { forfeitLeadership } from "./leadership.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import type { Adapt } from "./outlets.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { isFulfilled, startedSince } from "./restarted.ts";
-import { askIfSwitchedOff, halt, shutdown, unlessStarted } from "./switch-off.ts";
+import { cordoning } from "./service.ts";
+import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted } from "./switch-off.ts";
 import { switchOn } from "./switch-on.ts";
 import { reboot } from "./talos.ts";
 
@@ -26,6 +28,27 @@ interface Restart {
 
 /** A GPU keeps its state until its board has lost its charge, which takes longer than the default of `offFor`. */
 const leastOffMs = 30_000;
+
+const needless = "not needed: ";
+
+/**
+ * Cordons a machine for a restart, unless `whyNot` gives a reason, which is then returned. Quorum or a budget may hold the cordon back for
+ * days, and meanwhile a person may restart the machine.
+ */
+export async function cordonUnless(
+  machine: string,
+  whyNot: (signal: AbortSignal) => Promise<string | null>,
+  step: Step,
+  ports: Pick<Ports, "inventory" | "cluster">,
+): Promise<string | null> {
+  const act = cordoning(machine, step, ports);
+  const before: Act["observe"] = async (signal) => {
+    const why = await whyNot(signal);
+    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", seen: `${needless}${why}`, isNeedless: true };
+  };
+  const { seen } = await step.act("cordon", { ...act, before });
+  return seen.startsWith(needless) ? seen.slice(needless.length) : null;
+}
 
 /** Restarts a machine in one way, and notes that on its faults. Nothing is sent or noted if somebody else has restarted it. */
 export async function restart(how: Rung, order: Restart, step: Step, ports: Restarting): Promise<void> {
@@ -87,11 +110,12 @@ const firstAct =
   (act) =>
     noted(unlessStarted(act, startedSince(machine, { position: Number.POSITIVE_INFINITY, bootId }, ports)));
 
-/** Shuts a machine down, and cuts its power if that hangs, as it often does with a dead GPU. */
+/** Shuts a machine down, and cuts its power if that hangs, as it often does with a dead GPU, or if nothing can ask it to. */
 const switchOff: Way = async (order, noted, step, ports) => {
   const { isDown, machine } = order;
   const first = firstAct(order, noted, ports);
-  if (!isDown) {
+  const isDeaf = async (signal: AbortSignal) => (await channelOf(machine, ports, signal)) === "BMC" && lacksAgent(machine, ports, signal);
+  if (!isDown && !(needsAgent(ports.inventory.machine(machine)) && (await step.read("see whether nothing can shut it down", isDeaf)))) {
     await forfeitLeadership(machine, step, ports);
     const asked = await shutdown(machine, step, ports);
     // A machine that is still on when its time is over needs no person: its power is cut next.

@@ -1,11 +1,11 @@
 import { type Duration, explain, filterAsync, milliseconds, RefusedError, type Step, TerminalError, upgradeRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
+import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { type Placed, wavesOf } from "../rules/waves.ts";
 import { dispatch } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 import { afterQuiet, quietPause } from "./quiet.ts";
-import { isServing } from "./service.ts";
 import { ranBefore, scales, sleepNow } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
 import { demandFit, isThere, notStartedCold, targetOf } from "./upgraded.ts";
@@ -174,7 +174,7 @@ async function unfitness(next: Planned, done: readonly Planned[], ports: Rollout
 /** Whether a canary is still healthy, in the same boot, at the end of the soak time. */
 async function soaked({ machine, to }: Planned, step: Step, ports: RolloutPorts): Promise<boolean> {
   const healthy = async (signal: AbortSignal, boot?: string) => {
-    const [now, node] = await Promise.all([runningNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
+    const [now, node] = await Promise.all([runningNow(machine, ports, signal), nodeWithGpus(machine, ports, signal)]);
     const runs = now.version === to && now.stage === "running" && now.ready && !now.pending && (boot ?? now.bootId) === now.bootId;
     return runs && isServing(machine, node, ports) ? { boot: now.bootId } : undefined;
   };

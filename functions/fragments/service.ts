@@ -1,7 +1,8 @@
-import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
+import type { NodeView } from "#adapters/cluster/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
-import { DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
+import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
+import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootPatience } from "../lost.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { untilItAnswers } from "./arm.ts";
@@ -17,6 +18,11 @@ type Switching = Serving & Pick<Ports, "power">;
  * answer.
  */
 export async function cordon(machine: string, step: Step, ports: Serving, options: { unlessAway?: boolean } = {}): Promise<void> {
+  await step.act("cordon", cordoning(machine, step, ports, options));
+}
+
+/** The act of `cordon`. */
+export function cordoning(machine: string, step: Step, ports: Serving, options: { unlessAway?: boolean } = {}): Act {
   const { node } = ports.inventory.machine(machine);
   const undo = `kubectl uncordon ${node}`;
   const ours = [step.self.run, ...step.self.inherited].map((run) => `${ports.inventory.site}/${run}`);
@@ -28,7 +34,7 @@ export async function cordon(machine: string, step: Step, ports: Serving, option
       throw error;
     }
   };
-  await step.act("cordon", {
+  return {
     machine,
     verb: "cordon",
     async before(signal) {
@@ -57,7 +63,7 @@ export async function cordon(machine: string, step: Step, ports: Serving, option
     undo,
     leaves: { kind: "cordon", machine, undo },
     leftNothing: (whose) => whose === "theirs",
-  });
+  };
 }
 
 /** Allows new pods again, if the cordon is ours. */
@@ -285,13 +291,9 @@ function renewing(): (node: NodeView) => boolean {
 /** Waits until the Node is Ready with all GPUs of the machine. Returns false if that takes longer than a boot may take. */
 export async function untilItServes(machine: string, step: Step, ports: Serving, every: Duration): Promise<boolean> {
   const serves = async (signal: AbortSignal) => {
-    const node = await ports.cluster.node(machine, signal);
+    const node = await nodeWithGpus(machine, ports, signal);
     return isServing(machine, node, ports) ? { ready: true, gpus: node?.gpus.allocatable ?? 0 } : undefined;
   };
   const within = bootPatience(machine, ports);
   return (await step.until("Node Ready and GPUs allocatable", serves, { every, within })) !== undefined;
 }
-
-/** Whether the Node is Ready and all GPUs of the machine are allocatable. One that takes no GPU pods needs no GPUs. */
-export const isServing = (machine: string, node: NodeView | undefined, { inventory }: Pick<Ports, "inventory">): boolean =>
-  node?.ready === "true" && (keepsGpuPodsOff(node) || node.gpus.allocatable >= inventory.machine(machine).gpus);

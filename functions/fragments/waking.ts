@@ -13,6 +13,7 @@ import {
   UnsupportedError,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootPatience } from "../lost.ts";
 import { hasNoMains } from "../mains.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
@@ -23,7 +24,6 @@ import { type Condition, onlyIf } from "./agreed.ts";
 import { clearNextStart } from "./boot.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { stayOffSince } from "./power.ts";
-import { isServing } from "./service.ts";
 import { savedOf, scales } from "./sleeper.ts";
 import { type Starting, switchOn } from "./switch-on.ts";
 import { runningNow } from "./talos.ts";
@@ -46,7 +46,7 @@ export async function sleepOf(machine: string, ports: Waking, signal: AbortSigna
   }
   if (entry.asleep && learned.sleep) return learned.sleep;
   if (entry.want === "off") throw new RefusedError(`${machine} does not sleep: ${entry.by} wants it off (${entry.why})`, { hint });
-  if (isServing(machine, await ports.cluster.node(machine, signal), ports)) return null;
+  if (isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return null;
   throw new RefusedError(`${machine} does not sleep, but it does not serve either`, { hint: `lightsout why ${machine}` });
 }
 
@@ -257,7 +257,8 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     async () => (await ports.capacity.of(machine)).learned.template?.room.devices.length ?? 0,
   );
   const isWhole = async (signal: AbortSignal) => {
-    const node = await ports.cluster.node(machine, signal);
+    // A Node that had a device plugin is not worth a second request in each look.
+    const node = await (sleep.gpus > 0 ? ports.cluster.node(machine, signal) : nodeWithGpus(machine, ports, signal));
     const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
     if (node?.ready !== "true") return false;
     const hasAll = node.gpus.allocatable >= gpus && offered >= devices;

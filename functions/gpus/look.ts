@@ -4,8 +4,9 @@ import type { Ports } from "../define.ts";
 import { isDriversWord, judgeFault, judgeSign } from "../rules/gpu-verdict.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
+import { withOffered } from "./offered.ts";
 import type { Gpus } from "./port.ts";
-import { bmcMs, countSigns, hintedSign, readBmc, readCluster, withOffered } from "./reports.ts";
+import { bmcMs, countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
 
 export type LookPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 

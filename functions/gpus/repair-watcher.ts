@@ -40,6 +40,8 @@ interface Need {
   readonly since: number;
   /** Its cause is an open fault. */
   readonly isFault?: true;
+  /** When Lightsout first saw the machine's present boot. */
+  readonly bootAt?: number | undefined;
 }
 
 const minuteMs = 60_000;
@@ -128,13 +130,14 @@ function needOf(
   if (aside) return request?.bootId === node.bootID ? undefined : reboot;
   const faults = seriousFaults(record);
   const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
-  if (faults.length > 0) return { ...repair(faultsText(faults), Math.max(...faults.map(({ openedAt }) => openedAt))), isFault: true };
+  const since = Math.max(...faults.map(({ openedAt }) => openedAt));
+  if (faults.length > 0) return { ...repair(faultsText(faults), since), isFault: true, bootAt: record?.boot?.at };
   if (!isMarked) return reboot;
   return repair("its GPUs have no fault any more", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
 }
 
 /** Publishes the event of a need, unless a run works on it, a person has said no, a run has given up, or the last has only just ended. */
-async function begin({ data, event, isFault, since }: Need, runtime: RuntimeContext, { inventory }: Watching): Promise<void> {
+async function begin({ bootAt = 0, data, event, isFault, since }: Need, runtime: RuntimeContext, { inventory }: Watching): Promise<void> {
   const { bus, clock, settings, site, store } = runtime;
   const { machine } = data;
   const now = clock.now();
@@ -144,7 +147,9 @@ async function begin({ data, event, isFault, since }: Need, runtime: RuntimeCont
   const types = event === gpuRepairDue ? [event.type, gpuRepairRequested.type] : [event.type];
   const earlier = runs.filter((run) => types.includes(run.event.type));
   const [last] = earlier;
-  if (last && (isEndedByPerson(last) || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
+  // A restart that was refused to Lightsout, and that a person has made since, is proven at once.
+  const isOvertaken = last?.reason.startsWith("refused") && Date.parse(last.updatedAt) < bootAt;
+  if (last && !isOvertaken && (isEndedByPerson(last) || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
   if (isFault && last?.reason.startsWith(`failed: ${unknownCard} `)) return;
   if (last?.reason.startsWith("observed") && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return;
   // Workers that decide alike publish one event.

@@ -1,9 +1,9 @@
 import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
 import { alertsKey, type EventStore, type GpuSign, type MachineGpus, stableId } from "#events";
 import type { Ports } from "../define.ts";
-import { seriousFaults } from "../rules/gpu-storms.ts";
 import { judgeSign } from "../rules/gpu-verdict.ts";
 import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
+import { lacksOf, nodeWithGpus, startMs } from "./offered.ts";
 import type { GpuHint } from "./port.ts";
 
 // The signs that do not come from the kernel's log.
@@ -14,8 +14,6 @@ export type Standing = Sighting & { readonly key: string };
 /** What each source shows now. A source that could not be read is absent: its signs are neither new nor over. */
 export type Reports = { readonly [Source in GpuSign["source"]]?: readonly Standing[] };
 
-/** The driver and the device plugin need this long after a boot. */
-const startMs = 5 * 60_000;
 /** An older entry of a BMC says nothing about the present. */
 export const bmcMs = 3_600_000;
 /** A BMC that does not answer must not hold a repair up. */
@@ -49,19 +47,6 @@ function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node:
     .filter(matters);
 }
 
-/** How many GPUs a Node should offer, if it offers fewer. One that hands them out as devices counts none. */
-export function lacksOf({ gpus, outOfService, ready }: NodeView, expected: number): number | undefined {
-  const wanted = Math.max(gpus.capacity, expected);
-  return ready === "true" && !outOfService && gpus.capacity > 0 && gpus.allocatable < wanted ? wanted : undefined;
-}
-
-/** Remembers how many GPUs the Node offers while none has a serious fault. A repair must bring that many back. */
-export function withOffered(record: MachineGpus, node: NodeView | undefined, now: number): MachineGpus {
-  const { boot, offered } = record;
-  if (node?.ready !== "true" || node.bootID !== boot?.id || (offered !== undefined && seriousFaults(record).length > 0)) return record;
-  return node.gpus.capacity > 0 || now - boot.at >= startMs ? { ...record, offered: node.gpus.capacity } : record;
-}
-
 /** The GPUs that are missing in this boot: on the bus, or else in what the Node offers. */
 export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefined, expected: number, now: number): Standing[] {
   const sign = (text: string, what: string): Standing => ({
@@ -77,8 +62,13 @@ export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefin
 }
 
 /** Reads the Node, with NVSentinel's conditions, and the taints of its devices. Never throws. */
-export async function readCluster(machine: string, bootId: string, { cluster }: Pick<Ports, "cluster">, signal: AbortSignal | undefined) {
-  const [node, taints] = await Promise.allSettled([cluster.node(machine, signal), cluster.gpuTaints(machine, signal)]);
+export async function readCluster(
+  machine: string,
+  bootId: string,
+  ports: Pick<Ports, "cluster" | "inventory">,
+  signal: AbortSignal | undefined,
+) {
+  const [node, taints] = await Promise.allSettled([nodeWithGpus(machine, ports, signal), ports.cluster.gpuTaints(machine, signal)]);
   if (node.status === "rejected") return { reports: {}, node: undefined, answers: false };
   const reports: Reports = {
     nvsentinel: signsOf("nvsentinel", node.value?.gpuReports ?? [], node.value, bootId),

@@ -20,7 +20,7 @@ import type { Ports } from "../define.ts";
 import { addHeard, withSerials } from "./faults.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
 import { bootOf } from "./look.ts";
-import { lacksOf } from "./reports.ts";
+import { lacksOf } from "./offered.ts";
 
 /** How often the machines are divided among the workers, and their Nodes compared. */
 const roundMs = 20_000;

@@ -1,6 +1,16 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { GpuFaultRow, GpuFilter, GpuList, GpuRow } from "#adapters/operator/port.ts";
-import { createPause, faultsOfGpu, type Gpu, type GpuFault, gpusKey, type MachineGpus, type RuntimeContext } from "#events";
+import {
+  createGpuRecords,
+  createPause,
+  faultsOfGpu,
+  type Gpu,
+  type GpuFault,
+  gpusKey,
+  type MachineGpus,
+  type RuntimeContext,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import { xidSource } from "../rules/xids.ts";
@@ -63,4 +73,11 @@ export async function listGpus(
     await pause();
   }
   return { now: iso(clock.now()), table: xidSource, gpus };
+}
+
+/** Such as `3/4`, for the list of machines. A Node does not count what a DRA driver offers. */
+export async function gpuCountText({ gpus, name }: Machine, node: NodeView | undefined, { store }: Pick<RuntimeContext, "store">) {
+  if (gpus === 0) return "";
+  const byDra = node?.gpus.capacity === 0 && (await createGpuRecords(store).of(name)).byDra;
+  return byDra ? `${gpus} (DRA)` : `${node?.gpus.allocatable ?? "?"}/${gpus}`;
 }

@@ -29,6 +29,7 @@ import { createPreflight, type Objection } from "../preflight.ts";
 import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
 import { wakesOnly, waysOf } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
+import { gpuCountText } from "./gpus.ts";
 
 /** How many machines are judged at the same time. */
 const atOnce = 25;
@@ -83,7 +84,7 @@ async function rowOf(
   pinOf: (machine: string) => Promise<string | undefined>,
 ): Promise<MachineRow> {
   const { nodes, runtime } = look;
-  const { bmc, gpus, name, node: nodeName, pool, role } = machine;
+  const { bmc, name, node: nodeName, pool, role } = machine;
   const node = nodes?.get(name);
   const [ledger, holder, incident, trusted, { seen, isRead, isConfigured, seemsOff }, drill, holds, against, ways] = await Promise.all([
     runtime.ledger.of(name),
@@ -114,7 +115,7 @@ async function rowOf(
     ways,
     ...trusted,
     ...(drill && { drill }),
-    gpus: gpus === 0 ? "" : `${node?.gpus.allocatable ?? "?"}/${gpus}`,
+    gpus: await gpuCountText(machine, node, runtime),
     ...(ledger.want && { want: ledger.want }),
     ...(ledger.asleep && { asleep: true }),
     holds,

@@ -63,7 +63,8 @@ const isOffAlready = ({ observed, verb }: Observed): boolean =>
  * Acts that interrupt the machine. Powering on is not one of them, so storms and quorum never block it. Nor does a machine that is already
  * off wait for a guard's answer: it may be the control plane whose return the cluster needs.
  */
-export const disrupts = (intent: Observed): boolean => !isNonDisruptive(intent) && !brings(intent) && !isOffAlready(intent);
+export const disrupts = (intent: Observed): boolean =>
+  !isNonDisruptive(intent) && !brings(intent) && !isOffAlready(intent) && !intent.observed?.isNeedless;
 
 /** Like `disrupts`, but without the out-of-service taint: a machine that gets this taint is already off, and nothing runs on it. */
 export const mayStopWork = (intent: Observed): boolean => disrupts(intent) && intent.verb !== "taint-out-of-service";

@@ -51,7 +51,7 @@ export type Sleep = {
   readonly bootId: string;
   readonly osImage: string;
   readonly kubelet: string;
-  /** How many GPUs its Node offered. */
+  /** How many GPUs its device plugin offered. */
   readonly gpus: number;
   /** What Talos ran; `null` if Lightsout cannot ask Talos. */
   readonly system: { readonly version: string; readonly schematic: string | null } | null;

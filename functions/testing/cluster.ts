@@ -48,6 +48,10 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
 
   return {
     gpuTaints: async (name) => [...of(name, "list GPUs").gpus.taints],
+    async draGpus(name) {
+      const machine = of(name, "list GPUs");
+      return machine.host.hasDra ? gpusOf(machine) : 0;
+    },
     // The next look at a machine finds its taints.
     watchGpuTaints: async () => undefined,
     async node(name) {
@@ -211,7 +215,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     outOfService: node.taintedAt !== undefined,
     taints,
     labels: { ...node.labels },
-    gpus: { allocatable: gpusOf(machine), capacity: facts.gpus },
+    gpus: host.hasDra ? { allocatable: 0, capacity: 0 } : { allocatable: gpusOf(machine), capacity: facts.gpus },
     leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastUp / leaseEveryMs)),
     leaseSeconds: 40,
     addresses: facts.address === undefined ? [] : [facts.address],

@@ -81,6 +81,8 @@ export interface HostFaults {
   hasOtherSupply: boolean;
   /** How many GPUs are missing. Default 0. */
   gpusMissing: number;
+  /** A DRA driver offers its GPUs, and no device plugin. */
+  hasDra?: boolean;
   /** The Node reports that it is not ready, for this reason. */
   sick: string | undefined;
   /** The kubelet still reports, but no longer renews its lease. */

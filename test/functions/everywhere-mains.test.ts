@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import { createIncidents, createMemoryStore, type FunctionSpec } from "#events";
+import gpuRepair from "#functions/gpu-repair.ts";
 import { outletIds } from "#functions/mains.ts";
 import nodeLost from "#functions/node-lost.ts";
 import revive from "#functions/revive.ts";
@@ -18,6 +19,7 @@ async function everywhere(
   how: "crash" | "stop",
   options: Partial<FakeMachineOptions>,
   fail: (box: FakeMachine) => void,
+  data: object = {},
 ) {
   const histories = await crashEverywhere(
     spec,
@@ -38,7 +40,7 @@ async function everywhere(
       },
       ports: ({ ports }) => ({ ...ports }),
       guards: (runtime, world) => guardsOf(runtime, world),
-      data: { machine },
+      data: { machine, ...data },
       meanwhile: agreeing,
     },
     ({ reason, status, world: { box, violations } }) => {
@@ -56,6 +58,11 @@ async function everywhere(
 test("a machine that has only a plug is recovered once, wherever the worker is killed", { timeout: 120_000 }, () =>
   everywhere(nodeLost, "crash", pi, (box) => box.hang()),
 );
+
+test("a GPU is repaired by one cut of the mains, wherever the worker is killed", { timeout: 120_000 }, () => {
+  const gpuFaults = { upTo: "mains", wait: "1m", soak: "10s", lemon: "3/30d" } as const;
+  return everywhere(gpuRepair, "crash", { ...pi, gpus: 2, gpuFaults }, ({ gpus }) => gpus.fail({ curedBy: "mains" }), { reason: "Xid 79" });
+});
 
 test.each(["crash", "stop"] as const)("a BMC is revived once by two outlets, wherever a %s hits the worker", { timeout: 120_000 }, (how) =>
   everywhere(revive, how, server, ({ bmc }) => Object.assign(bmc, { silent: true })),

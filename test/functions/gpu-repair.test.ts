@@ -229,7 +229,7 @@ describe("the proof", () => {
   test.each([
     ["fails if a Node with time-slicing offers fewer GPUs than before", 16, 12, aside],
     ["fails if a Node offers no GPU any more", 4, 0, aside],
-    ["asks for no count where DRA or MIG hands the GPUs out", 0, 0, serves],
+    ["asks for no count where virtual machines get the GPUs", 0, 0, serves],
   ])("%s, also under our taint", async (_, before, after, ends) => {
     const { box, clock, end, fail, nth, ports, showing, state, world } = await start();
     world.api.lacksGpuPolicy = true;
@@ -265,6 +265,77 @@ describe("the proof", () => {
     box.gpus.conditions.push({ key: "a", kind: "xid", code: 48, text: "SysLogsXIDError", written });
     await ports.gpus.look(machine);
     expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), { ...none, reboot: 1 }]);
+  });
+});
+
+describe("other machines", () => {
+  test("one whose GPUs come by DRA is recovered and repaired, and its proof counts the driver's cards", async () => {
+    const { box, end, nth, ports, restarts, rig, state } = await start({ count: 6 });
+    box.host.hasDra = true;
+    box.hang();
+    expect(await end(nth(1, machine, "node-lost"))).toBe("ok");
+    await ports.gpus.look(machine);
+    expect((await operatorOf(rig).machines({ names: [machine], limit: 1 })).machines[0]?.gpus).toBe("4 (DRA)");
+    box.gpus.taints.push({ key: "a", kind: "xid", code: 48, text: "tainted" });
+    await ports.gpus.look(machine);
+    ports.cluster.draGpus = async () => (box.did.off > 1 ? 4 : 3);
+    expect(await end(nth())).toMatch(/^ok: repaired Xid 48/);
+    expect([restarts(), state()]).toEqual([{ reboot: 1, off: 2, on: 2 }, serves]);
+  });
+
+  test("one whose GPUs come by DRA sleeps and wakes", async () => {
+    const pool = { minAt: () => 0, idle: "10m", airing: "30d", drain: false, node: "keep", by: "lightsout" } as const;
+    const { box, end, nth, world } = await start({ rig: { policy: { scale: new Map([["workers", pool]]) } } });
+    box.host.hasDra = true;
+    expect(await end(nth(1, machine, "sleep"))).toMatch(/^ok/);
+    world.workloads.set("web", { replicas: 2, cpu: 30 });
+    expect(await end(nth(1, machine, "wake"))).toMatch(/^ok/);
+  });
+
+  test("one that has only a plug is shut down, and loses its mains after a yes", async () => {
+    const { box, end, fail, nth, rig, state } = await start({ upTo: "mains", each: { withoutBmc: true, outlets: 1 } });
+    await fail();
+    const run = await nth();
+    await rig.until("it asks", async () => (await rig.summary(run))?.status === "asking");
+    await rig.answer(run, true);
+    expect(await end(run)).toMatch(/^ok: repaired/);
+    expect([box.did.shutdown, box.writes.map(({ verb }) => verb), state()]).toEqual([1, ["mains-off", "mains-on"], serves]);
+  });
+
+  test.each([
+    ["is shut down by Talos", [], ["power-on"]],
+    ["is cut if Talos may not shut it down", ["os:reader"], ["force-off", "power-on"]],
+  ])("one whose BMC needs an agent %s", async (_, roles, verbs) => {
+    const bmc = { kind: "amt", address: "10.0.10.9", can: ["on", "off", "prove-off", "identity", "needs-agent"] } as const;
+    const { box, end, fail, nth, ports } = await start({ each: { bmc } });
+    const credential = ports.talos.credential();
+    if (roles.length > 0) ports.talos.credential = () => ({ ...credential, roles });
+    await fail();
+    expect([await end(nth()), box.writes.map(({ verb }) => verb)]).toEqual([expect.stringMatching(/^ok: repaired/), verbs]);
+  });
+
+  test("a control plane that etcd can spare is repaired", async () => {
+    const { end, fail, nth, restarts } = await start({ count: 3, each: { role: "control-plane" } });
+    await fail();
+    expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), cycledOnce]);
+  });
+
+  test.each([
+    ["etcd cannot spare", { role: "control-plane" }, 1],
+    ["runs Lightsout", { carriesLightsout: true }, 4],
+  ] as const)("one that %s is left alone, and proven when a person's second restart has helped", async (_, each, runs) => {
+    const { box, clock, end, fail, nth, ports, state } = await start({ each });
+    await fail({ xid: 119, curedBy: "reboot" });
+    for (const how of ["kexec", "firmware"] as const) {
+      await clock.sleep(8 * minute);
+      expect(state()).toEqual(aside);
+      box.goDown(how);
+      await clock.sleep(minute);
+      await ports.gpus.look(machine);
+    }
+    await clock.sleep(4 * minute);
+    expect([state(), box.did.cordon]).toEqual([serves, 0]);
+    expect(await end(nth(runs))).toMatch(/^ok: repaired/);
   });
 });
 
@@ -572,6 +643,8 @@ describe("NVSentinel's label", () => {
     box.node.labels[label] = "requested-by-nvsentinel";
     await clock.sleep(10 * minute);
     expect([restarts().reboot, box.node.unschedulable, await listed()]).toMatchObject([2, true, [{ id: "held/budget" }]]);
+    box.goDown("firmware");
+    expect([await end(nth(3, machine, "reboot-request")), box.node.labels]).toEqual(["ok: it was restarted since the request", {}]);
   });
 
   test("on a lost machine is fulfilled by its recovery, and no repair can be ordered meanwhile", async () => {

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
+import { createApp } from "#adapters/http/mod.ts";
 import { alertsKey, createGpuRecords, openFaults, type RuntimeContext } from "#events";
 import gpuDismiss from "#functions/gpu-dismiss.ts";
 import gpuFault from "#functions/gpu-fault.ts";
@@ -8,8 +9,9 @@ import { watchGpus } from "#functions/gpus/watcher.ts";
 import { judgeFault } from "#functions/rules/gpu-verdict.ts";
 import type { FakeMachineOptions } from "#functions/testing/mod.ts";
 import { createRig as createCli } from "#test/adapters/cli/rig.ts";
+import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { startRig } from "./rig.ts";
-import { inNoTime, operatorOf } from "./scaling/operator.ts";
+import { inNoTime, operatorOf, screenOf } from "./scaling/operator.ts";
 
 const minutes = 60_000;
 
@@ -279,6 +281,25 @@ test("a person is told if the log of a machine that is Ready cannot be read", as
   box.system.faults.silent = false;
   await clock.sleep(2 * minutes);
   expect([await told(), (await ports.gpus.of("gpu")).unread]).toEqual([[], undefined]);
+});
+
+test("the metrics and the machine's page show a fault while it is open", async () => {
+  const site = await start();
+  const app = createApp(operatorOf(site), { tokens });
+  const scrape = async () => (await app.request("/metrics", { headers: bearer("viewer") })).text();
+  const metrics = async () => (await inNoTime(site, scrape())).match(/^lightsout_gpu.* [1-9]$/gm);
+  site.box.gpus.fail({ gpu: 1 });
+  await site.open();
+  expect(await metrics()).toEqual([
+    'lightsout_gpus{pool="workers",state="healthy"} 3',
+    'lightsout_gpus{pool="workers",state="faulty"} 1',
+    'lightsout_gpu_faults{machine="gpu",pool="workers",gpu="0000:11:00.0",cause="Xid 79",remedy="cold-cycle"} 1',
+  ]);
+  const { gpus } = await screenOf(site).machine("gpu");
+  expect(gpus.filter(({ faults }) => faults.length > 0)).toMatchObject([{ address: "0000:11:00.0", state: "faulty" }]);
+  await site.say("gpu-faults-dismissed", { machine: "gpu" });
+  await site.open();
+  expect(await metrics()).toEqual(['lightsout_gpus{pool="workers",state="healthy"} 4']);
 });
 
 test("`lightsout gpus` lists every GPU with its verdict, and a dismissed fault stays ended", async () => {

@@ -8,7 +8,7 @@ import { readComponents, readVersion } from "./components.ts";
 import { drain } from "./drain.ts";
 import { refusal } from "./failures.ts";
 import { hasGpuPolicy, keepGpuPodsOff, liftGpuTaint, unlabel } from "./gpu-pods.ts";
-import { followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
+import { countDraGpus, followGpuTaints, readGpuTaints } from "./gpu-reports.ts";
 import { field, text } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
 import { approveServing, readServingRequests } from "./kubelet-certificates.ts";
@@ -148,6 +148,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
       return stop;
     },
     gpuTaints: (machine, signal) => readGpuTaints(client, nodeOf(machine), signal),
+    draGpus: (machine, signal) => countDraGpus(client, nodeOf(machine), signal),
     watchGpuTaints: (onChange, signal) => followGpuTaints({ client, clock, idleMs: nodeIdle, machineOf }, onChange, signal),
     seen: () => seen,
     readObjects: (path, signal) => readObjects(client, path, signal),

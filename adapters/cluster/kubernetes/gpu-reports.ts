@@ -1,6 +1,7 @@
 import { type Clock, canonical, stableId } from "#events";
 import type { GpuReport } from "../port.ts";
 import type { KubeClient } from "./client.ts";
+import { refusal } from "./failures.ts";
 import { field, items, textAt } from "./json.ts";
 import { follow } from "./watch.ts";
 
@@ -63,14 +64,16 @@ const driver = "gpu.nvidia.com";
 const slicesOf = (...fields: string[]) =>
   `/apis/resource.k8s.io/v1/resourceslices?${new URLSearchParams({ fieldSelector: [`spec.driver=${driver}`, ...fields].join(",") })}`;
 
+/** The uuid of a device's card. A MIG device names it as its parent. */
+const cardOf = (device: unknown) => textAt(device, "attributes", "parentUUID", "string") || textAt(device, "attributes", "uuid", "string");
+
 /**
  * The taints that NVIDIA's DRA driver (github.com/NVIDIA/k8s-dra-driver-gpu) has set on the devices of a ResourceSlice. It marks an
  * application's own error with the effect `None`.
  */
 function taintReports(slice: unknown): GpuReport[] {
   return items(field(slice, "spec", "devices")).flatMap((device) => {
-    // A MIG device names its card as its parent.
-    const gpu = textAt(device, "attributes", "parentUUID", "string") || textAt(device, "attributes", "uuid", "string");
+    const gpu = cardOf(device);
     return items(field(device, "taints")).flatMap((taint): GpuReport[] => {
       const [key, value] = [textAt(taint, "key"), textAt(taint, "value")];
       const isXid = key === `${driver}/xid` && /^\d{1,4}$/.test(value);
@@ -83,15 +86,25 @@ function taintReports(slice: unknown): GpuReport[] {
   });
 }
 
-/** Implements `Cluster.gpuTaints`. */
-export async function readGpuTaints(client: KubeClient, node: string, signal?: AbortSignal): Promise<GpuReport[]> {
+async function readSlices(client: KubeClient, node: string, signal: AbortSignal | undefined): Promise<unknown[]> {
   const { items: slices } = await client.list({ path: slicesOf(`spec.nodeName=${node}`), target: node, operation: "list GPUs", signal });
   const generationOf = (slice: unknown) => Number(field(slice, "spec", "pool", "generation") ?? 0);
   const newest = Math.max(...slices.map(generationOf));
-  return slices
-    .filter((slice) => generationOf(slice) === newest)
-    .flatMap(taintReports)
-    .slice(0, mostReports);
+  return slices.filter((slice) => generationOf(slice) === newest);
+}
+
+/** Implements `Cluster.gpuTaints`. */
+export const readGpuTaints = async (client: KubeClient, node: string, signal?: AbortSignal): Promise<GpuReport[]> =>
+  (await readSlices(client, node, signal)).flatMap(taintReports).slice(0, mostReports);
+
+/** Implements `Cluster.draGpus`. A card with a taint counts, because the taint is a sign of its own. */
+export async function countDraGpus(client: KubeClient, node: string, signal?: AbortSignal): Promise<number> {
+  const slices = await readSlices(client, node, signal).catch((error: unknown) => {
+    if ([403, 404].includes(refusal(error)?.status ?? 0)) return [];
+    throw error;
+  });
+  const devices = slices.flatMap((slice) => items(field(slice, "spec", "devices")));
+  return new Set(devices.map((device) => cardOf(device) || textAt(device, "name"))).size;
 }
 
 /** Implements `Cluster.watchGpuTaints`. Resolves when `signal` has ended it. */

@@ -1,6 +1,6 @@
-import type { NodeView } from "../port.ts";
+import { countsGpus, type NodeView } from "../port.ts";
 import { conditionReports } from "./gpu-reports.ts";
-import { field, items, strings, text } from "./json.ts";
+import { entries, field, items, strings, text } from "./json.ts";
 
 /** Annotation with the `<site>/<run>` that cordoned the Node. */
 export const CORDONED_BY = "lightsout.dev/cordoned-by";
@@ -12,8 +12,6 @@ const HOLD_UNTIL = "lightsout.dev/hold-until";
 export const OUT_OF_SERVICE = "node.kubernetes.io/out-of-service";
 /** The name of our writes in `managedFields`. */
 export const FIELD_MANAGER = "lightsout";
-
-const GPU_RESOURCES = ["nvidia.com/gpu", "amd.com/gpu", "gpu.intel.com/i915", "gpu.intel.com/xe"];
 
 /** Converts a Node and its lease from the API into a view. `undefined` for an object without a name. Never throws. */
 export function nodeView(node: unknown, lease: unknown, machineOf: (node: string) => string | undefined): NodeView | undefined {
@@ -121,9 +119,8 @@ function taintText(taint: unknown): string[] {
 
 /** Number of GPUs of all vendors. Extended resources are integers. */
 function gpus(quantities: unknown): number {
-  const counts = GPU_RESOURCES.map((resource) => {
-    const quantity = field(quantities, resource);
-    return typeof quantity === "string" || typeof quantity === "number" ? Number(quantity) : 0;
-  });
+  const counts = entries(quantities).map(([resource, quantity]) =>
+    countsGpus(resource) && (typeof quantity === "string" || typeof quantity === "number") ? Number(quantity) : 0,
+  );
   return counts.reduce((sum, count) => sum + (Number.isSafeInteger(count) && count > 0 ? count : 0), 0);
 }

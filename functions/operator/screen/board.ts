@@ -12,7 +12,6 @@ import {
   type Hold,
   type Incident,
   type MachineGpus,
-  openFaults,
   type RunSummary,
   readJournal,
   readNewest,
@@ -98,7 +97,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
       hold: own.get(name) ?? shared.find((hold) => covers(hold, machine)) ?? (reason ? { by: "its Node", reason } : undefined),
       run: runs?.find(waitsForPerson) ?? runs?.find((run) => acts(run.function)),
       drilled: drill !== undefined,
-      gpuFaults: machine.gpus > 0 ? openFaults(gpus.get(gpusKey(name))?.value) : [],
+      gpus: machine.gpus > 0 ? gpus.get(gpusKey(name))?.value : undefined,
     });
     tiles.push(tile);
   }

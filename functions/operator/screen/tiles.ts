@@ -1,7 +1,7 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import { countsGpus, type NodeView } from "#adapters/cluster/port.ts";
 import type { Lamp, Tile } from "#adapters/operator/port.ts";
 import type { NodeLoad } from "#adapters/scheduling/port.ts";
-import type { GpuFault, Hold, Incident, RunSummary } from "#events";
+import { type Hold, type Incident, type MachineGpus, openFaults, type RunSummary } from "#events";
 import { judgeFault, needsRepair } from "../../rules/gpu-verdict.ts";
 import { type Member, waitsForPerson } from "../../scaling/fleet.ts";
 import { drawOf } from "../capacity.ts";
@@ -17,7 +17,7 @@ export interface MachineFacts {
   readonly hold: Pick<Hold, "by" | "reason"> | undefined;
   readonly run: RunSummary | undefined;
   readonly drilled: boolean;
-  readonly gpuFaults: readonly GpuFault[];
+  readonly gpus: MachineGpus | undefined;
 }
 
 /** Reads a time in ISO 8601, if there is one. */
@@ -94,7 +94,7 @@ function condition(facts: MachineFacts): State {
   }
   if (isOff(facts)) return { state: node ? "fault" : "off", says: "Off", since: timeOf(power?.since) };
   if (node && !serves(facts)) return { state: "fault", says: "Not Ready", why: node.readyReason, since: timeOf(node.readySince) };
-  const fault = facts.gpuFaults.find((one) => needsRepair(judgeFault(one)));
+  const fault = openFaults(facts.gpus).find((one) => needsRepair(judgeFault(one)));
   if (fault) return { state: "fault", says: "GPU fault", why: judgeFault(fault).cause, since: fault.openedAt };
   const gpus = gpusOf(facts);
   if (gpus?.missing) return { state: "fault", says: "GPU missing", why: `its Node offers ${gpus.of - gpus.missing} of ${gpus.of}` };
@@ -147,8 +147,8 @@ function gpusOf(facts: MachineFacts): Tile["gpus"] {
   const of = Math.max(member.machine.gpus, node?.gpus.capacity ?? 0);
   if (of === 0) return undefined;
   // A Node that hands its GPUs out as devices does not count them among its resources.
-  if (!node || ready(facts) !== "on" || load?.template.room.devices.length) return { of, missing: 0 };
+  if (!node || ready(facts) !== "on" || load?.template.room.devices.length || facts.gpus?.byDra) return { of, missing: 0 };
   const requests = load?.pods.flatMap(({ shape }) => Object.entries(shape.requests));
-  const used = requests?.reduce((sum, [name, count]) => sum + (/\/gpu$|^gpu\.intel\.com\/(i915|xe)$/.test(name) ? count : 0), 0);
+  const used = requests?.reduce((sum, [name, count]) => sum + (countsGpus(name) ? count : 0), 0);
   return { of, missing: Math.max(0, of - node.gpus.allocatable), used };
 }

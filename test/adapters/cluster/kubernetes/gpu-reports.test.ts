@@ -31,6 +31,16 @@ test("a process name with a semicolon cannot add a fault to NVSentinel's message
   expect(reportsOf("SysLogsXIDError", message)).toMatchObject([{ code: 13 }]);
 });
 
+test("MIG devices and shares count as GPUs, NVIDIA's network cards do not, and DRA's devices count by their cards", async () => {
+  const offer = { "nvidia.com/gpu": "1", "nvidia.com/mig-1g.10gb": "7", "nvidia.com/gpu.shared": "4", "nvidia.com/hostdev": "8" };
+  const node = { metadata: { name: "w1" }, status: { capacity: offer, allocatable: offer } };
+  expect(nodeView(node, undefined, String)?.gpus).toEqual({ allocatable: 12, capacity: 12 });
+  const { api, cluster } = await createRack();
+  const part = (name: string) => ({ name, attributes: { uuid: { string: `MIG-${name}` }, parentUUID: { string: uuid } } });
+  api.put("resourceslices", resourceSlice("w1", [part("a"), part("b"), { name: "c", attributes: { uuid: { string: "GPU-c" } } }]));
+  expect([await cluster.draGpus("m1"), await cluster.draGpus("m2")]).toEqual([2, 0]);
+});
+
 test("the taint that keeps pods off is lifted without its label", async () => {
   const { cluster } = await createRack();
   await cluster.keepGpuPodsOff("m1", async () => undefined);
