@@ -14,7 +14,7 @@ import {
   UnsupportedError,
   uuidByteOrders,
 } from "#events";
-import { disrupts, isHardOrder, isNonDisruptive, isShedding } from "../rules/acts.ts";
+import { disrupts, isHardOrder, isNonDisruptive, isShedding, revives } from "../rules/acts.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
@@ -112,6 +112,8 @@ async function bmcIdentity(
   } catch (error) {
     const silent = error instanceof DeviceError || error instanceof UnsupportedError;
     if (silent && hasOutlets && besideBmcWithOutlets.includes(intent.verb)) return undefined;
+    // A plan has not revived the BMC, so it cannot ask it.
+    if (silent && intent.planned && revives(intent)) return undefined;
     // A wake asks about `power-on` before it has given the BMC its mains back.
     if (silent && hasOutlets && intent.verb === "power-on" && (await power.of(intent.machine).state()).state === "off") return undefined;
     if (silent && isShedding(intent) && intent.verb === "os-shutdown") return undefined;

@@ -104,4 +104,5 @@ test("the plan of a revival waits for the silent BMC once, so that the API answe
   const begun = clock.mono();
   const [plan] = await planEvent(runtime, { type: "revive-requested", data: { machine }, origin: "operator", source: "test" });
   expect([plan?.steps.at(-1)?.step, clock.mono() - begun]).toEqual(["note that its BMC answers", 9000]);
+  expect(plan?.stops ?? "").not.toContain("cannot be checked");
 });
