@@ -98,7 +98,9 @@ export async function judge(
     throw new RunEnd({
       kind: "finish",
       status: "observed",
-      reason: intent.first ? `would act on ${act.machine} now; ${reason}` : `stopped before ${act.verb} on ${act.machine}; ${reason}`,
+      reason: intent.first
+        ? `would act on ${act.machine} now (${spec.acts.join(", ")}); ${reason}`
+        : `stopped before ${act.verb} on ${act.machine}; ${reason}`,
     });
   }
   if (held.says === "ask") {
