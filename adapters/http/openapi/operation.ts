@@ -52,11 +52,11 @@ export function operationOf(spec: RouteSpec, events: readonly EventDefinition[],
 const eventOf = (data: object) => ({
   type: "object",
   properties: {
-    id: { type: "string" },
+    id: { type: "string", description: "Only in a stream that can be resumed." },
     event: { type: "string" },
     data: { type: "string", contentMediaType: "application/json", contentSchema: data },
   },
-  required: ["id", "event", "data"],
+  required: ["event", "data"],
 });
 
 const meaning = (status: string): string => STATUS_CODES[status] ?? status;
