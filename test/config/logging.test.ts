@@ -96,7 +96,7 @@ test("only the printer that cleans each line writes to the terminal", () => {
       /\.[jt]s$/.test(file) ? [join(folder, file)] : [],
     ),
   );
-  const writes = /\bconsole[.[]\w|(?<!child\.)\bstd(out|err)\b(?!\.(columns|isTTY))|writeSync\([12]|destination\(/;
+  const writes = /\bconsole[.[](?!ts")\w|(?<!child\.)\bstd(out|err)\b(?!\.(columns|isTTY))|writeSync\([12]|destination\(/;
   const writers = files.filter((file) => writes.test(readFileSync(join(root, file), "utf8").replace(/^\s*(\/\/|\/?\*).*$/gm, "")));
   // Three plain programs print their own message if Node is missing or too old.
   expect(writers.sort()).toEqual([

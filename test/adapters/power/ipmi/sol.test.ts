@@ -108,7 +108,8 @@ describe("a Redfish BMC", () => {
       await powers.close();
       await Promise.all([ipmi.close(), close()]);
     });
-    return { ipmi, power: powers.of("w1") };
+    const openConsole = powers.consoleOf("w1");
+    return { ipmi, power: { ...powers.of("w1"), ...(openConsole && { openConsole }) } };
   }
 
   it("gives its console over IPMI, with the same login", async () => {
