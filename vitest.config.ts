@@ -3,14 +3,14 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** The files that take longest, in the order in which they start. */
 const slow = `
-  e2e/crash peers/nats-users e2e/cluster peers/kubernetes-recovery peers/container peers/dashboard simulate/simulate docs/pages
-  e2e/stories functions/everywhere-rebuild chaos/chaos e2e/ways soak/soak functions/everywhere-power deploy/package peers/schemathesis
+  e2e/crash e2e/stories peers/nats-users e2e/cluster peers/kubernetes-recovery peers/container peers/dashboard simulate/simulate docs/pages
+  functions/everywhere-rebuild chaos/chaos e2e/ways soak/soak functions/everywhere-power deploy/package peers/schemathesis
   functions/quorum-histories e2e/demo functions/everywhere-bootstrap chaos/command fuzz/fuzz functions/everywhere-node-lost e2e/recovery
 `
   .trim()
   .split(/\s+/);
 /** So many other files start between two slow ones. */
-const between = 14;
+const between = 13;
 
 /**
  * Spreads the slow files over the run. At its end they would leave a core idle. All at its beginning, their dozens of processes would make

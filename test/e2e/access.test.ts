@@ -26,7 +26,7 @@ function start(config: object) {
     rmSync(folder, { recursive: true, force: true });
   });
   const person = (name: string) => {
-    const env = { PATH: process.env.PATH, HOME: join(folder, name), NO_COLOR: "1" };
+    const env = { PATH: process.env.PATH, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE, HOME: join(folder, name), NO_COLOR: "1" };
     return async (args: readonly string[], input = "") => {
       const child = spawn(process.execPath, [main, ...args], { env, cwd: folder });
       child.stdin.end(input);

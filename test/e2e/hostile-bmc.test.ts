@@ -1,17 +1,17 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { hostileLog, hostileLogs } from "#test/lab/redfish-hostile.ts";
 import { backInService, recovered, smallRack, startScene } from "./lab.ts";
 
-/** Measures the event loop until it is stopped. Returns the number of turns and the CPU time of the longest one. */
+/** Runs a short timer again and again until it is stopped. Returns how often it fired, and the most CPU time between two times. */
 function goRound() {
   let going = true;
   const rounds = (async () => {
     const found = { rounds: 0, longestMs: 0 };
     while (going) {
       const before = process.threadCpuUsage();
-      await nextTurn();
+      await sleep(10);
       const { system, user } = process.threadCpuUsage(before);
       found.rounds += 1;
       found.longestMs = Math.max(found.longestMs, (system + user) / 1000);
