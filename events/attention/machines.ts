@@ -211,9 +211,10 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
 }
 
 function lost(site: SiteRecords, unattended: (machine: string) => boolean): Found[] {
+  const mayBeOff = (machine: string) => site.power.get(machine)?.unproven === true && !site.attested.has(machine);
   const gone = [...site.incidents.values()]
-    // If a person ended the recovery, people know about the loss.
-    .filter(({ ended, machine }) => !ended && unattended(machine) && !isOff(machine, site))
+    // If a person ended the recovery, people know about the loss. But a machine that is off stays listed, and so does one that may be.
+    .filter(({ ended, machine }) => (!ended || mayBeOff(machine)) && unattended(machine) && !isOff(machine, site))
     .map(({ last, machine, openedAt, reason }) => ({ machine, last, reason, since: new Date(openedAt).toISOString() }));
   return byPlace("lost", "switch:", gone, site.placeOf).map(({ first: { last, machine, reason }, who, ...found }) => ({
     ...found,

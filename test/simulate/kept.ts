@@ -286,6 +286,13 @@ export const mended: readonly Kept[] = [
     ]),
     days: 0.25,
   },
+  {
+    ...kept("a lost machine with only Wake-on-LAN is on no list after its recovery was cancelled", list, [
+      happening(600, "loses power", "worker-2", 3 * hours, 50),
+      happening(922, "cancel", "worker-2", 90, 1),
+    ]),
+    wol: true,
+  },
 ];
 
 /** Open defects. These histories are expected to fail. Move a history to `mended` when its defect is fixed. */
