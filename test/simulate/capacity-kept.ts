@@ -95,4 +95,13 @@ export const mendedInPool: readonly Kept[] = [
     "no pod waits for a sleeper without a true reason",
     [happening(1217, "wake", "gpu-5"), happening(1300, "sleep", "gpu-5"), happening(1800, "a workload comes", "gpu-1", 900, 9)],
   ),
+  {
+    ...kept(
+      "the judge counts a wake although a person put the machine to sleep before the scheduler had its time",
+      tooMany,
+      [happening(57_694, "a workload never schedules", "gpu-1", 3600, 36), happening(57_826, "all are ordered at once", "gpu-1", 240, 4)],
+      { min: 0, drain: true, ups: false },
+    ),
+    ...{ seed: 100_011, gpus: true },
+  },
 ];

@@ -29,12 +29,19 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
     return [...new Map(all.map((one) => [one.run, one])).values()];
   };
   const hasServed = ({ run }: Sent) => runs.get(run)?.ok === true;
+  /** Whether a person put the machine to sleep again before the scheduler had had a minute to use it. */
+  const wasTakenBack = ({ at, machine, run }: Sent) => {
+    const until = (runs.get(run)?.ended ?? 0) + minuteMs;
+    const ordered = [...runs.values()].filter((one) => one.function === "sleep" && one.machine === machine && one.planned === undefined);
+    return ordered.some(({ acted = 0 }) => acted > at && acted < until);
+  };
 
   const whyUnneeded = (sent: Sent, cause: string, pending: number): string | undefined => {
     const { gpus = 1, neverSchedules } = pool.workloads.get(cause) ?? {};
     if (gpus > world.machine(sent.machine).facts.gpus) return `the pods of ${cause} do not fit`;
     const others = otherWakes(sent, cause).filter((one) => {
       const box = world.machine(one.machine);
+      if (wasTakenBack(one)) return false;
       // A wake shows nothing about a workload if the pods of another took the machine, or if it failed afterwards.
       if (neverSchedules && hasServed(one)) return pool.wasAlone(cause, one.at) && (observed.lastFaultAt.get(one.machine) ?? 0) < one.at;
       return runs.get(one.run)?.ended === undefined && now() - one.at < box.host.bootMs && pool.wasPutToSleep(one.machine);
