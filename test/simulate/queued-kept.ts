@@ -1,4 +1,4 @@
-import { happening, type Kept, kept } from "./kept.ts";
+import { ends, happening, type Kept, kept } from "./kept.ts";
 
 /** Like `mended`, for defects of runs that wait for each other. */
 export const mendedInQueues: readonly Kept[] = [
@@ -27,4 +27,13 @@ export const mendedInQueues: readonly Kept[] = [
     ],
     2,
   ),
+  {
+    ...kept("after a failed restore, orders to switch on pile up while a control plane with the only good data hangs", ends, [
+      happening(600, "etcd is lost", "cp-3", 240, 34),
+      happening(1800, "presses its button", "cp-1"),
+      happening(2400, "hangs", "cp-1"),
+    ]),
+    maintenance: true,
+    days: 0.05,
+  },
 ];

@@ -139,6 +139,9 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   later(5, () => {
     // If the machine runs and is only cordoned, `power on` removes the cordon without a restart.
     if (next.up() && next.node.exists) send(powerOnRequested.type, { machine: next.name });
+    // A machine that a restore keeps off is never cycled. It is switched off, and `reinstall` then confirms that it may start.
+    else if (!next.up() && listed.some(({ id }) => id === `old-etcd/${next.name}`))
+      send(powerOffRequested.type, { machine: next.name, hard: true, confirm: next.name });
     // `confirm` is required to cut the power of a control plane while etcd is down.
     else send(powerCycle.type, { machine: next.name, ...(next.up() ? {} : { hard: true, confirm: next.name }) });
   });
