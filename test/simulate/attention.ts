@@ -73,6 +73,9 @@ function missing({ attention, ledger, runs }: Shown, { observed, world }: Site):
 const mayBeOff = ({ bmc, outlets, power }: FakeMachine) =>
   power() === "off" || bmc.silent || outlets.some((outlet) => outlet.silent || !outlet.isOn());
 
+/** With only Wake-on-LAN, a machine that is down looks the same as one that is off. The list then says "silent or off". */
+const seemsOff = ({ facts, up }: FakeMachine) => facts.bmc?.kind === "wol" && !up();
+
 function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Site): string[] {
   const some = (machines: readonly string[], still: (machine: ReturnType<typeof world.machine>) => boolean) =>
     machines.some((name) => still(world.machine(name)));
@@ -81,7 +84,7 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Sit
     parked: ({ run }) => runs.some((one) => one.run === run && one.status === "parked"),
     quarantine: ({ machines }) => machines.some((name) => ledger.get(name)?.quarantine !== undefined),
     held: ({ machines }) => runs.some(({ key, status }) => machines.includes(key) && status !== "finished"),
-    off: ({ machines }) => some(machines, mayBeOff),
+    off: ({ machines, what }) => some(machines, mayBeOff) || (what.includes("silent or off") && some(machines, seemsOff)),
     cut: ({ machines }) => some(machines, mayBeOff),
     outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
     "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),

@@ -36,4 +36,18 @@ export const mendedInQueues: readonly Kept[] = [
     maintenance: true,
     days: 0.05,
   },
+  {
+    ...kept(
+      "the judge objects when a hung machine with only Wake-on-LAN is listed as silent or off",
+      "what needs a person is on the list, and nothing stays there",
+      [
+        happening(600, "retire", "worker-5", 1200, 50),
+        happening(1800, "hangs", "worker-5", 240, 21),
+        happening(2100, "deletes its Node", "worker-5", 20, 63),
+        happening(2400, "cycle", "worker-5", 90, 5),
+      ],
+    ),
+    wol: true,
+    days: 0.1,
+  },
 ];
