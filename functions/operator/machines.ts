@@ -86,7 +86,7 @@ async function rowOf(
   const { nodes, runtime } = look;
   const { bmc, name, node: nodeName, pool, role } = machine;
   const node = nodes?.get(name);
-  const [ledger, holder, incident, trusted, { seen, isRead, isConfigured, seemsOff }, drill, holds, against, ways] = await Promise.all([
+  const [ledger, holder, incident, trusted, { seen, can, isRead, isConfigured, seemsOff }, drill, holds, against] = await Promise.all([
     runtime.ledger.of(name),
     runtime.claims.holder(name),
     runtime.incidents.of(name),
@@ -95,9 +95,10 @@ async function rowOf(
     drillOf(machine, look),
     holdsOn(machine, look, nodes ? node : "silent"),
     objections(name),
-    waysNow(machine, look),
   ]);
   const pinned = await pinOf(name);
+  // Only outlets need more than what was read already.
+  const ways = machine.mains ? await waysNow(machine, look) : waysOf(machine, { can });
   // Outlets that answer prove nothing before a drill.
   const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
   return {
@@ -161,7 +162,7 @@ async function askBmc(
   machine: Machine,
   node: NodeView | undefined,
   { ports, silent }: FleetView,
-): Promise<{ seen: Seen; isRead: boolean; isConfigured: boolean; seemsOff: boolean }> {
+): Promise<{ seen: Seen; can: Iterable<string> | undefined; isRead: boolean; isConfigured: boolean; seemsOff: boolean }> {
   const power = ports.power.of(machine.name);
   const [state, identity, capabilities] = await Promise.allSettled([power.state(), power.identity(), power.capabilities()]);
   const { reason: silence } = state.status === "rejected" ? state : { reason: undefined };
@@ -184,6 +185,7 @@ async function askBmc(
   };
   return {
     seen,
+    can: capabilities.status === "fulfilled" ? capabilities.value : undefined,
     isRead,
     isConfigured: told?.configured !== undefined,
     seemsOff: state.status === "fulfilled" && state.value.seems === "off",

@@ -37,8 +37,8 @@ const acts: readonly (readonly [Capability, string])[] = [
 const those = (...texts: readonly (string | false | undefined)[]): string[] => texts.filter((text) => typeof text === "string");
 
 function bmcWay({ can: atMost = [], kind }: NonNullable<Machine["bmc"]>, told: WayFacts["can"]): Way {
-  const has = new Set(told ?? atMost);
-  const can = acts.flatMap(([capability, text]) => (has.has(capability) ? text : []));
+  const has = told instanceof Set ? told : new Set(told ?? atMost);
+  const can = acts.filter(([capability]) => has.has(capability)).map(([, text]) => text);
   const [cuts, provesOff, identifies] = [has.has("off"), has.has("prove-off"), has.has("identity")];
   // Devices of one kind differ, so one that has not answered is not believed to prove anything.
   if (told === undefined && cuts) return { key: "bmc", name: kind, can, proves: [], limits: ["it has not been read yet"] };
