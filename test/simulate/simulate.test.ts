@@ -1,4 +1,6 @@
-import { describe, expect, test } from "vitest";
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { withAlerts } from "./alerts.ts";
 import { mendedInPool, withPool } from "./capacity-kept.ts";
 import { capacitySabotages } from "./capacity-sabotage.ts";
@@ -8,6 +10,7 @@ import { happening, known, mended } from "./kept.ts";
 import { mendedInQueues } from "./queued-kept.ts";
 import { maintenanceSabotages, sabotages } from "./sabotage.ts";
 import { simulate } from "./simulation.ts";
+import type { Answered } from "./unit.ts";
 
 const timeout = 240_000;
 
@@ -21,11 +24,18 @@ test.each([301, 313, 2012, 30_058])("seed %i: a bad day breaks no promise that h
 });
 
 test("the same seed is the same story, to the second", { timeout }, async () => {
-  const history = historyOf(307, 1);
-  const [once, again] = [await simulate(history), await simulate(history)];
-  expect(once.story.length).toBeGreaterThan(30);
-  expect(once.violations).toEqual([]);
-  expect(again).toEqual(once);
+  // In a process of its own, as `npm run simulate` does it. Here a timer of an earlier test file could draw from the seeded `Math.random`.
+  const child = fork(new URL("unit.ts", import.meta.url), { execArgv: [] });
+  onTestFinished(() => void child.kill());
+  const tell = async () => {
+    child.send({ history: historyOf(307, 1) });
+    const [{ result }] = (await once(child, "message")) as [Answered];
+    return result;
+  };
+  const [first, again] = [await tell(), await tell()];
+  expect(first.story.length).toBeGreaterThan(30);
+  expect(first.violations).toEqual([]);
+  expect(again).toEqual(first);
 });
 
 test("nothing is wrong on a quiet day", { timeout }, async () => {

@@ -3,6 +3,7 @@ import { amt } from "#adapters/power/amt/driver.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { fingerprintOf } from "#adapters/power/tls.ts";
 import { GateClosedError } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
 import { failure } from "#test/contracts/power/rig.ts";
 import { powerContract, powerFaultContract } from "#test/contracts/power.ts";
 import { eventually } from "#test/eventually.ts";
@@ -92,7 +93,9 @@ describe("a request that changes the machine is sent once", () => {
 
 describe("reads", () => {
   test("outlast a first request that fails, an expired nonce, and the link that drops after a change of power", async () => {
-    const { bmc, host, permit, power } = await useRig({ power: "off", settings: { failsFirst: true, linkDropMs: 4000 } });
+    const settings = { failsFirst: true, linkDropMs: 4000 };
+    // On the usual clock of the rig, one TLS handshake could use up the ten seconds of retries.
+    const { bmc, host, permit, power } = await useRig({ power: "off", settings, client: { clock: steadyClock(5) } });
     await power.on(permit("power-on"));
     bmc.expireNonce();
     expect((await power.state()).state).toBe("on");
