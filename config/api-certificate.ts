@@ -5,7 +5,7 @@ import { hostname, networkInterfaces } from "node:os";
 import { createKey, fingerprintOf, type KeyPair, readPair, signOwn } from "#adapters/http/certificate.ts";
 import { isLoopback } from "#adapters/http/loopback.ts";
 import { writePrivate } from "#adapters/private-file.ts";
-import { type Clock, explain, LightsoutError, type RuntimeLog, type Stop, spread, startPolling } from "#events";
+import { type Clock, explain, jittered, LightsoutError, type RuntimeLog, type Stop, startPolling } from "#events";
 import type { ApiTls } from "./schema/http.ts";
 
 export interface ApiCertificate {
@@ -48,7 +48,7 @@ export async function openCertificate(
           logged = why;
         }
       };
-      return startPolling(clock, look, spread(60_000));
+      return startPolling(clock, look, jittered(60_000));
     },
   };
 }

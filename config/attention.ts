@@ -66,7 +66,7 @@ const dayMs = 24 * hourMs;
 const soonMs = 30 * dayMs;
 
 /** Reports certificates in the talosconfig and the kubeconfig that expire within 30 days. */
-export function endingLogins({ cluster, talos }: Pick<Config, "cluster" | "talos">, machines: TalosMachines, clock: Clock): Source {
+export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "talos">, machines: TalosMachines, clock: Clock): Source {
   const ends = (): readonly (readonly [string, number | undefined])[] => {
     const { context, kubeconfig: file } = cluster ?? {};
     return [
@@ -75,11 +75,11 @@ export function endingLogins({ cluster, talos }: Pick<Config, "cluster" | "talos
     ];
   };
   return hourly(clock, async () =>
-    ends().flatMap(([name, end = Number.POSITIVE_INFINITY]) => (end - clock.now() > soonMs ? [] : [endingLogin(name, end, clock.now())])),
+    ends().flatMap(([name, end = Number.POSITIVE_INFINITY]) => (end - clock.now() > soonMs ? [] : [expiringLogin(name, end, clock.now())])),
   );
 }
 
-const endingLogin = (name: string, end: number, now: number): NewEntry => ({
+const expiringLogin = (name: string, end: number, now: number): NewEntry => ({
   id: `certificate/${name}`,
   severity: end - now > 3 * dayMs ? "normal" : "urgent",
   what: `The login in the ${name} ${end > now ? "ends" : "has ended"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,

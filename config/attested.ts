@@ -7,11 +7,11 @@ import {
   type Clock,
   explain,
   forEachConcurrently,
+  jittered,
   LightsoutError,
   type RuntimeContext,
   type Settings,
   type Stop,
-  spread,
   startPolling,
   UnsupportedError,
   type Worker,
@@ -62,7 +62,7 @@ export function watchAttested({
       signal,
     );
   };
-  return startPolling(clock, (signal) => round(signal).catch(() => undefined), spread(everyMs));
+  return startPolling(clock, (signal) => round(signal).catch(() => undefined), jittered(everyMs));
 }
 
 /** How many attested machines are looked at side by side. */

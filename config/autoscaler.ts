@@ -2,7 +2,7 @@ import { type Servers, serveGroups } from "#adapters/autoscaler/serve.ts";
 import type { Listeners } from "#adapters/http/mod.ts";
 import type { OperatorApi } from "#adapters/operator/port.ts";
 import { submitEvent } from "#adapters/operator/submit.ts";
-import { explain, RefusedError, type RuntimeContext, type Stop, spread, startPolling, systemClock } from "#events";
+import { explain, jittered, RefusedError, type RuntimeContext, type Stop, startPolling, systemClock } from "#events";
 import { startNodeGroups } from "#functions/autoscaler/node-groups.ts";
 import type { Ports } from "#functions/define.ts";
 import { readMutualTls } from "./autoscaler-tls.ts";
@@ -32,5 +32,5 @@ export async function serveAutoscaler(
   started(served.close);
   if (!tls) return;
   const warn = (error: unknown) => runtime.log.note("warn", `the earlier certificates stay in use: ${explain(error)}`);
-  started(startPolling(systemClock, () => readMutualTls(tls).then(served.renew).catch(warn), spread(60_000)));
+  started(startPolling(systemClock, () => readMutualTls(tls).then(served.renew).catch(warn), jittered(60_000)));
 }

@@ -21,18 +21,17 @@ import { openCluster } from "./cluster.ts";
 import { openDashboard } from "./dashboard.ts";
 import { createDeclared } from "./declared.ts";
 import { writableByOthers } from "./file-access.ts";
-import { limited, loadFunctions } from "./functions.ts";
+import { loadFunctions, withBudgets } from "./functions.ts";
 import { isFromHost } from "./host-proof.ts";
 import { ingressName, openNatsIngress } from "./ingress.ts";
 import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
-import { createMains } from "./mains.ts";
 import { openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
 import { openChats, tellPeople } from "./people.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
-import { createPowers, earlyLogin } from "./powers.ts";
+import { createMains, createPowers, earlyLogin, openSupplies } from "./powers.ts";
 import type { Listen } from "./schema/address.ts";
 import type { Config } from "./schema.ts";
 import { createSiteWorker } from "./site-worker.ts";
@@ -42,7 +41,6 @@ import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
 import { openTriggers, watchAlerts } from "./triggers.ts";
-import { openSupplies } from "./ups.ts";
 import { startWatchers } from "./watchers.ts";
 
 const { version } = createRequire(import.meta.url)("../package.json") as { version: string };
@@ -115,7 +113,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const { clock = systemClock, drills = false, log, shared } = options;
   const { site } = config;
   const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
-  const functions = limited(await loadFunctions(config.functions), config);
+  const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
   const store = shared?.store ?? opened(await openStore(config.store, site, systemClock, log));

@@ -1,6 +1,6 @@
 import { dashboardRoutes } from "#adapters/dashboard/routes.ts";
 import type { PageRoute } from "#adapters/http/route.ts";
-import { remembered, type Stop, type Worker } from "#events";
+import { memoize, type Stop, type Worker } from "#events";
 import type { ScreenSources } from "#functions/operator/screen/board.ts";
 import { keepHistory } from "#functions/operator/screen/history.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
@@ -22,7 +22,7 @@ export function openDashboard(
   const { ports, started, worker } = parts;
   if (config.watts || ports.policy.scale.size > 0) started(keepHistory(worker.runtime, ports, config.timezone));
   // Finding a time in a time zone is slow, so it is done once a minute.
-  const after = remembered((minute: number) => {
+  const after = memoize((minute: number) => {
     const now = minute * 60_000;
     const due = schedulesOf(config).map(({ cron, name }) => ({
       at: readCron(cron, config.timezone)?.next(now),

@@ -119,7 +119,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
  * Applies the configured budgets to the built-in functions. The default budget for the fleet is 4 recoveries in 24 hours, or 2 % of the
  * machines if that is more. The user's own functions keep the limits that are written in them.
  */
-export function limited(
+export function withBudgets(
   functions: readonly FunctionSpec[],
   { guards, machines }: Pick<Config, "guards" | "machines">,
 ): readonly FunctionSpec[] {
@@ -128,7 +128,7 @@ export function limited(
 }
 
 /** Returns the id of the function that handles an event. Throws `LO_FUNCTION` if there is none. */
-export const workerOn =
+export const functionIdFor =
   (functions: readonly FunctionSpec[]) =>
   (event: EventDefinition): string => {
     const found = functions.find((spec) => spec.on.type === event.type);

@@ -15,7 +15,7 @@ const few = 4;
 type Machines = { readonly machines: readonly { readonly name: string }[] };
 
 /** The names of the machines that `next` does not have any more. */
-export function leftOut(before: Machines, next: Machines): readonly string[] {
+export function missingMachines(before: Machines, next: Machines): readonly string[] {
   const stays = new Set(next.machines.map(({ name }) => name));
   return before.machines.flatMap(({ name }) => (stays.has(name) ? [] : [name]));
 }
@@ -30,7 +30,7 @@ export async function judgeMissing(
   next: Machines,
   { file, id }: InventoryFile,
 ): Promise<LightsoutError | undefined> {
-  const missing = leftOut(before, next);
+  const missing = missingMachines(before, next);
   const all = before.machines.length;
   const isMany = missing.length > Math.max(few, all * share) || next.machines.length === 0;
   if (missing.length === 0 || !isMany || (await isAccepted(store, id))) return undefined;

@@ -4,19 +4,19 @@ import {
   explain,
   isFinished,
   LightsoutError,
+  lastDisruption,
   listed,
   openObligations,
   type RuntimeContext,
   readJournal,
   systemClock,
-  tookAway,
 } from "#events";
 import { createTally } from "#functions/operator/tally.ts";
 import type { RefusedConfig } from "./attention.ts";
+import { changesOf, same } from "./changes.ts";
 import { type ComposeOptions, compose, type Lightsout, type SharedResources } from "./compose.ts";
 import type { InventoryFile } from "./inventory-file.ts";
-import { isAccepted, judgeMissing, keepInventory, leftOut } from "./last-inventory.ts";
-import { changesOf, same } from "./same.ts";
+import { isAccepted, judgeMissing, keepInventory, missingMachines } from "./last-inventory.ts";
 import type { Config } from "./schema.ts";
 import { openStore } from "./stores.ts";
 
@@ -134,7 +134,7 @@ export const tooEarly = "LO_RELOAD_LATER";
 
 /** Refuses a configuration that removes machines while its file is still being written: they may be in the rest of it. */
 function refuseShorter(before: Config, next: Config, { file }: InventoryFile): void {
-  const missing = leftOut(before, next);
+  const missing = missingMachines(before, next);
   if (missing.length === 0) return;
   throw new LightsoutError(tooEarly, `${file} was changed a moment ago and may still be incomplete. Missing machines: ${listed(missing)}`, {
     hint: "Lightsout uses it when it has not changed for half a minute",
@@ -146,10 +146,10 @@ function refuseShorter(before: Config, next: Config, { file }: InventoryFile): v
  * back, and nobody would be told.
  */
 async function refuseLeavingOut(before: Config, next: Config, { claims, store }: Pick<RuntimeContext, "claims" | "store">): Promise<void> {
-  for (const name of leftOut(before, next)) {
+  for (const name of missingMachines(before, next)) {
     const holder = await claims.holder(name);
     const { entries } = holder ? await readJournal(store, holder.subject) : { entries: [] };
-    if (!holder || isFinished(entries) || (openObligations(entries).length === 0 && !tookAway(entries))) continue;
+    if (!holder || isFinished(entries) || (openObligations(entries).length === 0 && !lastDisruption(entries))) continue;
     throw new LightsoutError(
       tooEarly,
       `${name} is missing from it, but ${holder.function} (run ${holder.run}) has taken ${name} out of service`,

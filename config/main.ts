@@ -44,7 +44,7 @@ const cli = createCli({
     return serve({ log, out, accept, config, listen: process.env.LIGHTSOUT_LISTEN });
   },
   async demo(asked) {
-    const { demo } = await import("./demo-story.ts");
+    const { demo } = await import("./demo/demo.ts");
     return demo({ ...asked, log: asked.json ? quiet : terminalLog(out), out, listen: process.env.LIGHTSOUT_LISTEN });
   },
   async schema() {

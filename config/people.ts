@@ -6,7 +6,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { startNotifier } from "#adapters/notify/notifier.ts";
 import type { NotifyPolicy, NotifySite } from "#adapters/notify/site.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
-import { milliseconds, remembered, systemClock } from "#events";
+import { memoize, milliseconds, systemClock } from "#events";
 import { ingressName } from "./ingress.ts";
 import { createQuietUntil } from "./quiet.ts";
 import { reachable } from "./schema/people.ts";
@@ -44,7 +44,7 @@ export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: C
   const urgent = notify.urgent ?? notify.normal ?? reachable(people);
   const mornings = new Cron("0 9 * * *", { timezone });
   const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });
-  const quietUntil = remembered(createQuietUntil(quiet, timezone), 10);
+  const quietUntil = memoize(createQuietUntil(quiet, timezone), 10);
   return {
     roles: new Map(Object.entries(people).map(([name, { role }]) => [name, role])),
     urgent,
@@ -53,7 +53,7 @@ export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: C
     escalateMs: milliseconds(notify.escalateAfter),
     url: http.url,
     quietUntil: (now) => quietUntil(now - (now % 60_000)),
-    nextMorning: remembered((time: number) => mornings.nextRun(new Date(time))?.getTime() ?? time, 1000),
+    nextMorning: memoize((time: number) => mornings.nextRun(new Date(time))?.getTime() ?? time, 1000),
     localTime: (time) => local.format(time),
   };
 }

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { milliseconds } from "#events";
 import type { StormLimits } from "#functions/guards/mod.ts";
 import type { Policy, Scale } from "#functions/policy.ts";
@@ -52,3 +53,12 @@ export const stormLimits = ({ guards: { storm } }: Pick<Config, "guards">): Stor
   windowMs: milliseconds(storm.window),
   cooldownMs: milliseconds(storm.cooldown),
 });
+
+/**
+ * Returns the path of the STOP file if it exists. While it exists, no act is performed. It is checked before every act, and works even if
+ * the store does not.
+ */
+export const stopFile =
+  ({ stopFile: file, stopFileBeside: beside }: Pick<Config, "stopFile" | "stopFileBeside">) =>
+  (): string | undefined =>
+    [file, ...(beside === undefined ? [] : [beside])].find((one) => existsSync(one));

@@ -1,9 +1,14 @@
 import type { DriverOptions, OpenDriver, PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, type BmcKind, drivers, portOf } from "#adapters/power/drivers.ts";
+import { createOutlets, type OpenOutlet } from "#adapters/power/mains/outlets.ts";
+import type { Mains } from "#adapters/power/mains/port.ts";
 import type { BmcAbout, Power, Powers, SelfDescribing } from "#adapters/power/port.ts";
 import { createShownPower } from "#adapters/power/reads.ts";
+import type { Clock } from "#events";
 import { type FunctionSpec, UnsupportedError } from "#events";
-import type { MachineConfig } from "./schema.ts";
+import { fedBy } from "#functions/rules/battery.ts";
+import type { Supply } from "#functions/ups/supplies.ts";
+import type { Config, MachineConfig } from "./schema.ts";
 
 /**
  * Reads a machine's power state as soon as an event about it arrives, while the event is still being stored. The login to the BMC takes
@@ -67,4 +72,33 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
       await Promise.allSettled([...opened.values()].map((driver) => driver.close?.()));
     },
   };
+}
+
+/** The outlets of all machines, with the settings of their devices. */
+export interface OpenMains extends Mains {
+  outlets(machine: string): readonly OpenOutlet[];
+}
+
+/** Opens the outlets of every machine. Sends nothing, and keeps no connection. */
+export function createMains(options: {
+  machines: readonly Pick<MachineConfig, "name" | "mains">[];
+  clock: Clock;
+  timeoutMs?: number;
+}): OpenMains {
+  const open = createOutlets(options);
+  const fed = new Map(
+    options.machines.flatMap(({ mains, name }) => (mains ? [[name, mains.map((outlet) => open(name, outlet))] as const] : [])),
+  );
+  return { outlets: (machine) => fed.get(machine) ?? [] };
+}
+
+/** Every UPS of the configuration. Connects to none. */
+export async function openSupplies({ machines, ups }: Pick<Config, "machines" | "ups">): Promise<readonly Supply[]> {
+  if (!ups) return [];
+  const { createNut } = await import("#adapters/ups/nut.ts");
+  return Object.entries(ups).map(([name, { back, off, ...at }]) => ({
+    ...{ name, off, back },
+    device: createNut({ name, ...at }),
+    feeds: fedBy(name, machines),
+  }));
 }

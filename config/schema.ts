@@ -15,7 +15,7 @@ import { type MqttConfig, mqtt } from "./schema/mqtt.ts";
 import { type NetbootConfig, netboot } from "./schema/netboot.ts";
 import { type NightwatchConfig, nightwatch } from "./schema/nightwatch.ts";
 import { checkPeople, type NotifyConfig, notify, type PeopleConfig, people } from "./schema/people.ts";
-import { type Policies, policies, unknownPools, unmeetable } from "./schema/policy.ts";
+import { impossibleApprovals, type Policies, policies, unknownPools } from "./schema/policy.ts";
 import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
 import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
@@ -180,7 +180,7 @@ export const configSchema = ({ elsewhere, inherited, onMerged }: Merging) =>
     }
     // The events of a site's own functions are known only when these are loaded.
     if (functions === undefined) for (const one of eventProblems(rest, builtinEvents)) report(one.path, one.message, one.fix);
-    const alone = unmeetable(rest.approvals, rest.http.tokens, rest.people);
+    const alone = impossibleApprovals(rest.approvals, rest.http.tokens, rest.people);
     for (const kind of alone) {
       const fix = "Give a second person the role operator or admin in people or http.tokens, or write anybody";
       report(["approvals", kind], "Nobody else could approve: fewer than two people may", fix);

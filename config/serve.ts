@@ -5,9 +5,9 @@ import { createPause, explain, LightsoutError, listed, type RuntimeLog, type Tru
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { trustedNow } from "#functions/operator/machines.ts";
 import type { Lightsout } from "./compose.ts";
-import { type FileVersions, followConfig, noteVersions, toCompare } from "./follow.ts";
 import { startServing } from "./live-reload.ts";
 import { loadForStart } from "./start.ts";
+import { type FileVersions, fingerprintHint, noteVersions, watchConfig } from "./watch-config.ts";
 
 /** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
 export async function serve(options: {
@@ -29,7 +29,7 @@ export async function serve(options: {
   const read: FileVersions = new Map();
   const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
   const serving = await startServing(first, { log, listen, drills: true, choose });
-  const stopFollowing = followConfig(options.config, serving, { log, read });
+  const stopFollowing = watchConfig(options.config, serving, { log, read });
   printAddress(serving.lightsout, out);
   const printed = printTrust(serving.lightsout, out)
     .then(() => printFirstSteps(serving.lightsout, out))
@@ -95,7 +95,7 @@ const next = [
 /** Prints where Lightsout answers. */
 export function printAddress(lightsout: Lightsout, out: (line: string) => void): void {
   out(`Lightsout ${lightsout.inventory.site} serves at ${lightsout.url}`);
-  if (lightsout.fingerprint !== undefined) out(toCompare(lightsout.fingerprint));
+  if (lightsout.fingerprint !== undefined) out(fingerprintHint(lightsout.fingerprint));
 }
 
 /**

@@ -28,10 +28,9 @@ import { createRestrictions } from "#functions/restrictions.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import { createShed } from "#functions/ups/shed.ts";
 import { withAttestations } from "./attested.ts";
-import { workerOn } from "./functions.ts";
-import { policyOf, stormLimits } from "./policy.ts";
+import { functionIdFor } from "./functions.ts";
+import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import type { Config } from "./schema.ts";
-import { stopFile } from "./stop-file.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
 type WorldPorts = Omit<
@@ -79,7 +78,7 @@ export function createSiteWorker(
       site,
       accept: (incoming) => worker.accept(incoming),
     }),
-    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: workerOn(functions), now: () => clock.now() }),
+    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionIdFor(functions), now: () => clock.now() }),
     shed: createShed(store, () => clock.now()),
     drills: createDrills(settings, clock),
     restrictions: createRestrictions({ store, inventory, now: () => clock.now() }),

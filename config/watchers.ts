@@ -11,11 +11,11 @@ import { type PowerWatcher, watchPower } from "#adapters/power/watcher.ts";
 import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
 import {
   type Incident,
+  jittered,
   keepAttention,
   milliseconds,
   type Source,
   type Stop,
-  spread,
   startPolling,
   startRounds,
   type Worker,
@@ -27,7 +27,7 @@ import { watchGpus } from "#functions/gpus/watcher.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
-import { endingLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
+import { expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { watchAttested } from "./attested.ts";
 import { stormLimits } from "./policy.ts";
 import { schedulesOf, startSchedules } from "./schedules.ts";
@@ -58,7 +58,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   const sources: Record<string, Source> = {
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
-    logins: endingLogins(config, ports.talos, runtime.clock),
+    logins: expiringLogins(config, ports.talos, runtime.clock),
     "bmc-events": findInBmcEvents(runtime, placeOf),
     "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
@@ -144,7 +144,7 @@ function forgetRemoved({ runtime: { clock, incidents, log, picture } }: Worker, 
     }
   };
   // The next round tries again what the store did not accept.
-  return startPolling(clock, () => round().catch(() => undefined), spread(5 * 60_000));
+  return startPolling(clock, () => round().catch(() => undefined), jittered(5 * 60_000));
 }
 
 /** Returns the same cluster, but its `watch` also passes every picture to `others`. This way the cluster is only watched once. */

@@ -97,7 +97,7 @@ export interface Incoming {
   /** Whether the sender is authenticated. An operator may send more event types than an external sender. */
   readonly origin: Exclude<Origin, "internal">;
   readonly source: string;
-  /** The entry point and its host, such as `http@rack-a`. Shown next to the name of the person who decided. */
+  /** The entry point and its host, such as `http@rack-a`. RunState next to the name of the person who decided. */
   readonly ingress?: string;
   /** The authenticated sender. Ignored for external events. */
   readonly actor?: string;

@@ -1,4 +1,4 @@
-import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./catalogue/gpu-repair.ts";
+import { gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./catalogue/gpu.ts";
 import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";

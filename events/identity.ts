@@ -3,7 +3,7 @@
  * duplicated SMBIOS fields, and BMCs print the same 16 bytes in different orders.
  */
 
-import { remembered } from "./remembered.ts";
+import { memoize } from "./memoize.ts";
 
 const placeholderUuids = [
   // AMI Aptio's example value, found on many boards of several makers.
@@ -110,7 +110,7 @@ export function sameUuid(a: string, b: string): boolean {
 }
 
 /** Whether `uuid` identifies no machine: a maker's example value in any byte order, one byte repeated, or not a uuid ("Not Settable"). */
-export const isPlaceholderUuid = remembered((uuid: string): boolean => {
+export const isPlaceholderUuid = memoize((uuid: string): boolean => {
   const own = normaliseUuid(uuid);
   return own === undefined || isExample(own);
 }, recentUuids);

@@ -91,7 +91,7 @@ export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Inte
 const nonDisruptive: readonly ActVerb[] = ["cordon", "approve-serving", "settle-node", "apply-config"];
 
 /** When the run's last disruptive act was over, one that stopped the machine or changed its system; `undefined` if there was none. */
-export function tookAway(entries: readonly Entry[]): { readonly until: number } | undefined {
+export function lastDisruption(entries: readonly Entry[]): { readonly until: number } | undefined {
   const act = lastAct(entries, (verb) => !nonDisruptive.includes(verb));
   return act && { until: outcomeOf(entries, act)?.at ?? Number.POSITIVE_INFINITY };
 }

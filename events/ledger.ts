@@ -51,7 +51,7 @@ export const oldEtcdText = ({ snapshot }: NonNullable<LedgerEntry["oldEtcd"]>): 
   `it was off during the restore of ${snapshot}, and its etcd data could start a second cluster`;
 
 /** The revival since which the machine's BMC has not answered. A BMC is asked for its identity whenever it ends a silence. */
-export const revivalInVain = (entry: LedgerEntry | undefined, seen: PowerSeen | undefined): LedgerEntry["revival"] =>
+export const failedRevival = (entry: LedgerEntry | undefined, seen: PowerSeen | undefined): LedgerEntry["revival"] =>
   entry?.revival && entry.revival.at > (seen?.bmc?.at ?? "") ? entry.revival : undefined;
 
 /** Power is read every few minutes, so it can take this long until a power-off by a run is seen. */

@@ -26,7 +26,7 @@ export function startPolling(clock: Clock, poll: (signal: AbortSignal) => Promis
 }
 
 /** A `pauseMs` for `startPolling`: one call about every `everyMs`, with a little jitter so that many workers do not ask at once. */
-export const spread = (everyMs: number) => (tookMs: number) => Math.max(1000, everyMs * (0.9 + 0.2 * Math.random()) - tookMs);
+export const jittered = (everyMs: number) => (tookMs: number) => Math.max(1000, everyMs * (0.9 + 0.2 * Math.random()) - tookMs);
 
 /** Returns a function that a long loop awaits in each pass. It lets timers and sockets run when the loop has worked for 10 ms. */
 export function createPause(): () => Promise<void> {

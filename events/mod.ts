@@ -5,6 +5,7 @@ export { byPlace, type Found, listed, type Place, patienceMs } from "./attention
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus, invalidEvent } from "./bus.ts";
+export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export { builtinEvents } from "./catalogue/all.ts";
 export * from "./catalogue/mod.ts";
 export { type Claim, createClaims } from "./claims.ts";
@@ -12,7 +13,6 @@ export type { Clock } from "./clock.ts";
 export { scaledClock, systemClock } from "./clock.ts";
 export type {
   CloudEvent,
-  CloudEvent as StoredEventOf,
   EventDefinition,
   Incoming,
   Intent,
@@ -53,47 +53,51 @@ export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
 export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
-export { hasActed, hasCut, lastAct, openObligations, outcomeOf, tookAway, waitsFor } from "./journal-queries.ts";
+export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isSameJson } from "./json.ts";
-export { isLeader, whileLeading } from "./leading.ts";
+export { isLeader, whileLeading } from "./leader.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export {
   createLedger,
   endAsleep,
   endShed,
+  failedRevival,
   isAsleep,
   oldEtcdText,
   replaceDesired,
-  revivalInVain,
   setShed,
   switchedOffBy,
 } from "./ledger.ts";
-export { createPause, filterAsync, forEachConcurrently, spread, startPolling } from "./loops.ts";
-export { createMemoryStore } from "./memory.ts";
+export { createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
+export { memoize } from "./memoize.ts";
+export { createMemoryStore } from "./memory-store.ts";
 export {
   alertsKey,
   type BmcIdentity,
+  isPossibleDraw,
   isPowerKey,
-  noteRound,
+  notePowerRound,
   noteSeenOff,
   offSince,
   type PowerSeen,
   powerKey,
-  readSince,
+  powerReadSince,
   readsOff,
+  type Watts,
+  wattsKey,
 } from "./power-seen.ts";
 export { createRecords } from "./records.ts";
-export { remembered } from "./remembered.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, parseRate } from "./reservations.ts";
-export { refuseReserved, reservedField } from "./reserved.ts";
+export { refuseReserved, reservedField } from "./reserved-fields.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { createRuns, maxClockSkewMs, readNewest } from "./runs.ts";
 export type { RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
+export { createControl } from "./runtime/control.ts";
 export type {
   Act,
   ActIntent,
@@ -114,21 +118,18 @@ export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";
 export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts";
-export { createControl } from "./runtime/run/control.ts";
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
-export { sooner } from "./runtime/run/waits.ts";
+export { withTimeout } from "./runtime/run/waits.ts";
 export type { Accepted } from "./runtime/worker/accept.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker } from "./runtime/worker/worker.ts";
+export type { SeenHealthy, Watch } from "./seen-healthy.ts";
+export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, byItself, covers, createSettings, settingsOf } from "./settings.ts";
+export { activeSettings, covers, createSettings, frozenByLightsout, settingsOf } from "./settings.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { checkName, decodeToken, encodeToken, matches, type Signer } from "./store.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
-export { readAll, TooLongError, upTo } from "./up-to.ts";
-export type { SeenHealthy, Watch } from "./watch.ts";
-export { createSeenHealthy } from "./watch.ts";
-export { isPossibleDraw, type Watts, wattsKey } from "./watts.ts";

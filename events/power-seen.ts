@@ -70,7 +70,12 @@ const roundsKey = "power-rounds.now";
  *
  * @param workers the live workers; what others have recorded is removed
  */
-export async function noteRound(store: Pick<EventStore, "kv">, worker: string, began: string, workers: readonly string[]): Promise<void> {
+export async function notePowerRound(
+  store: Pick<EventStore, "kv">,
+  worker: string,
+  began: string,
+  workers: readonly string[],
+): Promise<void> {
   await roundsIn(store).change(roundsKey, (now = {}) => ({
     ...Object.fromEntries(Object.entries(now).filter(([other]) => workers.includes(other))),
     [worker]: began,
@@ -78,6 +83,22 @@ export async function noteRound(store: Pick<EventStore, "kv">, worker: string, b
 }
 
 /** A time since which the power of every machine has been read; ISO 8601. `undefined` if no round has ended yet. */
-export async function readSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
+export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
   return Object.values((await roundsIn(store).get(roundsKey))?.value ?? {}).toSorted()[0];
 }
+
+/** What a machine draws, in watts, as its BMC reports it. Kept in the bucket `capacity`. What is unknown is absent, never 0. */
+export interface Watts {
+  /** The last reading. Small changes are not written. */
+  readonly now?: number;
+  /** The most that it has drawn while it was on. */
+  readonly most?: number;
+  /** What it draws while it is off. */
+  readonly standby?: number;
+}
+
+/** The key of a machine's `Watts`. */
+export const wattsKey = (machine: string): string => `watts.${encodeToken(machine)}`;
+
+/** Whether a machine can draw this much. BMCs report 0, 32767 or 65535 when they have no value. */
+export const isPossibleDraw = (watts: number | undefined): watts is number => watts !== undefined && watts > 0 && watts < 30_000;

@@ -2,7 +2,7 @@ import { nodeLost } from "./catalogue/node.ts";
 import { explain } from "./errors.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
-import { tookAway } from "./journal-queries.ts";
+import { lastDisruption } from "./journal-queries.ts";
 import { forEachConcurrently } from "./loops.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
@@ -81,10 +81,10 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
 const minuteMs = 60_000;
 
 /** How often open incidents are checked even without an event, because many obstacles end without one. */
-const lookMs = 5 * minuteMs;
+const checkMs = 5 * minuteMs;
 
 /** How long after a round's end the next one may start without an event: 5 minutes, doubled with each round, at most a day. */
-const restMs = (round: number) => Math.min(lookMs * 2 ** (round - 1), 24 * 60 * minuteMs);
+const restMs = (round: number) => Math.min(checkMs * 2 ** (round - 1), 24 * 60 * minuteMs);
 
 /** Events from people after which all open incidents are checked again. */
 const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
@@ -97,7 +97,7 @@ const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
  */
 export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<Stop> {
   const recovery = runtime.specs.filter((spec) => isRecovery(spec.on.type)).map((spec) => spec.id);
-  const look = (which: Look = {}) =>
+  const look = (which: Selection = {}) =>
     nextRounds(runtime, runs, which).catch((error) => runtime.log.note("warn", `cannot check the open incidents: ${explain(error)}`));
   const from = await runtime.bus.position();
   const unfollow = await runtime.bus.follow(from, ({ event }) => {
@@ -105,17 +105,17 @@ export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<
     const data = event.data as { function?: string; machine?: string; reachable?: boolean };
     // A machine without a BMC can be recovered while a person attests that it is off.
     if (event.type === "off-attested" && data.machine !== undefined) void look({ machine: data.machine });
-    if (event.type === "cluster-seen" && data.reachable) void look({ unasked: true });
+    if (event.type === "cluster-seen" && data.reachable) void look({ withoutEvent: true });
     if (event.type !== "run-finished" || data.machine === undefined || recovery.includes(data.function ?? "")) return;
     void look({ machine: data.machine });
   });
   const stop = new AbortController();
   const looking = (async () => {
     for (;;) {
-      await runtime.clock.sleep(lookMs, stop.signal).catch(() => undefined);
+      await runtime.clock.sleep(checkMs, stop.signal).catch(() => undefined);
       if (stop.signal.aborted) return;
       await sweepOrders(runtime).catch((error) => runtime.log.note("warn", `cannot check the orders: ${explain(error)}`));
-      await look({ unasked: true });
+      await look({ withoutEvent: true });
     }
   })();
   return async () => {
@@ -125,11 +125,11 @@ export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<
   };
 }
 
-interface Look {
+interface Selection {
   /** Only this machine's incident. */
   readonly machine?: string;
   /** No event says that an obstacle has ended, so only incidents that are worth another attempt anyway get a new round. */
-  readonly unasked?: boolean;
+  readonly withoutEvent?: boolean;
 }
 
 /** How many incidents are checked at the same time. */
@@ -140,7 +140,7 @@ const atOnce = 16;
  * time. If the current round has no run yet, its event is emitted again instead, because the worker that should have emitted it may have
  * died. Skips machines that are meant to be off, machines in quarantine, and machines whose recovery a person has ended.
  */
-export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look = {}): Promise<void> {
+export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Selection = {}): Promise<void> {
   const known = look.machine === undefined ? await runtime.incidents.all() : [await runtime.incidents.of(look.machine)];
   const open = known.flatMap((incident) => (incident?.state === "open" && !incident.ended ? [incident] : []));
   const begin = async (incident: Incident) => {
@@ -152,7 +152,7 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Look
     const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(run.event.type));
     if (about.some((run) => run.status !== "finished" && !isHintThatWaits(runtime, run))) return;
     if (await isBeingReinstalled(runtime, runs, incident)) return;
-    if (look.unasked && !(await worthAnother(runtime, incident, present, about))) return;
+    if (look.withoutEvent && !(await worthAnother(runtime, incident, present, about))) return;
     const next = present ? await runtime.incidents.nextRound(machine, incident.round) : incident;
     if (next) await emitRound(runtime, next);
   };
@@ -185,7 +185,7 @@ async function worthAnother(runtime: RuntimeContext, incident: Incident, present
   const end = entries.at(-1);
   if (end?.is !== "finished" || runtime.clock.now() - end.at < restMs(incident.round)) return false;
   if (end.status === "ok") return !present && Date.parse(last.startedAt) < incident.openedAt;
-  if (!["failed", "refused", "denied"].includes(end.status) || tookAway(entries)) return false;
+  if (!["failed", "refused", "denied"].includes(end.status) || lastDisruption(entries)) return false;
   return !(await isHeldBack(runtime, incident));
 }
 

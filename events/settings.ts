@@ -62,12 +62,12 @@ export interface Drill {
 }
 
 /** The `by` of a freeze that a run has set because it found something wrong. */
-export const byItself = "Lightsout";
+export const frozenByLightsout = "Lightsout";
 
 /** What people have set: the freeze, holds, trust and attestations. Also the last drill of each machine. */
 export interface Settings {
   /** Stores all holds on everything together, if that has not been done. Until then, each check of a machine reads all settings. */
-  gather(): Promise<void>;
+  migrateHolds(): Promise<void>;
   freeze(): Promise<{ readonly reason: string; readonly by: string; readonly since: string } | undefined>;
   setFreeze(freeze: { reason: string; by: string; since: string } | undefined): Promise<void>;
   /** Holds in force at `now` (milliseconds); expired ones are left out. */
@@ -129,21 +129,21 @@ export function createSettings(store: EventStore): Settings {
   const olderOnAll = async () => (await records.all()).filter(({ key }) => key.startsWith("hold.all."));
   const onAll = async (): Promise<readonly Hold[]> =>
     ((await records.get(everything))?.value as Hold[] | undefined) ?? (await olderOnAll()).map(({ value }) => value as Hold);
-  const gather = async () => {
+  const migrateHolds = async () => {
     if (await records.get(everything)) return;
     const older = await olderOnAll();
     await records.change(everything, (now) => (now === undefined ? older.map(({ value }) => value) : undefined));
     for (const { key } of older) await records.change(key, () => null);
   };
   const changeOnAll = async (change: (now: readonly Hold[]) => readonly Hold[]) => {
-    await gather();
+    await migrateHolds();
     await records.change(everything, (now) => change(now as readonly Hold[]));
   };
   const attestedKey = (machine: string) => `attested.${encodeToken(machine)}`;
   const releases = "release.";
   const releaseKey = (id: string) => `${releases}${encodeToken(id)}`;
   return {
-    gather,
+    migrateHolds,
     freeze: async () => (await records.get("freeze"))?.value as Awaited<ReturnType<Settings["freeze"]>>,
     async setFreeze(freeze) {
       await records.change("freeze", () => freeze ?? null);

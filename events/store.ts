@@ -1,6 +1,6 @@
 import { LightsoutError } from "./errors.ts";
 import type { Json } from "./json.ts";
-import { remembered } from "./remembered.ts";
+import { memoize } from "./memoize.ts";
 
 /** Distinguishes what a site's workers wrote from what other programs wrote, by keys that only the workers have. */
 export interface Signer {
@@ -140,7 +140,7 @@ export function encodeToken(text: string): string {
   return text.replace(/[^A-Za-z0-9_-]+/g, escaped);
 }
 
-const escaped = remembered((text: string) => Buffer.from(text, "utf8").toString("hex").replace(/../g, "=$&"), 100);
+const escaped = memoize((text: string) => Buffer.from(text, "utf8").toString("hex").replace(/../g, "=$&"), 100);
 
 /** The inverse of `encodeToken`. */
 export function decodeToken(token: string): string {
@@ -163,7 +163,7 @@ export function checkName(name: string): void {
   });
 }
 
-const tokensOf = remembered((filter: Subject): readonly string[] => filter.split("."), 100);
+const tokensOf = memoize((filter: Subject): readonly string[] => filter.split("."), 100);
 
 /** Whether `subject` matches `filter`. */
 export function matches(filter: Subject, subject: Subject): boolean {

@@ -1,4 +1,4 @@
-import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError, sooner } from "#events";
+import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError, withTimeout } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { whileDown } from "./fragments/mains.ts";
@@ -70,7 +70,7 @@ function throughTalos(machine: string, ports: Pick<Ports, "os" | "power" | "talo
   const answers = async (signal: AbortSignal) => (await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered);
   const observe = async (signal: AbortSignal): Promise<Observation> => {
     try {
-      return await gracefulOff(machine, ports, "3m").observe(sooner(signal, 10_000));
+      return await gracefulOff(machine, ports, "3m").observe(withTimeout(signal, 10_000));
     } catch {
       return (await answers(signal))
         ? { is: "cannot-tell", seen: "it still answers, and no BMC does" }

@@ -10,7 +10,7 @@ import type { Powers } from "#adapters/power/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import type { ActVerb, Duration, EventDefinition, FunctionSpec, Intent, Json, Obligation, Rate, Step, StoredEventOf } from "#events";
+import type { ActVerb, CloudEvent, Duration, EventDefinition, FunctionSpec, Intent, Json, Obligation, Rate, Step } from "#events";
 import type { ChildRuns } from "./child-runs.ts";
 import type { Drills } from "./drills.ts";
 import type { Gpus } from "./gpus/port.ts";
@@ -94,7 +94,7 @@ export interface FunctionOptions<Data, Use extends keyof Ports> {
 export function defineFunction<Data, const Use extends keyof Ports>(
   options: FunctionOptions<Data, Use>,
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks only do something and answer void
-  handler: (context: { event: StoredEventOf<Data>; step: Step; ports: Pick<Ports, Use> }) => Promise<string | undefined | void>,
+  handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<Ports, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
   const { acts = [], certain = [], keeps = [], recovery = false } = options;
   return {

@@ -1,4 +1,14 @@
-import { type Contender, type Entry, hasActed, hasCut, isGpuRepair, openObligations, type Precedence, tookAway, waitsFor } from "#events";
+import {
+  type Contender,
+  type Entry,
+  hasActed,
+  hasCut,
+  isGpuRepair,
+  lastDisruption,
+  openObligations,
+  type Precedence,
+  waitsFor,
+} from "#events";
 import { incidentOf, isPlanned } from "./rules/acts.ts";
 import { keepsQuiet } from "./rules/quiet.ts";
 
@@ -57,7 +67,7 @@ export const precedence: Precedence = (by, holder) => {
   if (isGpuRepair(holder.event.type) && interruptsRepair(by, holder)) return true;
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
-  if (holder.function === "sleep" && by.function === "wake") return tookAway(holder.entries) === undefined;
+  if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
   // The approval of a cold start answers what the planner's wake asks.
   if (holder.function === "wake" && by.function === "wake")
     return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
@@ -68,7 +78,7 @@ export const precedence: Precedence = (by, holder) => {
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
   if (!isOrder(by)) return false;
   // Switching the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
-  const switches = strength(by) > 0 || (by.function === "power-on" && tookAway(holder.entries) === undefined);
+  const switches = strength(by) > 0 || (by.function === "power-on" && lastDisruption(holder.entries) === undefined);
   if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
   const waits = waitsFor(holder.entries) !== undefined;
   // Only a revival that has cut the mains leaves something to do for `power on`: a silent BMC switches nothing.
@@ -91,7 +101,7 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
   if (holder.function === "wake") return false;
   // No machine can be seen to return before etcd runs.
   if (holder.function === "etcd-bootstrap") return false;
-  if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && tookAway(holder.entries) === undefined;
+  if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
   return by.function === "recover" && holder.function === "node-lost" && !hasCut(holder.entries);
 }
 
@@ -112,7 +122,7 @@ function waitsForBmc({ entries, function: name }: Contender): boolean {
  * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
  */
 function interruptsRepair(by: Contender, holder: Contender): boolean {
-  const isDown = tookAway(holder.entries) !== undefined;
+  const isDown = lastDisruption(holder.entries) !== undefined;
   if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
   if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
   if (isGpuRepair(by.event.type) && holder.event.lsactor !== undefined) return false;

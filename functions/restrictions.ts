@@ -4,16 +4,16 @@ import {
   createLedger,
   createSettings,
   type EventStore,
+  failedRevival,
   type Hold,
   type LedgerEntry,
+  lastDisruption,
   offSince,
   oldEtcdText,
   type PowerSeen,
   powerKey,
   readJournal,
-  revivalInVain,
   switchedOffBy,
-  tookAway,
 } from "#events";
 import { annotationText, holdText } from "./rules/holds.ts";
 
@@ -74,7 +74,7 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
     },
     async revivedInVain(machine) {
       const [entry, seen] = await Promise.all([ledger.of(machine), store.kv.get("seen", powerKey(machine))]);
-      return revivalInVain(entry, seen?.value as PowerSeen | undefined);
+      return failedRevival(entry, seen?.value as PowerSeen | undefined);
     },
     async setRevival(machine, run) {
       const revival = run === undefined ? {} : { revival: { run, at: new Date(now()).toISOString() } };
@@ -84,7 +84,7 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
     async isMeantToBeGone(machine) {
       if ((await ledger.of(machine)).want === "off") return true;
       const holder = await claims.holder(machine);
-      return holder !== undefined && tookAway((await readJournal(store, holder.subject)).entries) !== undefined;
+      return holder !== undefined && lastDisruption((await readJournal(store, holder.subject)).entries) !== undefined;
     },
     async switchedOffBy(machine) {
       const [entry, since] = await Promise.all([ledger.of(machine), offSince(store, machine)]);

@@ -7,6 +7,7 @@ import {
   isAsleep,
   isRecovery,
   type Loss,
+  lastDisruption,
   nextRounds,
   nodeLostBefore,
   type Runs,
@@ -15,7 +16,6 @@ import {
   reportLosses,
   type Stop,
   stableId,
-  tookAway,
 } from "#events";
 import { createHeldNodes } from "./held-nodes.ts";
 import { createLastHealthy } from "./last-healthy.ts";
@@ -216,7 +216,7 @@ export function watchCluster(options: {
   const isTakenAway = async (machine: string, { healthyAt }: Watched): Promise<boolean> => {
     const holder = await runtime.claims.holder(machine);
     if (!holder || recovery.includes(holder.function)) return false;
-    const taken = tookAway((await readJournal(runtime.store, holder.subject)).entries);
+    const taken = lastDisruption((await readJournal(runtime.store, holder.subject)).entries);
     return taken !== undefined && healthyAt < taken.until + goingMs;
   };
 

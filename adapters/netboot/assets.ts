@@ -6,7 +6,7 @@ import { basename } from "node:path/posix";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { fetch } from "undici";
-import { LightsoutError, readAll, upTo } from "#events";
+import { LightsoutError, limitBytes, readAll } from "#events";
 import type { CachedAsset } from "./port.ts";
 
 const assetPath = /^[A-Za-z0-9][A-Za-z0-9._-]*(\/[A-Za-z0-9][A-Za-z0-9._-]*)*$/;
@@ -164,7 +164,7 @@ async function download(url: string, path: string, part: string, signal: AbortSi
   const length = reply.headers.get("content-length");
   try {
     const file = createWriteStream(part, { flags: resumed ? "a" : "w", flush: true });
-    await pipeline(Readable.fromWeb(reply.body), (bytes) => upTo(mostBytes - (resumed ? have : 0), bytes), file, { signal });
+    await pipeline(Readable.fromWeb(reply.body), (bytes) => limitBytes(mostBytes - (resumed ? have : 0), bytes), file, { signal });
   } catch (error) {
     throw failed(
       path,

@@ -1,4 +1,4 @@
-import { byItself, covers, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
+import { covers, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
 import { cut } from "../cut.ts";
 import type { Response } from "./advance.ts";
 import { approvedFor, leftAlone } from "./alarm.ts";
@@ -35,7 +35,7 @@ export async function readResponses(matter: Matter, items: readonly Item[], acti
   const othersAsk = asked.some(({ nonce }) => open.has(nonce));
   return [
     ...decisions.flat().map((decision) => ({ ...decision, answersAll: decision.answersAll && !othersAsk })),
-    ...(active.freeze && active.freeze.by !== byItself && machines.length > 0
+    ...(active.freeze && active.freeze.by !== frozenByLightsout && machines.length > 0
       ? responseOf(active.freeze, "froze everything", machines, true)
       : []),
     ...(hold ? responseOf(hold, `put a hold on ${listed(held)}`, held, held.length === machines.length) : []),

@@ -4,10 +4,10 @@ import {
   explain,
   forEachConcurrently,
   forgetMarks,
+  jittered,
   type LedgerEntry,
   type RuntimeContext,
   type Stop,
-  spread,
   startPolling,
 } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
@@ -100,7 +100,7 @@ export function watchTalos(options: {
       signal,
     );
 
-  return startPolling(clock, round, spread(everyMs));
+  return startPolling(clock, round, jittered(everyMs));
 }
 
 /**

@@ -1,14 +1,14 @@
 import {
   explain,
   type Json,
+  jittered,
   machineFoundOff,
-  noteRound,
+  notePowerRound,
   type PowerSeen,
   powerChanged,
   powerKey,
   type RuntimeContext,
   type Stop,
-  spread,
   stableId,
   startPolling,
   switchedOffBy,
@@ -210,10 +210,10 @@ export function watchPower(options: {
     }
     rounds += 1;
     await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
-    if (known && !signal.aborted) await noteRound(store, runtime.worker(), began, workers).catch(trouble);
+    if (known && !signal.aborted) await notePowerRound(store, runtime.worker(), began, workers).catch(trouble);
     storeUnreachable = failed;
   };
-  const stop = startPolling(clock, round, spread(everyMs));
+  const stop = startPolling(clock, round, jittered(everyMs));
   const readNow = async (machine: string, signal: AbortSignal) => {
     // A poll that is under way may have read the state before it changed.
     await raceAbort(asking.get(machine) ?? Promise.resolve(), signal);

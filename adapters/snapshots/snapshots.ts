@@ -1,4 +1,4 @@
-import { type Clock, DeviceError, LightsoutError, readAll, TooLongError, upTo } from "#events";
+import { type Clock, DeviceError, LightsoutError, limitBytes, readAll, TooLongError } from "#events";
 import type { SnapshotRecord, Snapshots } from "./port.ts";
 import { expired, type Keep } from "./retention.ts";
 import { follow } from "./source.ts";
@@ -53,7 +53,7 @@ export function createSnapshots(
 
   async function* limited(name: string, bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
     try {
-      yield* upTo(mostBytes, bytes);
+      yield* limitBytes(mostBytes, bytes);
     } catch (error) {
       if (!(error instanceof TooLongError)) throw error;
       throw failed(storage, `${name}: ${error.message}`, "Look at the size of etcd's database: talosctl etcd status");

@@ -9,13 +9,13 @@ import {
   isAsleep,
   isRecovery,
   type LedgerEntry,
+  lastDisruption,
   type PowerSeen,
   powerKey,
   type RunSummary,
   type RuntimeContext,
   readJournal,
   switchedOffBy,
-  tookAway,
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import type { ReadinessOf } from "./port.ts";
@@ -45,7 +45,7 @@ function createLastActs({ clock, store }: Pick<RuntimeContext, "clock" | "store"
   return async (runs: readonly RunSummary[]) => {
     await forEachConcurrently(runs, 16, async (run) => {
       if (known.has(run)) return;
-      const taken = tookAway((await readJournal(store, run.subject)).entries);
+      const taken = lastDisruption((await readJournal(store, run.subject)).entries);
       known.set(run, taken && Math.min(taken.until, clock.now()));
     });
     return new Map(runs.map((run) => [run.key, { ...run, actedAt: known.get(run) }]));

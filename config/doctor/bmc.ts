@@ -6,26 +6,26 @@ import { judgeIdentity } from "#functions/guards/mod.ts";
 import { waysOf } from "#functions/rules/ways.ts";
 import type { MachineConfig } from "../schema.ts";
 import type { SubscriptionCheck } from "./bmc-events.ts";
-import { type BmcScene, checkCertificate, unanswered } from "./certificate.ts";
+import { type BmcContext, checkCertificate, unanswered } from "./certificate.ts";
 import { broken, type Finding, failure, findings, judgeClock, ok, tryWithin, warning } from "./check.ts";
 
 /** The result if there is no certificate to check. */
 const noCertificate = { findings: [], trusted: true };
 
 /** Checks a machine's BMC: certificate, login, power, identity, abilities, account and events. Only reads. */
-export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEvents: SubscriptionCheck): Promise<readonly Finding[]> {
+export async function checkBmc(machine: MachineConfig, context: BmcContext, checkEvents: SubscriptionCheck): Promise<readonly Finding[]> {
   const { bmc, name } = machine;
   if (!bmc && machine.mains) return [ok("BMC", "none: its outlets switch it")];
   if (!bmc) return [ok("BMC", "none: Lightsout watches, cordons and drains this machine, and asks a person to switch its power")];
-  const { powers, withinMs } = scene;
+  const { powers, withinMs } = context;
   const plain = "tls" in bmc && bmc.tls.verify === "plain";
-  const certificate = "tls" in bmc && !plain ? await checkCertificate(name, bmc, scene) : noCertificate;
+  const certificate = "tls" in bmc && !plain ? await checkCertificate(name, bmc, context) : noCertificate;
   if (!certificate.trusted) return certificate.findings;
 
   const state = await tryWithin(withinMs, (signal) => powers.of(name).state(signal));
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
   const { raw, state: proven, seems: power = proven } = state.found;
-  scene.states.set(name, proven);
+  context.states.set(name, proven);
   const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "cannot be asked";
   const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [
@@ -55,7 +55,7 @@ export async function checkBmc(machine: MachineConfig, scene: BmcScene, checkEve
   await read(
     "account",
     (signal) => powers.about(name, signal),
-    (about) => checkAbout("user" in bmc ? bmc.user : undefined, about, scene.now()),
+    (about) => checkAbout("user" in bmc ? bmc.user : undefined, about, context.now()),
   );
   return [...certificate.findings, ...found, ...(await findings("events", withinMs, (signal) => checkEvents(powers.of(name), signal)))];
 }

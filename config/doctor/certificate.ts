@@ -10,7 +10,7 @@ import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } fr
 type WithTls = Extract<AnyBmc, { readonly tls: unknown }>;
 
 /** What all checks of BMCs need. */
-export interface BmcScene {
+export interface BmcContext {
   readonly powers: OpenPowers;
   /** The fingerprints that were pinned on first use, by machine. `undefined` if they cannot be read now. */
   readonly pinned: ReadonlyMap<string, string> | undefined;
@@ -26,20 +26,22 @@ export interface BmcScene {
 export async function checkCertificate(
   name: string,
   bmc: WithTls,
-  scene: BmcScene,
+  context: BmcContext,
 ): Promise<{ readonly findings: readonly Finding[]; readonly trusted: boolean }> {
   const { address: host, tls } = bmc;
   const { legacy } = tls;
-  const look = await tryWithin(scene.withinMs, (signal) => fetchBmcCertificate({ target: name, host, port: portOf(bmc), legacy, signal }));
-  if ("error" in look) return { findings: [await unanswered(bmc, look.error, scene.withinMs)], trusted: false };
+  const look = await tryWithin(context.withinMs, (signal) =>
+    fetchBmcCertificate({ target: name, host, port: portOf(bmc), legacy, signal }),
+  );
+  if ("error" in look) return { findings: [await unanswered(bmc, look.error, context.withinMs)], trusted: false };
   const { fingerprint, validTo } = look.found;
-  scene.saw(name, fingerprint);
+  context.saw(name, fingerprint);
   const shown = `its fingerprint is sha256 ${fingerprint}`;
-  if (tls.verify === "first-use" && !scene.pinned) {
+  if (tls.verify === "first-use" && !context.pinned) {
     const seen = `${shown}; the pinned fingerprint cannot be read, so no password was sent`;
     return { findings: [warning("certificate", seen, unread)], trusted: false };
   }
-  const pin = tls.verify === "pin" ? tls.pin : tls.verify === "first-use" ? scene.pinned?.get(name) : undefined;
+  const pin = tls.verify === "pin" ? tls.pin : tls.verify === "first-use" ? context.pinned?.get(name) : undefined;
   if (pin !== undefined && pin !== fingerprint) {
     const todo = "If this BMC got a new certificate, pin the new fingerprint; if not, somebody intercepts the connection";
     return { findings: [failure("certificate", `${shown}, but ${pin} is pinned`, todo)], trusted: false };
@@ -50,7 +52,7 @@ export async function checkCertificate(
       : pin === undefined
         ? "nothing is pinned yet: `lightsout serve` pins the first certificate that it sees"
         : "it is the pinned one";
-  return { findings: [ok("certificate", `${shown}; ${trust}`), ...ending(tls, validTo, scene.now())], trusted: true };
+  return { findings: [ok("certificate", `${shown}; ${trust}`), ...ending(tls, validTo, context.now())], trusted: true };
 }
 
 const unread =

@@ -23,9 +23,9 @@ export interface ClusterSeen {
 }
 
 /** Checks the cluster with the kubeconfig that Lightsout will use. */
-export async function checkCluster(config: Config, scene: { withinMs: number; now: () => number }): Promise<ClusterSeen> {
+export async function checkCluster(config: Config, options: { withinMs: number; now: () => number }): Promise<ClusterSeen> {
   const { context, kubeconfig: file } = config.cluster ?? {};
-  const now = scene.now();
+  const now = options.now();
   if (file === undefined) {
     const seen = "none is configured: Lightsout does not see which machines are lost, and drains nothing";
     return {
@@ -52,7 +52,7 @@ export async function checkCluster(config: Config, scene: { withinMs: number; no
       expiresAt === undefined
         ? ok("kubeconfig", `${file}: logs in with ${words[kind]}`)
         : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, renew);
-    return await look(config, cluster, [login], scene);
+    return await look(config, cluster, [login], options);
   } catch (error) {
     return { findings: [broken("kubeconfig", error)], now };
   } finally {
@@ -72,21 +72,21 @@ async function look(
   config: Config,
   cluster: KubernetesCluster,
   login: Finding[],
-  scene: { withinMs: number; now: () => number },
+  options: { withinMs: number; now: () => number },
 ): Promise<ClusterSeen> {
-  const version = await tryWithin(scene.withinMs, (signal) => Promise.all([cluster.version(signal), cluster.now(signal)]));
-  if ("error" in version) return { findings: [...login, broken("API", version.error)], now: scene.now() };
+  const version = await tryWithin(options.withinMs, (signal) => Promise.all([cluster.version(signal), cluster.now(signal)]));
+  if ("error" in version) return { findings: [...login, broken("API", version.error)], now: options.now() };
   const [tag, serverTime] = version.found;
-  const now = serverTime ?? scene.now();
+  const now = serverTime ?? options.now();
   const api = [
     ok("API", `Kubernetes ${tag} answers`),
-    ...(serverTime === undefined ? [] : [judgeClock("the API server", serverTime, scene.now())]),
+    ...(serverTime === undefined ? [] : [judgeClock("the API server", serverTime, options.now())]),
   ];
-  const may = await tryWithin(scene.withinMs, (signal) => checkPermissions(config, cluster, signal));
-  const nodes = await tryWithin(scene.withinMs, (signal) => cluster.nodes(signal));
+  const may = await tryWithin(options.withinMs, (signal) => checkPermissions(config, cluster, signal));
+  const nodes = await tryWithin(options.withinMs, (signal) => cluster.nodes(signal));
   const rights = "found" in may ? may.found : broken("permissions", may.error);
   if ("error" in nodes) return { findings: [...login, ...api, rights, broken("Nodes", nodes.error)], now };
-  const policy = config.machines.some(({ gpuFaults }) => gpuFaults) ? [await checkGpuPolicy(cluster, scene.withinMs)] : [];
+  const policy = config.machines.some(({ gpuFaults }) => gpuFaults) ? [await checkGpuPolicy(cluster, options.withinMs)] : [];
   return { findings: [...login, ...api, rights, ...policy, describeNodes(nodes.found)], nodes: nodes.found, now };
 }
 

@@ -1,10 +1,10 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { listed } from "#events";
 import { type LoadedConfig, loadConfig } from "../load.ts";
+import { stopFile } from "../policy.ts";
 import { ConfigError } from "../schema/problem.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
-import { stopFile } from "../stop-file.ts";
 import { type Finding, findings, ok, warning } from "./check.ts";
 import { checkFiles, checkStop } from "./files.ts";
 

@@ -3,9 +3,8 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
-import { createMains } from "../mains.ts";
 import { addressesOf, createOs } from "../os.ts";
-import { createPowers } from "../powers.ts";
+import { createMains, createPowers } from "../powers.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { gateNames } from "../storage.ts";
@@ -13,7 +12,7 @@ import { checkAlive } from "./alive.ts";
 import { checkAutoscaler } from "./autoscaler.ts";
 import { checkBmc } from "./bmc.ts";
 import { checkReceiver, type SubscriptionCheck, subscriptionCheck } from "./bmc-events.ts";
-import type { BmcScene } from "./certificate.ts";
+import type { BmcContext } from "./certificate.ts";
 import { broken, type Finding, findings, ok, tryWithin } from "./check.ts";
 import { type ClusterSeen, checkCluster } from "./cluster.ts";
 import { checkConfig, readConfig } from "./configuration.ts";
@@ -23,7 +22,7 @@ import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
-import { checkTelling } from "./people.ts";
+import { checkNotifications } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
 import { checkServer, findRunning, listenOf, readPins, readSleepers, servesSite } from "./server.ts";
 import { checkSnapshots } from "./snapshots.ts";
@@ -97,7 +96,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("talos", talos.findings),
       ...of("etcd", await checkEtcd(config, inventory, cluster, withinMs)),
       ...of("ups", await findings("reading", withinMs, (signal) => checkUps(config, signal))),
-      ...of("people", await checkTelling(config, withinMs)),
+      ...of("people", await checkNotifications(config, withinMs)),
       ...of("mqtt", await findings("broker", withinMs, (signal) => checkMqtt(config, signal))),
       ...of("BMC events", await findings("receiver", withinMs, () => checkReceiver(config, runs, now()))),
       ...of("netboot", netboot),
@@ -131,7 +130,7 @@ async function storeOf(
 
 async function checkMachines(
   machines: Config["machines"],
-  scene: {
+  context: {
     pinned: ReadonlyMap<string, string> | undefined;
     cluster: ClusterSeen;
     addressOf: NonNullable<DoctorOptions["osAddress"]>;
@@ -142,13 +141,13 @@ async function checkMachines(
     now: () => number;
   },
 ): Promise<readonly { readonly name: string; readonly found: readonly Finding[] }[]> {
-  const { cluster, now, pinned, talos, withinMs } = scene;
+  const { cluster, now, pinned, talos, withinMs } = context;
   const seen = new Map<string, string>();
   // Only send the password to a BMC that shows the certificate that was just checked. Nothing is stored.
   const pins = { get: (machine: string) => seen.get(machine), set: () => undefined };
-  const powers = createPowers({ machines, clock: systemClock, pins, os: createOs(scene.addressOf, systemClock) });
+  const powers = createPowers({ machines, clock: systemClock, pins, os: createOs(context.addressOf, systemClock) });
   const mains = createMains({ machines, clock: systemClock });
-  const states: BmcScene["states"] = new Map();
+  const states: BmcContext["states"] = new Map();
   const bmcs = {
     powers,
     pinned,
@@ -162,9 +161,9 @@ async function checkMachines(
   const worker = async () => {
     for (let next = waiting.shift(); next; next = waiting.shift()) {
       const [index, machine] = next;
-      const sleeps = scene.sleepers.get(machine.name);
+      const sleeps = context.sleepers.get(machine.name);
       const [bmc, os, alive] = await Promise.all([
-        checkBmc(machine, bmcs, scene.events).catch((error: unknown) => [broken("BMC", error)]),
+        checkBmc(machine, bmcs, context.events).catch((error: unknown) => [broken("BMC", error)]),
         talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
         checkAlive(machine, !cluster.absent),
       ]);

@@ -7,7 +7,7 @@ import { broken, type Finding, failure, formatBytes, judgeClock, MiB, ok, warnin
 import type { Running } from "./server.ts";
 
 /** What a check of the store needs. */
-export interface Asked {
+export interface StoreQuery {
   readonly site: string;
   /** The machines whose pinned certificates are read. */
   readonly machines: readonly string[];
@@ -26,7 +26,7 @@ export interface StoreSeen {
 type NatsStore = Extract<StoreConfig, { kind: "nats" }>;
 
 /** Checks the NATS servers of a store. */
-export async function checkNats(store: NatsStore, { machines, now, signal, site }: Asked): Promise<StoreSeen> {
+export async function checkNats(store: NatsStore, { machines, now, signal, site }: StoreQuery): Promise<StoreSeen> {
   try {
     const keys = machines.map(pinKey);
     const found = await inspectNats({ ...natsAddress(store), site, replicas: store.replicas, keys, signal, patienceMs: 5000 });

@@ -6,7 +6,7 @@ import type { Config } from "../schema.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";
 
 /** Checks that somebody is told and may answer, and that the services know the addresses. Sends no message and no heartbeat. */
-export async function checkTelling(config: Config, withinMs: number): Promise<readonly Finding[]> {
+export async function checkNotifications(config: Config, withinMs: number): Promise<readonly Finding[]> {
   const chats = await openChats(config);
   const addresses = await Promise.all(recipientsOf(chats).map((one) => checkAddress(one, withinMs)));
   return [...judgeLists(config, chats), ...addresses.flat(), ...judgeHeartbeat(config)];

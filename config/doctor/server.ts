@@ -8,7 +8,7 @@ import { hostInUrl } from "#adapters/url-host.ts";
 import { hasTls, readCertificate } from "../api-certificate.ts";
 import { type Listen, listen } from "../schema/address.ts";
 import type { ApiTls } from "../schema/http.ts";
-import { unmeetable } from "../schema/policy.ts";
+import { impossibleApprovals } from "../schema/policy.ts";
 import type { Config } from "../schema.ts";
 import { type Finding, failure, judgeExpiry, ok, warning } from "./check.ts";
 
@@ -130,7 +130,7 @@ export async function checkServer(
     return found.result === "ok" ? [] : [{ ...found, result: "warning" as const }];
   });
   const good = tokens.filter(({ expires = Number.POSITIVE_INFINITY }) => expires > now());
-  const alone = unmeetable(config.approvals, good, config.people).map((kind) =>
+  const alone = impossibleApprovals(config.approvals, good, config.people).map((kind) =>
     failure(
       "access",
       `approvals.${kind} requires the approval of a second person, but fewer than two people or valid tokens may approve`,

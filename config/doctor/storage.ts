@@ -11,9 +11,9 @@ const some = (names: readonly string[]) => `${names.slice(0, 5).join(", ")}${nam
 /** Checks that every storage gate can be read, and that its clients can be told apart as machines. Pins nothing. */
 export async function checkStorage(
   { storage }: Config,
-  scene: { inventory: Inventory; nodes: readonly NodeView[] | undefined; pinned: ReadonlyMap<string, string> | undefined },
+  context: { inventory: Inventory; nodes: readonly NodeView[] | undefined; pinned: ReadonlyMap<string, string> | undefined },
 ): Promise<readonly Finding[]> {
-  const { inventory, nodes = [], pinned } = scene;
+  const { inventory, nodes = [], pinned } = context;
   const unchecked = new Set<string>();
   const first = new Map<string, string>();
   const gates = openGates(storage, {

@@ -3,12 +3,12 @@ import { pinKey, pinsIn } from "../pins.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { broken, type Finding, failure, formatBytes, MiB, ok, warning } from "./check.ts";
-import type { Asked, StoreSeen } from "./nats.ts";
+import type { StoreQuery, StoreSeen } from "./nats.ts";
 import { checkNats } from "./nats.ts";
 import { findRunning, listenOf, readPins, servesSite } from "./server.ts";
 
 /** Checks the configured store. */
-export function checkStore({ store }: Pick<Config, "store">, asked: Asked): Promise<StoreSeen> {
+export function checkStore({ store }: Pick<Config, "store">, asked: StoreQuery): Promise<StoreSeen> {
   return store.kind === "embedded" ? checkEmbedded(store.path, asked) : checkNats(store, asked);
 }
 
@@ -22,7 +22,7 @@ export async function readPinned(config: Config, { LIGHTSOUT_LISTEN, LIGHTSOUT_T
   return servesSite(running, site) ? readPins(running, LIGHTSOUT_TOKEN) : undefined;
 }
 
-async function checkEmbedded(path: string, asked: Asked): Promise<StoreSeen> {
+async function checkEmbedded(path: string, asked: StoreQuery): Promise<StoreSeen> {
   const place = inspectStoreFolder(path);
   const { findings, pinned } = readEmbedded(path, asked);
   return { findings: [checkPlace(path, place), checkDiskSpace(place), ...findings], pinned };
@@ -57,7 +57,7 @@ function checkDiskSpace({ folder, freeBytes }: StorePlace): Finding {
   return freeBytes < 1024 * MiB ? warning("disk space", seen, todo) : ok("disk space", seen);
 }
 
-function readEmbedded(path: string, { machines, running, site }: Asked): StoreSeen {
+function readEmbedded(path: string, { machines, running, site }: StoreQuery): StoreSeen {
   const seen = (finding: Finding, pinned?: ReadonlyMap<string, string>): StoreSeen => ({ findings: [finding], pinned });
   try {
     const found = inspectStore(path, { site, keys: machines.map(pinKey) });

@@ -2,8 +2,8 @@ import type { UpsReading } from "#adapters/ups/port.ts";
 import { listed, milliseconds } from "#events";
 import { readingText, supplyOf } from "#functions/rules/battery.ts";
 import type { Supply } from "#functions/ups/supplies.ts";
+import { openSupplies } from "../powers.ts";
 import type { Config, MachineConfig } from "../schema.ts";
-import { openSupplies } from "../ups.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";
 
 /** Checks that each UPS can be read, that it reports what its stages need, and that the stages fit the machines. */

@@ -7,7 +7,7 @@ import { notSetHere } from "../load.ts";
 import { present } from "../schema/store.ts";
 import type { MachineConfig } from "../schema.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
-import { findMachine, possibly, type Reported } from "./match.ts";
+import { candidatesOf, findMachine, type Reported } from "./match.ts";
 import type { Answer } from "./probe.ts";
 import { askFor, askName, nameFor, noTerminal } from "./questions.ts";
 
@@ -141,7 +141,7 @@ async function nameOf({ asked, draft }: Setup, reported: Reported, host: string)
   const machines = machinesIn(draft);
   const known = asked.name ?? findMachine(machines, reported)?.name;
   if (known !== undefined) return known;
-  const open = possibly(machines, reported);
+  const open = candidatesOf(machines, reported);
   const taken = machines.map(({ name }) => name);
   if (open.length === 0) return askName(asked, nameFor(host, taken));
   const others = listed(open);

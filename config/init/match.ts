@@ -52,5 +52,5 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
 }
 
 /** The machines of the file that it may be, although nothing says so: they have no BMC, and nothing tells them from it. */
-export const possibly = (machines: readonly MachineConfig[], reported: Reported): readonly string[] =>
+export const candidatesOf = (machines: readonly MachineConfig[], reported: Reported): readonly string[] =>
   machines.filter((machine) => !machine.bmc && compareIdentity(machine, reported).differs === undefined).map(({ name }) => name);

@@ -2,8 +2,7 @@ import { z } from "zod";
 import type { Role } from "#adapters/http/mod.ts";
 import { choice, duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import type { ApprovalKind, Approvals } from "#events";
-import { quiet } from "./quiet.ts";
-import { cron } from "./schedule.ts";
+import { cron, quiet } from "./schedule.ts";
 import { storage } from "./storage.ts";
 
 const whoAgrees = choice(["anybody", "somebody-else"], { somebody: "Write somebody-else" }).prefault("anybody");
@@ -90,7 +89,7 @@ export const unknownPools = (pools: readonly string[], known: ReadonlySet<string
   pools.flatMap((pool, index) => (known.has(pool) ? [] : [{ pool, index }]));
 
 /** The kinds of approval that need a second person although fewer than two may approve. A token and a person of one name count once. */
-export function unmeetable(
+export function impossibleApprovals(
   approvals: Approvals,
   tokens: readonly { readonly name: string; readonly role: Role }[],
   people: Readonly<Record<string, { readonly role: Role }>>,

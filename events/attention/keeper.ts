@@ -9,10 +9,10 @@ import type { Mirrored } from "../mirror.ts";
 import { isAlertsKey, isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
-import { createControl } from "../runtime/run/control.ts";
+import { createControl } from "../runtime/control.ts";
 import { activeSettings } from "../settings.ts";
 import type { Bucket, Stop } from "../store.ts";
-import type { KeptEntry, NewEntry } from "./list.ts";
+import type { NewEntry, StoredEntry } from "./list.ts";
 import { entriesOfMachines, lostControlPlanes } from "./machines.ts";
 import type { Found, Place, SiteRecords } from "./site.ts";
 import { entriesOfWaits } from "./waits.ts";
@@ -54,7 +54,7 @@ export function keepAttention(options: {
     changed = true;
     control.wake();
   });
-  const listed = async () => [...(await picture.records<KeptEntry>("attention")).values()].map(({ value }) => value);
+  const listed = async () => [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
   const ofStore: Source = async () => {
     const told = (await listed()).filter(({ source }) => source === undefined);
     const site = await readSite(runtime, placeOf, told);
@@ -84,7 +84,7 @@ export function keepAttention(options: {
   let hasOwnEntries = false;
   const settleOwn = async () => {
     const current = own();
-    if (current.length > 0 || hasOwnEntries) await attention.settle(`${ofWorker}${runtime.worker()}`, current);
+    if (current.length > 0 || hasOwnEntries) await attention.sync(`${ofWorker}${runtime.worker()}`, current);
     hasOwnEntries = current.length > 0;
   };
   const settleAll = async () => {
@@ -96,10 +96,10 @@ export function keepAttention(options: {
     for (const { find, lasting, name } of sources) {
       const found = await find().catch((error: unknown) => trouble(`cannot find out what needs a person (${name})`, error));
       const current = found && lasting(found, ids);
-      if (current && (current.length > 0 || listedSources.has(name))) await attention.settle(name, current);
+      if (current && (current.length > 0 || listedSources.has(name))) await attention.sync(name, current);
     }
     const gone = [...listedSources].filter((name) => name.startsWith(ofWorker) && !workers.includes(name.slice(ofWorker.length)));
-    for (const name of gone) await attention.settle(name, []);
+    for (const name of gone) await attention.sync(name, []);
   };
 
   const keeping = (async () => {

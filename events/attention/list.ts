@@ -35,14 +35,14 @@ export interface Attention {
   /** Removes an entry because its cause is over. */
   end(id: string): Promise<void>;
   /** Replaces all entries of one source by these. Entries of other sources are left alone, even if they have the same id. */
-  settle(source: string, current: readonly NewEntry[]): Promise<void>;
+  sync(source: string, current: readonly NewEntry[]): Promise<void>;
 }
 
 /** An entry as it is stored, with the source that keeps it up to date, if there is one. */
-export type KeptEntry = AttentionEntry & { readonly source?: string };
+export type StoredEntry = AttentionEntry & { readonly source?: string };
 
 export function createAttention(store: EventStore, clock: Clock): Attention {
-  const records = createRecords<KeptEntry>(store.kv, "attention");
+  const records = createRecords<StoredEntry>(store.kv, "attention");
   const kept = async () => (await records.all()).map(({ value }) => value);
   const raise = (entry: NewEntry & { readonly source?: string }) =>
     records.change(encodeToken(entry.id), (now) => {
@@ -60,7 +60,7 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
     async end(id) {
       await records.change(encodeToken(id), () => null);
     },
-    async settle(source, current) {
+    async sync(source, current) {
       const before = new Map((await kept()).map((entry) => [entry.id, entry]));
       for (const entry of current) {
         const now = before.get(entry.id);
@@ -76,7 +76,7 @@ export function createAttention(store: EventStore, clock: Clock): Attention {
   };
 }
 
-const nextOf = (now: KeptEntry | undefined, entry: NewEntry, clock: Clock): KeptEntry => ({
+const nextOf = (now: StoredEntry | undefined, entry: NewEntry, clock: Clock): StoredEntry => ({
   ...entry,
   since: entry.since ?? now?.since ?? new Date(clock.now()).toISOString(),
 });

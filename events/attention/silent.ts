@@ -1,5 +1,5 @@
 import { isRecovery } from "../incidents.ts";
-import { revivalInVain } from "../ledger.ts";
+import { failedRevival } from "../ledger.ts";
 import { byPlace, type Found, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 type Silent = { readonly machine: string; readonly since: string; readonly why: string };
@@ -17,13 +17,13 @@ export function silentBmcs(site: SiteRecords): Found[] {
     const { bmc, mains } = site.placeOf(machine) ?? {};
     if (!bmc) return mains ? "outlets" : "nothing";
     if (mains && site.runs.some(({ function: name, key }) => key === machine && name === "revive")) return "nothing";
-    return revivalInVain(site.ledger.get(machine), site.power.get(machine)) ? "hands" : "bmc";
+    return failedRevival(site.ledger.get(machine), site.power.get(machine)) ? "hands" : "bmc";
   };
   const { bmc = [], hands = [], outlets = [] } = Object.groupBy(silent, kindOf);
   return [
     ...unanswered("bmc", bmc, site, ["its BMC", "their BMCs"]),
     ...unanswered("outlets", outlets, site, ["its outlets", "their outlets"]),
-    ...hands.map((one) => needsHands(one, site)),
+    ...hands.map((one) => failedRevivalEntry(one, site)),
   ];
 }
 
@@ -58,7 +58,7 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
   ];
 }
 
-function needsHands({ machine, since, why }: Silent, site: SiteRecords): Found {
+function failedRevivalEntry({ machine, since, why }: Silent, site: SiteRecords): Found {
   const run = site.ledger.get(machine)?.revival?.run;
   return {
     id: `bmc-hands/${machine}`,

@@ -1,8 +1,8 @@
-import { gpuRepairDue } from "../catalogue/gpu-repair.ts";
+import { gpuRepairDue } from "../catalogue/gpu.ts";
 import { nodeLost } from "../catalogue/node.ts";
 import { reviveRequested } from "../catalogue/power.ts";
 import type { RunSummary } from "../runs.ts";
-import { byItself, covers, type Hold } from "../settings.ts";
+import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import type { AttentionEntry } from "./list.ts";
 import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
 
@@ -16,7 +16,7 @@ interface Wait {
 /** Runs that wait for something that does not happen by itself, and freezes and holds that may have been forgotten. */
 export function entriesOfWaits(site: SiteRecords): Found[] {
   const waits = waitsOf(site);
-  return [...[...waits].flatMap(([id, wait]) => ofWait(id, wait, site)), ...ofPeople(waits, site)];
+  return [...[...waits].flatMap(([id, wait]) => ofWait(id, wait, site)), ...ofFreezeAndHolds(waits, site)];
 }
 
 /** The waits by the id of their entry on the list. A run that waits for another run belongs to the entry of that other run. */
@@ -99,7 +99,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       return [{ ...about, ...why, severity, what, commands: [show, cancel], afterMs: 2 * patienceMs }];
     }
     case "held": {
-      if (site.told.some((entry) => saysMore(entry, id, machines))) return [];
+      if (site.told.some((entry) => isListedBy(entry, id, machines))) return [];
       const [first = reason, ...more] = [...new Set(runs.map((one) => one.reason))];
       const what = `${listed(runs.map(nameOf))} ${runs.length === 1 ? "is" : "are"} held back by ${first}`;
       const why = more.length === 0 ? {} : { why: `And by ${listed(more)}` };
@@ -110,13 +110,13 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       return [{ ...about, ...why, what, commands: [...next, cancel], afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:
-      // For a freeze or a hold, `ofPeople` lists the runs that wait.
+      // For a freeze or a hold, `ofFreezeAndHolds` lists the runs that wait.
       return [];
   }
 }
 
 /** Whether the component that the guard belongs to has already listed the cause itself. */
-const saysMore = (told: AttentionEntry, id: string, machines: readonly string[]) =>
+const isListedBy = (told: AttentionEntry, id: string, machines: readonly string[]) =>
   told.id.startsWith(`${id.split("/")[1]}/`) &&
   (told.machines.length === 0 || machines.every((machine) => told.machines.includes(machine)));
 
@@ -125,7 +125,7 @@ const freezeMs = 4 * 3_600_000;
 const holdMs = 72 * 3_600_000;
 
 /** Freezes and holds that keep something waiting, or may have been forgotten. */
-function ofPeople(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] {
+function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] {
   const { freeze, holds, now } = site;
   const entriesFor = (id: string, setting: Pick<Hold, "since" | "until">, longMs: number): Omit<Found, "what" | "commands">[] => {
     const runs = waits.get(id)?.runs ?? [];
@@ -136,7 +136,7 @@ function ofPeople(waits: ReadonlyMap<string, Wait>, site: SiteRecords): Found[] 
     return [{ id, machines, severity: severityOf(machines, site), ...why, since: setting.since, afterMs: forgotten ? 0 : patienceMs }];
   };
   // Nobody knows of a freeze that Lightsout has set itself, and it stops every recovery.
-  const isOwn = freeze?.by === byItself;
+  const isOwn = freeze?.by === frozenByLightsout;
   return [
     ...(freeze ? entriesFor("freeze", freeze, isOwn ? Number.NEGATIVE_INFINITY : freezeMs) : []).map((found) => {
       const severity = isOwn ? "urgent" : found.severity;

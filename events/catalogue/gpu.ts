@@ -20,3 +20,36 @@ export const gpuFaultsDismissed = defineEvent("gpu-faults-dismissed", {
   schema: z.strictObject({ machine: z.string().min(1), reason: z.string().max(500).optional() }),
   key: (data) => data.machine,
 });
+
+const machine = z.string().min(1);
+
+/** A GPU has a fault that `gpuFaults` allows Lightsout to repair, or the machine's Node does not show the state of its GPUs. */
+export const gpuRepairDue = defineEvent("gpu-repair-due", {
+  schema: z.strictObject({ machine, reason: z.string() }),
+  key: (data) => data.machine,
+});
+
+/** Repair the faulty GPUs of a machine, even if a storm or a used-up budget holds the repair back. */
+export const gpuRepairRequested = defineEvent("gpu-repair-requested", {
+  origin: "operator",
+  schema: z.strictObject({
+    machine,
+    reason: z.string().optional(),
+    /** The machine's name again. Allows the act even if the machine runs Lightsout. */
+    confirm: z.string().optional(),
+  }),
+  key: (data) => data.machine,
+});
+
+/** A person says that the GPUs of a machine are fit for work: their faults end, and GPU pods may go there again. */
+export const gpuReleaseRequested = defineEvent("gpu-release-requested", {
+  origin: "operator",
+  schema: z.strictObject({ machine, reason: z.string().optional() }),
+  key: (data) => data.machine,
+});
+
+/** NVSentinel asks for a reboot with a label on the machine's Node. */
+export const rebootLabelled = defineEvent("reboot-labelled", {
+  schema: z.strictObject({ machine }),
+  key: (data) => data.machine,
+});

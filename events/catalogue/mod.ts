@@ -1,6 +1,4 @@
 export { approvalDecided, approvalRequested } from "./approval.ts";
-export { auditNoted } from "./audit.ts";
-export { batteryBackRequested, batteryOffRequested } from "./battery.ts";
 export {
   bootstrapRequested,
   coldStartRequested,
@@ -9,8 +7,7 @@ export {
   etcdSnapshotRequested,
   etcdSnapshotTaken,
 } from "./cluster.ts";
-export { gpuFault, gpuFaultsDismissed } from "./gpu.ts";
-export { gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./gpu-repair.ts";
+export { gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, rebootLabelled } from "./gpu.ts";
 export {
   bootRefused,
   driftCheckRequested,
@@ -34,6 +31,7 @@ export {
 } from "./node.ts";
 export {
   attestationEnded,
+  auditNoted,
   freezeReleased,
   freezeRequested,
   holdReleased,
@@ -46,6 +44,8 @@ export {
   trustChanged,
 } from "./operator.ts";
 export {
+  batteryBackRequested,
+  batteryOffRequested,
   bmcAlerted,
   drillPassed,
   drillRequested,

@@ -91,3 +91,14 @@ export const attestationEnded = defineEvent("attestation-ended", {
   schema: z.strictObject({ machine: z.string().min(1), reason: z.string().min(1) }),
   key: (data) => data.machine,
 });
+
+/** For the audit log: a known caller was refused, or did something that has no event of its own, such as a login. */
+export const auditNoted = defineEvent("audit-noted", {
+  schema: z.strictObject({
+    what: z.enum(["login", "logout", "link-made", "session-revoked", "disarm", "console", "refused"]),
+    detail: z.string(),
+    machine: z.string().optional(),
+    from: z.string().optional(),
+  }),
+  key: (data) => data.what,
+});

@@ -1,12 +1,11 @@
 import type { Bus } from "../bus.ts";
 import type { Clock, SharedTimer } from "../clock.ts";
-import type { StoredCloudEvent } from "../define-event.ts";
+import type { Lane, StoredCloudEvent } from "../define-event.ts";
 import type { FleetPicture, FleetRecords } from "../fleet-picture.ts";
 import type { Fact, Journal } from "../journal.ts";
 import type { EventStore } from "../store.ts";
+import type { Control } from "./control.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
-import type { Control } from "./run/control.ts";
-import type { Slots } from "./slots.ts";
 
 /** Shared by all parts of one worker. A function that needs only a few of these fields takes them with `Pick`. */
 export interface RuntimeContext extends FleetRecords {
@@ -62,10 +61,10 @@ export interface RunContext {
   readonly journal: Journal;
   readonly control: Control;
   /** Updates the status that lists show for the run, with its reason and the time of its next check. */
-  show(state: Shown): void;
+  show(state: RunState): void;
 }
 
-export interface Shown {
+export interface RunState {
   readonly status: "queued" | "running" | "waiting" | "asking" | "parked" | "finished";
   readonly reason: string;
   /** The guard that holds the run back. */
@@ -83,3 +82,27 @@ export const portsOf = ({ ports }: Pick<RuntimeContext, "ports">, { uses }: Func
 
 /** The machine that a run may act on: its key, if its function has acts. */
 export const machineOf = (spec: FunctionSpec, key: string): string | undefined => (spec.acts.length > 0 ? key : undefined);
+
+/** Limits how many runs work at the same time. A waiting run takes no slot, and operators' runs need none. */
+export interface Slots {
+  with<Result>(lane: Lane, work: () => Promise<Result>): Promise<Result>;
+}
+
+export function createSlots(count: number): Slots {
+  let free = count;
+  const queue: (() => void)[] = [];
+  return {
+    async with(lane, work) {
+      if (lane === "op") return work();
+      if (free > 0) free -= 1;
+      else await new Promise<void>((resolve) => queue.push(resolve));
+      try {
+        return await work();
+      } finally {
+        const next = queue.shift();
+        if (next) next();
+        else free += 1;
+      }
+    },
+  };
+}

@@ -11,9 +11,9 @@ import {
 } from "../catalogue/operator.ts";
 import type { EventDefinition } from "../define-event.ts";
 import { setDesired } from "../ledger.ts";
+import { type Watts, wattsKey } from "../power-seen.ts";
 import { createRecords } from "../records.ts";
-import { byItself, type Hold } from "../settings.ts";
-import { type Watts, wattsKey } from "../watts.ts";
+import { frozenByLightsout, type Hold } from "../settings.ts";
 import type { RuntimeContext } from "./context.ts";
 
 /**
@@ -39,7 +39,8 @@ export async function takeEffect(
     const { id: event, ...orderedBy } = about;
     await ledger.change(key, (now) => setDesired(now, { want, why, since, event, ...orderedBy }, acting));
     if (want === "on") await incidents.resume(key);
-  } else if (is(freezeRequested, data)) await settings.setFreeze({ reason: data.reason, by: about.emitted ? byItself : about.by, since });
+  } else if (is(freezeRequested, data))
+    await settings.setFreeze({ reason: data.reason, by: about.emitted ? frozenByLightsout : about.by, since });
   else if (is(freezeReleased, data)) {
     if (data.asOf === undefined || existedAt(await settings.freeze(), data.asOf)) await settings.setFreeze(undefined);
   } else if (is(holdRequested, data)) {

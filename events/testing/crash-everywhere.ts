@@ -1,5 +1,5 @@
 import { type Entry, journalSubject, runIdOf } from "../journal.ts";
-import { createMemoryStore } from "../memory.ts";
+import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard } from "../runtime/function.ts";
 import { createWorker, type GuardSources, type Worker } from "../runtime/worker/worker.ts";
 import type { EventStore } from "../store.ts";
@@ -57,11 +57,11 @@ export async function crashEverywhere<World>(
   options: HitOptions = {},
 ): Promise<History<World>[]> {
   const points: Point[] = [];
-  const whole = await live(spec, scenario, undefined, options, (point) => points.push(point));
+  const whole = await runHistory(spec, scenario, undefined, options, (point) => points.push(point));
   const histories = [whole];
   checked(check, whole);
   for (const point of points.filter(options.at ?? (() => true))) {
-    const history = await live(spec, scenario, point, options, () => undefined);
+    const history = await runHistory(spec, scenario, point, options, () => undefined);
     checked(check, history);
     histories.push(history);
   }
@@ -77,7 +77,7 @@ function checked<World>(check: (history: History<World>) => void, history: Histo
   }
 }
 
-async function live<World>(
+async function runHistory<World>(
   spec: FunctionSpec,
   scenario: Scenario<World>,
   hit: Point | undefined,
@@ -88,11 +88,11 @@ async function live<World>(
   const root = time.clock();
   const store = (await scenario.store?.(root)) ?? createMemoryStore({ clock: root });
   const world = scenario.world(root, store);
-  const lives: Incarnation[] = [];
+  const incarnations: Incarnation[] = [];
 
   const spawn = async (first: boolean): Promise<Worker> => {
     const clock = time.clock(first ? {} : { wallOffsetMs: options.skewMs ?? 0 });
-    const life = createIncarnation({
+    const incarnation = createIncarnation({
       store,
       ports: scenario.ports(world, clock),
       clock,
@@ -102,13 +102,13 @@ async function live<World>(
         else if (hit.index === point.index) options.how === "stop" ? self.stop() : self.kill();
       },
     });
-    lives.push(life);
+    incarnations.push(incarnation);
     const worker = createWorker({
       site: "test",
-      store: life.store,
+      store: incarnation.store,
       clock,
       functions: [spec, ...(scenario.others ?? [])],
-      ports: life.ports,
+      ports: incarnation.ports,
       guards: ({ runtime }) => scenario.guards?.(runtime, world) ?? [],
     });
     // A worker that is hit during its start never finishes starting, so the scenario goes on without waiting for it.
@@ -127,7 +127,7 @@ async function live<World>(
   scenario.meanwhile?.(witness, run, root);
   const ended = await whenEnded(store, root, subject, 14 * 86_400_000);
   if (options.how === "stop") {
-    lives[0]?.resume();
+    incarnations[0]?.resume();
     // Long enough for the resumed worker to finish what it was doing.
     await root.sleep(60_000);
   }
@@ -135,7 +135,7 @@ async function live<World>(
   if (second) await root.sleep(60_000);
   await second?.idle();
   const after = await whenEnded(store, root, subject, 0);
-  for (const life of lives) life.kill();
+  for (const incarnation of incarnations) incarnation.kill();
   root.kill();
   return { world, hit, status: after.status, reason: ended.reason, journal: after.journal };
 }

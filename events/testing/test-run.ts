@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { EventDefinition } from "../define-event.ts";
 import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "../journal.ts";
-import { createMemoryStore } from "../memory.ts";
+import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
 import { isParked } from "../runtime/run/execute.ts";
 import { createWorker, type GuardSources, type Worker } from "../runtime/worker/worker.ts";

@@ -1,4 +1,4 @@
-import { explain, type Json, nodeReady, type Step, sooner, TerminalError } from "#events";
+import { explain, type Json, nodeReady, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import type { ProbePorts } from "../lost.ts";
 import { confirmLost, ofBmc } from "../lost.ts";
@@ -41,7 +41,7 @@ const evidenceMs = 8000;
 /** Collects the evidence that is lost when the power is cut. A part that cannot be read says so. */
 export async function collectEvidence(machine: string, ports: ProbePorts, signal?: AbortSignal): Promise<Json> {
   // A dead BMC must not use up the step's time, so slow parts are skipped.
-  const soon = sooner(signal, evidenceMs);
+  const soon = withTimeout(signal, evidenceMs);
   const power = () => ports.power.of(machine);
   const readPart = async (read: () => Promise<Json>): Promise<Json> => {
     try {

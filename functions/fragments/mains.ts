@@ -8,8 +8,8 @@ import {
   milliseconds,
   RefusedError,
   type Step,
-  sooner,
   TerminalError,
+  withTimeout,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { askBmc, demandOutlets, lifeOf, outletIds, unprovenNow } from "../mains.ts";
@@ -139,7 +139,7 @@ type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] |
 
 async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSignal): Promise<BeforeCut> {
   // A cluster that is down must not use up the time of the act.
-  const soon = sooner(signal, clusterMs);
+  const soon = withTimeout(signal, clusterMs);
   const [others, ...watts] = await Promise.all([
     servingNodes(machine, ports, soon).catch(() => null),
     ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),

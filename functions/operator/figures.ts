@@ -1,5 +1,5 @@
 import type { Figures, FleetFigures, Health, MachineFigures, OperatorApi, Summary } from "#adapters/operator/port.ts";
-import { activeSettings, createAttention, createIncidents, createRuns, explain, readSince } from "#events";
+import { activeSettings, createAttention, createIncidents, createRuns, explain, powerReadSince } from "#events";
 import { cached } from "../guards/cached.ts";
 import type { Member } from "../scaling/fleet.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
@@ -50,7 +50,7 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
     attention: await createAttention(store, clock).all(),
     frozen: (stopFile() ?? freeze) !== undefined,
     holds: holds.length,
-    readAt: await readSince(store),
+    readAt: await powerReadSince(store),
     watts: { now: sum(machines.map(({ watts }) => watts)), limit, price },
     saved: savedBy(all, now, price),
     ups: await upsRows(ports, store),

@@ -8,13 +8,13 @@ import {
   DeviceError,
   type DeviceErrorCode,
   type EventStore,
+  memoize,
   type PowerSeen,
   powerKey,
+  powerReadSince,
   type Runs,
   type RuntimeContext,
-  readSince,
   recordsIn,
-  remembered,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, etcdOf } from "../etcd-picture.ts";
@@ -57,7 +57,7 @@ export async function viewFleet(
   const records = recordsIn(store, clock, 0);
   const silent = new Set<string>();
   const seen = await picture.records<PowerSeen>("seen");
-  const keep: typeof recent = live ? remembered : recent;
+  const keep: typeof recent = live ? memoize : recent;
   const powerOf = keep((machine) => {
     const { bmc, mains } = ports.inventory.machine(machine);
     // What was read of a machine without a BMC or outlets is a person's word.
@@ -82,13 +82,13 @@ export async function viewFleet(
   const nodes = all && byMachine(all);
   const noAnswer = (target: string, operation: string) =>
     withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
-  const pods = remembered((machine) =>
+  const pods = memoize((machine) =>
     inTime("LO_CLUSTER_UNREACHABLE", machine, "read pods", (signal) => ports.cluster.pods(machine, signal)),
   );
   return {
     nodes,
     silent: { has: isSilent },
-    readAt: live ? new Date(clock.now()).toISOString() : await readSince(store),
+    readAt: live ? new Date(clock.now()).toISOString() : await powerReadSince(store),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
     ports: {
@@ -125,7 +125,7 @@ type MachineRecords = Pick<RuntimeContext, "incidents" | "ledger" | "reservation
 
 /** Several guards ask the same about a machine, for each thing that could be done to it. Reading it once makes a list twice as fast. */
 function readOnce({ incidents, ledger, reservations, settings }: MachineRecords, { inventory }: Ports, now: number): MachineRecords {
-  const trust = { machine: recent((name) => settings.trust("machine", name)), pool: remembered((name) => settings.trust("pool", name)) };
+  const trust = { machine: recent((name) => settings.trust("machine", name)), pool: memoize((name) => settings.trust("pool", name)) };
   const holds = once(() => settings.holds(now));
   const holdOn = recent(async (name) => ((await holds()).length === 0 ? undefined : settings.holdOn(inventory.machine(name), now)));
   return {
@@ -154,7 +154,7 @@ async function nodesOf(cluster: Ports["cluster"], live: boolean): Promise<readon
 /** Guards ask about the same runs for each machine, so each journal is read once. */
 function withJournalsOnce(store: EventStore): EventStore {
   const { log } = store;
-  const journal = remembered((subject) => log.read("journal", subject));
+  const journal = memoize((subject) => log.read("journal", subject));
   return {
     ...store,
     log: { ...log, read: (stream, filter, page) => (stream === "journal" && !page ? journal(filter) : log.read(stream, filter, page)) },
@@ -217,7 +217,7 @@ const etcdAnswers = new WeakMap<TalosMachines, Etcd>();
 function etcdForAWhile(ports: Ports, clock: Clock): Etcd {
   const known = etcdAnswers.get(ports.talos);
   if (known) return known;
-  const of = remembered((machine) => {
+  const of = memoize((machine) => {
     const etcd = () => etcdOf(ports).of(machine);
     const signal = () => AbortSignal.timeout(patienceMs);
     return {
@@ -259,5 +259,5 @@ function once<Answer>(ask: () => Answer): () => Answer {
   };
 }
 
-/** Like `remembered`, but keeps only the last answers: a list works on a few machines at a time, and does not return to them. */
-const recent = <Answer>(ask: (about: string) => Answer) => remembered(ask, 100);
+/** Like `memoize`, but keeps only the last answers: a list works on a few machines at a time, and does not return to them. */
+const recent = <Answer>(ask: (about: string) => Answer) => memoize(ask, 100);

@@ -1,4 +1,4 @@
-import { type Entry, endAsleep, type GuardSources, listed, type RunStatus, sleepRequested, tookAway, wakeRequested } from "#events";
+import { type Entry, endAsleep, type GuardSources, lastDisruption, listed, type RunStatus, sleepRequested, wakeRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { isPlanned } from "../rules/acts.ts";
 import { type Backoff, createScaleRecords, dayMs, isRecent } from "./records.ts";
@@ -67,7 +67,7 @@ export function createEndings({ clock, ledger, store }: GuardSources["runtime"],
     // On battery, the planner itself waits until mains is back.
     if (!isRefusedOrder && !entries.some(isRefusalByBattery)) await backOff(machine, run, kind, finished);
     if (kind === "wake") await endPlannedWake(machine, run, finished.status);
-    else if (tookAway(entries) === undefined) await callOffSleep(machine, run);
+    else if (lastDisruption(entries) === undefined) await callOffSleep(machine, run);
     return kind;
   };
 }

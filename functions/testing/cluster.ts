@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
-import { admit, type Clock, DeviceError, remembered } from "#events";
+import { admit, type Clock, DeviceError, memoize } from "#events";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
@@ -189,9 +189,9 @@ export function readyOf(machine: FakeMachine, now: number): NodeView["ready"] {
 /** The uid of a machine's Node. */
 export const uidOf = ({ facts, node }: FakeMachine): string => `uid-${facts.node}${node.deletions > 0 ? `-${node.deletions}` : ""}`;
 
-const osImageOf = remembered((version: string | undefined) => `Talos (${version})`);
-const kubeletOf = remembered((configuration: string | undefined) => lineOf(configuration, "kubelet") ?? fakeKubernetes, 1000);
-const renewalOf = remembered((count: number) => `renewal ${count}`, 100);
+const osImageOf = memoize((version: string | undefined) => `Talos (${version})`);
+const kubeletOf = memoize((configuration: string | undefined) => lineOf(configuration, "kubelet") ?? fakeKubernetes, 1000);
+const renewalOf = memoize((count: number) => `renewal ${count}`, 100);
 
 /** Called thousands of times a day for every Node, so it copies as little as possible. */
 function viewOf(machine: FakeMachine, now: number): NodeView {

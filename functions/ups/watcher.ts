@@ -51,7 +51,7 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
       ...entriesOfStuck("off", await shutDown(round)),
       ...entriesOfStuck("back", await bringBack(round)),
     ];
-    if (!told || !isSameJson(told, entries)) await attention.settle("ups", entries);
+    if (!told || !isSameJson(told, entries)) await attention.sync("ups", entries);
     [told, trouble] = [entries, undefined];
   };
   const warn = (error: unknown, signal: AbortSignal) => {

@@ -1,4 +1,4 @@
-import { hasBooted, until, untilAsleep } from "#config/demo-scale.ts";
+import { hasBooted, until, untilAsleep } from "#config/demo/scale.ts";
 import { labSpeed, startLab } from "#config/lab.ts";
 import { systemClock } from "#events";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
-import { endingLogins, missingSnapshots, refusedConfiguration } from "#config/attention.ts";
+import { expiringLogins, missingSnapshots, refusedConfiguration } from "#config/attention.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 const hourMs = 3_600_000;
@@ -40,7 +40,7 @@ test("a login that expires is reported a month before, and is urgent in the last
   onTestFinished(() => clock.kill());
   let expiresAt = clock.now() + 31 * 24 * hourMs;
   const machines = { credential: () => ({ expiresAt }) } as unknown as TalosMachines;
-  const find = endingLogins({ talos: { talosconfig: "talosconfig" } } as Parameters<typeof endingLogins>[0], machines, clock);
+  const find = expiringLogins({ talos: { talosconfig: "talosconfig" } } as Parameters<typeof expiringLogins>[0], machines, clock);
   expect(await find()).toEqual([]);
   await clock.sleep(2 * 24 * hourMs);
   expect(await find()).toMatchObject([{ id: "certificate/talosconfig", severity: "normal" }]);

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { type Accounts, type Host, readableByAll, writableByOthers } from "#config/file-access.ts";
 import { ConfigError, loadConfig } from "#config/load.ts";
-import { stopFile } from "#config/stop-file.ts";
+import { stopFile } from "#config/policy.ts";
 
 /** A folder of this user alone, in the temporary folder that everybody may write to. */
 function place(): string {

@@ -2,9 +2,9 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { followConfig, noteVersions } from "#config/follow.ts";
 import { startServing } from "#config/live-reload.ts";
 import { loadForStart } from "#config/start.ts";
+import { noteVersions, watchConfig } from "#config/watch-config.ts";
 import { eventually } from "#test/contracts/store/opened.ts";
 
 const yaml = `store: { embedded: { path: ./l.db } }
@@ -33,7 +33,7 @@ async function createSite(csv: string) {
     const read = new Map<string, string | undefined>();
     const { choose, first } = loadForStart(file, { env: {}, log, onFile: noteVersions(read), accept });
     const serving = await startServing(first, { log, choose });
-    const stopFollowing = followConfig(file, serving, { log, read, everyMs: 10 });
+    const stopFollowing = watchConfig(file, serving, { log, read, everyMs: 10 });
     stop = async () => {
       await stopFollowing();
       await serving.close();

@@ -1,5 +1,5 @@
-import { closet } from "#config/demo-closet.ts";
-import { untilAsleep } from "#config/demo-scale.ts";
+import { closet } from "#config/demo/closet.ts";
+import { untilAsleep } from "#config/demo/scale.ts";
 import { startLab } from "#config/lab.ts";
 import { startChromium } from "#test/peers/chromium.ts";
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { closetLine, closetRack, losses, playCloset } from "#config/demo-closet.ts";
-import { blank, playStory, type Story } from "#config/demo-stories.ts";
-import { healthy } from "#config/demo-story.ts";
+import { closetLine, closetRack, losses, playCloset } from "#config/demo/closet.ts";
+import { healthy } from "#config/demo/demo.ts";
+import { blank, playStory, type Story } from "#config/demo/ordered.ts";
 import { startLab } from "#config/lab.ts";
 
 /** One story of the demo, from its request to its end. */

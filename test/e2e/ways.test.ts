@@ -1,6 +1,6 @@
 import { describe, test } from "vitest";
-import { followAndApprove, person } from "#config/demo-stories.ts";
-import { healthy } from "#config/demo-story.ts";
+import { healthy } from "#config/demo/demo.ts";
+import { followAndApprove, person } from "#config/demo/ordered.ts";
 import { startLab } from "#config/lab.ts";
 import { createPins } from "#config/pins.ts";
 import { createPowers } from "#config/powers.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { forEachConcurrently, spread, startPolling } from "#events";
+import { forEachConcurrently, jittered, startPolling } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 test("looks at once and again after each pause, never twice at the same time, and stopping waits for the current look", async () => {
@@ -24,10 +24,10 @@ test("looks at once and again after each pause, never twice at the same time, an
 
 test("a spread pause varies by a tenth, minus the duration of the look, and lasts at least a second", () => {
   for (let tries = 0; tries < 100; tries += 1) {
-    expect(spread(100_000)(5000)).toBeGreaterThanOrEqual(85_000);
-    expect(spread(100_000)(5000)).toBeLessThanOrEqual(105_000);
+    expect(jittered(100_000)(5000)).toBeGreaterThanOrEqual(85_000);
+    expect(jittered(100_000)(5000)).toBeLessThanOrEqual(105_000);
   }
-  expect(spread(100_000)(200_000)).toBe(1000);
+  expect(jittered(100_000)(200_000)).toBe(1000);
 });
 
 test("a slow item does not delay the others, and the number of simultaneous looks is limited", async () => {

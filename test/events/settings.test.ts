@@ -58,7 +58,7 @@ test("checking whether a machine is held lists the settings only once", async ()
     return store.kv.list(bucket);
   };
   const counted = createSettings({ ...store, kv: { ...store.kv, list } });
-  await counted.gather();
+  await counted.migrateHolds();
   for (let looks = 0; looks < 5; looks += 1) expect(await counted.holdOn(place, clock.now())).toBeDefined();
   expect(lists).toBe(1);
 });

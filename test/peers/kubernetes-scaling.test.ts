@@ -1,5 +1,5 @@
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
-import { scalingRack, skipIdleTime } from "#config/demo-scale.ts";
+import { scalingRack, skipIdleTime } from "#config/demo/scale.ts";
 import { labSpeed, startLab } from "#config/lab.ts";
 import { readyOf } from "#test/lab/kube-node.ts";
 import type { SimNode, SimPod } from "#test/lab/kube-objects.ts";

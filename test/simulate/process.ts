@@ -8,7 +8,7 @@ import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Triggers } from "#adapters/triggers/port.ts";
 import { rememberCluster } from "#config/cluster-seen.ts";
 import { createDeclared } from "#config/declared.ts";
-import { limited, loadFunctions } from "#config/functions.ts";
+import { loadFunctions, withBudgets } from "#config/functions.ts";
 import { parseConfig } from "#config/load.ts";
 import { machinesOf, patienceOf } from "#config/machines.ts";
 import { tellPeople } from "#config/people.ts";
@@ -188,7 +188,7 @@ export async function startProcess(options: {
   const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "triggers" | "whyPod"> & { close: Stop }> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
-    const functions = limited(await loadFunctions(undefined), config);
+    const functions = withBudgets(await loadFunctions(undefined), config);
     const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
       ...{
         store: life.store,

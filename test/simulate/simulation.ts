@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { machinesOf } from "#config/machines.ts";
-import { openSupplies } from "#config/ups.ts";
+import { openSupplies } from "#config/powers.ts";
 import { createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
 import { hardwareOf } from "#functions/drills.ts";
 import { outletIds } from "#functions/mains.ts";

@@ -3,12 +3,12 @@ import {
   effectOf,
   explain,
   forEachConcurrently,
+  jittered,
   LightsoutError,
   type PowerSeen,
   powerKey,
   type RuntimeContext,
   type Stop,
-  spread,
   stableId,
   startPolling,
   UnsupportedError,
@@ -64,12 +64,12 @@ export function keepSubscriptions(options: KeeperOptions): Stop {
       if (clock.mono() < (dueAt.get(machine) ?? 0)) return;
       const isConcerned = seen.has(subscribedKey(machine)) || destinations.of(machine) !== undefined;
       const isDone = !isConcerned || (await check(machine, events, options, signal));
-      dueAt.set(machine, clock.mono() + spread(isDone ? againMs : retryMs)(0));
+      dueAt.set(machine, clock.mono() + jittered(isDone ? againMs : retryMs)(0));
     };
     await forEachConcurrently([...able], atOnce, (entry) => look(entry).catch(() => undefined), signal);
   };
   // Only the store can fail here, which health reports. The next round tries again.
-  return startPolling(clock, (signal) => round(signal).catch(() => undefined), spread(roundMs));
+  return startPolling(clock, (signal) => round(signal).catch(() => undefined), jittered(roundMs));
 }
 
 function recordOf(machine: string, { store }: RuntimeContext) {

@@ -141,7 +141,7 @@ function createReport({ attention, broker, clock, log }: BridgeOptions) {
     async works() {
       workedAt = clock.mono();
       if (trouble === undefined) return;
-      await attention.settle("mqtt", []);
+      await attention.sync("mqtt", []);
       log.note("info", `publishing to ${broker.url}`);
       trouble = undefined;
     },
@@ -153,7 +153,7 @@ function createReport({ attention, broker, clock, log }: BridgeOptions) {
       const what = "Home Assistant gets no states from Lightsout, and its buttons may not work";
       const entry = { id: "mqtt", severity: "normal", what, why, machines: [], commands: ["lightsout doctor"] } as const;
       // The next failure tries again what the store did not accept.
-      await attention.settle("mqtt", [entry]).catch(() => undefined);
+      await attention.sync("mqtt", [entry]).catch(() => undefined);
     },
   };
 }

@@ -1,8 +1,8 @@
 import type { Entry, Fact } from "../../journal.ts";
 import { openObligations } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import type { Act, Observation } from "../function.ts";
-import { RunEnd } from "./control.ts";
 
 // Reads the attempts of an act from the journal, and records how they end.
 
@@ -51,19 +51,19 @@ export async function outcome(
   counts = true,
 ): Promise<void> {
   const { attempt, step } = about;
-  const position = await undisturbedPosition(context);
+  const position = await positionWithRetry(context);
   await context.journal.append({ is: "outcome", step, attempt, result: is, seen, position, ...(counts ? {} : { sent: false }) });
   if (is === "not-done") await context.control.wait(1000);
 }
 
 /** Reads the current event position and retries until the store answers, because an act that was sent must get its outcome. */
-export async function undisturbedPosition(context: RunContext): Promise<number> {
+export async function positionWithRetry(context: RunContext): Promise<number> {
   for (;;) {
     try {
       return await context.runtime.bus.position();
     } catch {
       if (context.control.stopping) throw new RunEnd({ kind: "stopped" });
-      await undisturbed(context, 1000);
+      await sleepUnwoken(context, 1000);
     }
   }
 }
@@ -74,13 +74,13 @@ export async function undisturbedPosition(context: RunContext): Promise<number> 
  * @param act absent if nothing was sent
  */
 export async function park(context: RunContext, step: string, reason: string, act?: Act): Promise<never> {
-  const position = await undisturbedPosition(context);
+  const position = await positionWithRetry(context);
   await context.journal.append({ is: "parked", step, reason, undo: undoCommands(context, act), position });
   throw new RunEnd({ kind: "parked" });
 }
 
 /** Waits without being woken, because an intent still lacks its outcome. Ends early only if the run is lost or the worker stops at once. */
-export async function undisturbed(context: RunContext, ms: number): Promise<void> {
+export async function sleepUnwoken(context: RunContext, ms: number): Promise<void> {
   const { clock } = context.runtime;
   await clock.sleep(ms, context.control.signal).catch(() => undefined);
   if (context.control.signal.aborted) throw new RunEnd({ kind: "stopped" });

@@ -3,12 +3,12 @@ import { explain, LightsoutError, TerminalError } from "../../errors.ts";
 import type { Fact, Verdict } from "../../journal.ts";
 import { openObligations, unansweredBefore } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
-import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, undisturbed, undisturbedPosition } from "./act-journal.ts";
+import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry, sleepUnwoken } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
-import { RunEnd } from "./control.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
-import { deadline, isOutage, limited, pauseOf } from "./waits.ts";
+import { deadline, isOutage, pauseOf, withinTime } from "./waits.ts";
 
 interface Times {
   readonly settleMs: number;
@@ -24,7 +24,7 @@ const judgedForMs = 5000;
 const lateAgainMs = 5000;
 const lateForMs = 15 * 60_000;
 /** The minimum number of observations before one of them decides. A single one may wait for a slot longer than the act takes to settle. */
-const fewestLooks = 3;
+const fewestObservations = 3;
 
 /**
  * Implements `step.act`: journals the intent, performs the act and records the outcome. The act is repeated only after an observation has
@@ -42,22 +42,22 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     const last = latest(context, step, "outcome");
     if (last?.result === "done" || last?.result === "already") return recorded(context, last);
     const tried = attemptsOf(context, step);
-    if (act.within !== undefined && (last?.result === "cannot-tell" || tried >= attempts)) return doWithout(context, step);
+    if (act.within !== undefined && (last?.result === "cannot-tell" || tried >= attempts)) return skipAct(context, step);
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, act);
     if (tried >= attempts)
       return park(context, step, `${act.verb} did not happen in ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, act);
     if (lateMs(context, step) > lateForMs) {
       const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${last?.seen ?? "something is too slow"}`;
-      return act.within === undefined ? park(context, step, late) : doWithout(context, step);
+      return act.within === undefined ? park(context, step, late) : skipAct(context, step);
     }
-    if ((await attempt(context, step, act, times)) === "no view") return doWithout(context, step);
+    if ((await attempt(context, step, act, times)) === "unobservable") return skipAct(context, step);
   }
 }
 
 const leftUndone: ActOutcome = { result: "left-undone", seen: "it was not done or could not be confirmed in time" };
 
 /** Continues the run without the act. This is recorded, so that a resumed run does not perform the act later. */
-async function doWithout(context: RunContext, step: string): Promise<ActOutcome> {
+async function skipAct(context: RunContext, step: string): Promise<ActOutcome> {
   await context.journal.append({ is: "done", step, result: leftUndone.result });
   return leftUndone;
 }
@@ -121,20 +121,20 @@ async function settleOpenIntent(context: RunContext, step: string, act: Act, tim
     step,
     nextWake: context.runtime.clock.now() + times.settleMs,
   });
-  await undisturbed(context, times.settleMs);
+  await sleepUnwoken(context, times.settleMs);
   await outcome(context, intent, await settle(context, act, times, context.runtime.clock.mono() - times.settleMs));
 }
 
-async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"no view" | undefined> {
+async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | undefined> {
   const { clock, slots } = context.runtime;
   const before = await observeUntilKnown(context, step, act, times);
   context.control.boundary();
-  if (!before) return "no view";
-  if (before.is === "not-done") demandAnswered(context, act);
+  if (!before) return "unobservable";
+  if (before.is === "not-done") refuseIfUnanswered(context, act);
   const verdicts = await judge(context, step, act, before);
   if (!verdicts) return undefined;
   if (before.is === "done") {
-    const position = await undisturbedPosition(context);
+    const position = await positionWithRetry(context);
     const attempts = outcomesOf(context.journal.entries, step).length;
     // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state.
     const result = attempts === 0 ? "already" : "done";
@@ -144,7 +144,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   const judged = clock.mono();
   // Waits for a slot before the intent is written: a request must be sent within seconds of its intent, and a mass outage fills the slots.
   const sent = await slots.with(context.spec.on.lane, async () => {
-    const now = clock.mono() - judged < judgedForMs ? { before, verdicts } : await lookAgain(context, step, act, times);
+    const now = clock.mono() - judged < judgedForMs ? { before, verdicts } : await judgeAgain(context, step, act, times);
     context.control.boundary();
     return now && send(context, step, act, times, now);
   });
@@ -153,7 +153,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
 }
 
 /** Ends the run if an order that took another way to the machine got no answer. */
-function demandAnswered({ journal }: RunContext, { machine, verb }: Act): void {
+function refuseIfUnanswered({ journal }: RunContext, { machine, verb }: Act): void {
   const open = unansweredBefore(journal.entries, verb);
   if (!open) return;
   throw new TerminalError(`${verb} was not sent to ${machine}: ${open.verb} got no answer before, and may still be carried out`, {
@@ -167,8 +167,8 @@ interface Judged {
   readonly verdicts: readonly Verdict[];
 }
 
-async function lookAgain(context: RunContext, step: string, act: Act, times: Times): Promise<Judged | undefined> {
-  const before = await limited(context, times.timeoutMs, act.before ?? act.observe).catch(() => undefined);
+async function judgeAgain(context: RunContext, step: string, act: Act, times: Times): Promise<Judged | undefined> {
+  const before = await withinTime(context, times.timeoutMs, act.before ?? act.observe).catch(() => undefined);
   const verdicts = before?.is === "not-done" ? await stillAllowed(context, step, act, before) : undefined;
   return before && verdicts && { before, verdicts };
 }
@@ -220,11 +220,11 @@ async function settle(context: RunContext, act: Act, times: Times, startedMono: 
     const seen = await observe(context, act.observe, times);
     if (seen.is === "done") return seen;
     const left = startedMono + times.settleMs - clock.mono();
-    if (left <= 0 && (seen.is === "not-done" || looks >= fewestLooks)) {
+    if (left <= 0 && (seen.is === "not-done" || looks >= fewestObservations)) {
       return { is: seen.is, seen: answer === undefined ? seen.seen : `${seen.seen}; the device had answered: ${answer}` };
     }
     context.show({ status: "running", reason: `${act.verb} sent; seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
-    await undisturbed(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
+    await sleepUnwoken(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
   }
 }
 
@@ -246,7 +246,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;
     } else if (act.patient) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`, seen.outage);
-    else if (clock.mono() >= end && looks >= fewestLooks)
+    else if (clock.mono() >= end && looks >= fewestObservations)
       return park(
         context,
         step,
@@ -268,7 +268,7 @@ async function noteWait(context: RunContext, step: string, reason: string, outag
 
 async function observe(context: RunContext, look: Act["observe"], times: Times): Promise<Observation & { readonly outage?: true }> {
   try {
-    return await context.runtime.slots.with(context.spec.on.lane, () => limited(context, times.timeoutMs, look));
+    return await context.runtime.slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, look));
   } catch (error) {
     return { is: "cannot-tell", seen: explain(error), ...(isOutage(error) && { outage: true }) };
   }

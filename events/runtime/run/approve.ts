@@ -7,7 +7,7 @@ import { type Entry, type Fact, sourceOfRun } from "../../journal.ts";
 import { canonical, type Json } from "../../json.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import type { Approval } from "../function.ts";
-import type { StepMemory } from "./memory.ts";
+import type { StepMemory } from "./step-memory.ts";
 import { probeOnce, retryStore } from "./waits.ts";
 
 /** The digest of a plan. It binds a decision to exactly the plan that was shown. */

@@ -1,10 +1,10 @@
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../errors.ts";
 import type { Entry, Verdict } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, overtaken } from "./approve.ts";
-import { RunEnd } from "./control.ts";
 import { isOutage, pauseOf } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */

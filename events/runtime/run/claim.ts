@@ -5,7 +5,7 @@ import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import type { Contender } from "../function.ts";
 import { recordLeftovers } from "./finish.ts";
-import { limited, pauseOf, retryStore } from "./waits.ts";
+import { pauseOf, retryStore, withinTime } from "./waits.ts";
 
 /** How soon a run that waits for its machine checks again if the machine's release does not wake it. The interval grows with the wait. */
 const lookAgainMs = 5000;
@@ -36,7 +36,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
     else if (isOverruled(context, holder, entries)) await supersede(context, claim, holder);
     const reason = `${machine} is held by ${holder.function} (run ${holder.run})`;
     if (!noted) {
-      await noteMoment(context, machine);
+      await recordNotes(context, machine);
       await journal.append({ is: "waiting", step: "claim", reason, paused: true });
     }
     noted = true;
@@ -45,8 +45,8 @@ export async function claimMachine(context: RunContext): Promise<void> {
     await context.control.wait(pause);
     context.control.boundary();
   }
-  if (noted) await mustBeOurs(context, machine);
-  await takeOverWhatIsLeft(context, machine);
+  if (noted) await checkStillOwned(context, machine);
+  await inheritLeftovers(context, machine);
 }
 
 const contenderOf = ({ event, journal, spec }: RunContext): Contender => ({ function: spec.id, event, entries: journal.entries });
@@ -75,7 +75,7 @@ function isOverruled(context: RunContext, holder: Claim, entries: readonly Entry
  * Stops a run that another worker took over while this process was suspended. If the run has ended there, releases the machine that was
  * just claimed for it, because nobody else would.
  */
-async function mustBeOurs({ journal, name, runtime }: RunContext, machine: string): Promise<void> {
+async function checkStillOwned({ journal, name, runtime }: RunContext, machine: string): Promise<void> {
   // If the store does not answer, the next journal write decides.
   if (await journal.stillOurs().catch(() => true)) return;
   try {
@@ -102,17 +102,17 @@ export function givesWay(
 }
 
 /** Reads and journals the data that the function needs from the time of its order. After the wait for the machine it would be too late. */
-async function noteMoment(context: RunContext, machine: string): Promise<void> {
+async function recordNotes(context: RunContext, machine: string): Promise<void> {
   const { journal, runtime, spec } = context;
   const { notes } = spec;
   if (!notes || journal.entries.some((entry) => entry.is === "done" && entry.step === notes.step)) return;
   const read = (signal: AbortSignal) => notes.read(machine, portsOf(runtime, spec) as never, signal);
-  const result = await limited(context, 5000, read).catch(() => null);
+  const result = await withinTime(context, 5000, read).catch(() => null);
   await journal.append({ is: "done", step: notes.step, result });
 }
 
 /** Inherits the marks that the last run left on this machine, and waits until its act with an unknown outcome must have taken effect. */
-async function takeOverWhatIsLeft(context: RunContext, machine: string): Promise<void> {
+async function inheritLeftovers(context: RunContext, machine: string): Promise<void> {
   const { runtime, journal, name } = context;
   // A resumed run has its turn already, so nothing is written: the run has to reach its outcome even on a full disk.
   const turn = () => runtime.ledger.change(machine, (now) => (now.turn === name.run ? now : { ...now, turn: name.run }));

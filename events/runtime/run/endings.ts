@@ -3,12 +3,12 @@ import { runCancelRequested } from "../../catalogue/operator.ts";
 import { runSuperseded } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { type Entry, readJournal, runOfSource, sourceOfRun } from "../../journal.ts";
-import { openObligations, tookAway } from "../../journal-queries.ts";
+import { lastDisruption, openObligations } from "../../journal-queries.ts";
 import type { RunSummary } from "../../runs.ts";
 import { encodeToken } from "../../store.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
+import type { End } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
-import type { End } from "./control.ts";
 
 /** Returns how an event in the store ends this run, if there is such an event. The run's worker may not have received it yet. */
 export async function requestedEnd(context: RunContext): Promise<End | undefined> {
@@ -20,7 +20,7 @@ export async function requestedEnd(context: RunContext): Promise<End | undefined
     ...(spec.cancelOn ? [bus.since(spec.cancelOn, name.key, position)] : []),
   ]);
   const [first] = events.flat().sort((a, b) => a.position - b.position);
-  return first ? endOf(first, spec, name) : await orderEnded(context);
+  return first ? endOf(first, spec, name) : await parentCancelled(context);
 }
 
 /**
@@ -29,11 +29,11 @@ export async function requestedEnd(context: RunContext): Promise<End | undefined
  */
 function mustBringBack(entries: readonly Entry[]): boolean {
   const isPending = openObligations(entries).some(({ kind }) => kind === "pending-upgrade");
-  return tookAway(isPending ? entries.filter((entry) => entry.is !== "intent" || entry.verb !== "upgrade") : entries) !== undefined;
+  return lastDisruption(isPending ? entries.filter((entry) => entry.is !== "intent" || entry.verb !== "upgrade") : entries) !== undefined;
 }
 
 /** Ends a child run if a person has cancelled its parent. A child run that has already taken its machine down continues. */
-async function orderEnded({ event, journal, runtime: { site, store } }: RunContext): Promise<End | undefined> {
+async function parentCancelled({ event, journal, runtime: { site, store } }: RunContext): Promise<End | undefined> {
   const by = runOfSource(site, event.source);
   if (by === undefined || mustBringBack(journal.entries)) return undefined;
   const [subject] = await store.log.subjects("journal", `*.${encodeToken(by)}`);
@@ -43,7 +43,7 @@ async function orderEnded({ event, journal, runtime: { site, store } }: RunConte
 }
 
 /** Cancels the runs that a cancelled run has ordered, except those that must bring their machine back. Idempotent. */
-export async function cancelOrdered(
+export async function cancelChildren(
   runtime: Pick<RuntimeContext, "bus" | "picture" | "site" | "store">,
   { run }: RunName,
   reason: string | undefined,

@@ -6,11 +6,11 @@ import { isRecovery } from "../../incidents.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
 import { portsOf, type RunContext } from "../context.ts";
+import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext } from "../function.ts";
 import { claimMachine } from "./claim.ts";
-import { type End, RunEnd } from "./control.ts";
 import { epilogue } from "./finish.ts";
-import { createStepMemory, type StepMemory } from "./memory.ts";
+import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 
 /** How an execution left its run: finished, parked until a person decides, given up, or taken by another worker before this one began. */
@@ -60,7 +60,7 @@ async function work(context: RunContext): Promise<End> {
       if (end.kind !== "replay") return end;
     }
   } catch (error) {
-    return endOf(error);
+    return endOfError(error);
   } finally {
     stopWatching();
   }
@@ -75,10 +75,10 @@ async function runHandler(context: RunContext): Promise<End> {
     const summary = await spec.handler({ event, step: createStep(pass), ports: portsOf(runtime, spec) } as unknown as HandlerContext);
     end = control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
   } catch (error) {
-    end = endOf(error);
+    end = endOfError(error);
   }
   if (pass.open) end = await endOpenStep(pass, pass.open, end);
-  return pass.over ? endOf(pass.over) : end;
+  return pass.over ? endOfError(pass.over) : end;
 }
 
 /** Ends a step that the handler did not await, at the step's next boundary. Nothing of a run may continue after the run's end. */
@@ -89,7 +89,7 @@ async function endOpenStep({ context: { control } }: StepMemory, open: NonNullab
   return control.ended ?? end;
 }
 
-function endOf(error: unknown): End {
+function endOfError(error: unknown): End {
   if (error instanceof RunEnd) return error.end;
   if (error instanceof RunLostError) throw error;
   const status: RunStatus = error instanceof DeniedError ? "denied" : error instanceof RefusedError ? "refused" : "failed";

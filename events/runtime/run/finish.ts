@@ -8,8 +8,8 @@ import { endRound } from "../../rounds.ts";
 import { encodeToken } from "../../store.ts";
 import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
-import { cancelOrdered } from "./endings.ts";
-import { isDoubtful } from "./marks.ts";
+import { cancelChildren } from "./endings.ts";
+import { needsQuarantine } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
 
 /**
@@ -33,7 +33,7 @@ export async function epilogue(
     if (spec && isRecovery(spec.on.type)) await endRound(runtime, name, entries);
     await runtime.claims.release(machine, name.run);
   }
-  if (status === "cancelled") await cancelOrdered(runtime, name, reason);
+  if (status === "cancelled") await cancelChildren(runtime, name, reason);
   if (status === "failed") await deadLetter(runtime, name, entries, reason ?? "failed");
   await runtime.bus.publish(
     runFinished,
@@ -66,7 +66,7 @@ export async function recordLeftovers(runtime: RuntimeContext, name: RunName, ma
   const intent = unresolvedIntent(entries);
   // If the outcome is `cannot-tell`, this run has already waited the full settle time, so the next run need not wait again.
   const mayShow = intent && !outcomeOf(entries, intent);
-  const quarantine = isDoubtful(entries, status, keeps);
+  const quarantine = needsQuarantine(entries, status, keeps);
   if (obligations.length === 0 && !intent && !quarantine) return;
   const reason = `${name.function} ended ${status}: ${finished.reason ?? status}`;
   const since = new Date(finished.at).toISOString();

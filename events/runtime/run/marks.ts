@@ -17,7 +17,7 @@ const causedByPerson: readonly RunStatus[] = ["superseded", "cancelled", "denied
  *
  * @param keeps the marks that the function leaves on purpose when it succeeds
  */
-export function isDoubtful(entries: readonly Entry[], status: RunStatus, keeps: readonly Obligation["kind"][]): boolean {
+export function needsQuarantine(entries: readonly Entry[], status: RunStatus, keeps: readonly Obligation["kind"][]): boolean {
   const refusals = entries.flatMap((entry) => (entry.is === "judged" ? entry.verdicts : [])).filter(({ says }) => says === "refuse");
   if (refusals.some(({ quarantine }) => quarantine)) return true;
   if (causedByPerson.includes(status) || refusals.length > 0) return false;

@@ -52,7 +52,7 @@ async function isStored({ bus, store }: Pick<RuntimeContext, "bus" | "store">, m
 }
 
 /** Reverts an order that was written to the ledger but whose event was never stored, because no run will carry it out. */
-export async function takeBackUnstored(runtime: RuntimeContext, machine: string, event: string): Promise<void> {
+export async function revertUnstored(runtime: RuntimeContext, machine: string, event: string): Promise<void> {
   if (!(await isStored(runtime, machine, event))) await runtime.ledger.change(machine, (now) => revertDesired(now, event));
 }
 
@@ -63,7 +63,7 @@ const storedWithinMs = 60_000;
 export async function sweepOrders(runtime: RuntimeContext): Promise<void> {
   for (const { before, event, machine, since = "" } of await runtime.ledger.all()) {
     if (before === undefined || event === undefined || runtime.clock.now() - Date.parse(since) < storedWithinMs) continue;
-    await takeBackUnstored(runtime, machine, event);
+    await revertUnstored(runtime, machine, event);
   }
 }
 

@@ -5,7 +5,7 @@ import type { Act, Observation } from "../function.ts";
 import { isAdmitted, mintPermit, type Permit } from "../permit.ts";
 import { intentOf } from "./ask-guards.ts";
 import { requestedEnd } from "./endings.ts";
-import { limited } from "./waits.ts";
+import { withinTime } from "./waits.ts";
 
 /** The result of performing an act. */
 export interface Performed {
@@ -30,7 +30,7 @@ export async function perform(
   let permit: Permit | undefined;
   let answer: Omit<Performed, "since"> | undefined;
   try {
-    const seen = await limited(context, timeoutMs, (signal) => {
+    const seen = await withinTime(context, timeoutMs, (signal) => {
       const { machine, verb } = act;
       permit = mintPermit({
         ...{ run: name.run, step: `${spec.id}/${verb}`, attempt: intent.attempt, machine, verb, signal },
@@ -139,7 +139,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
     since ??= moment();
     for (;;) {
       const reading = moment();
-      const why = await limited(context, Math.max(0, gateDeadlineMs - age(since)), objection).catch((error: unknown) => {
+      const why = await withinTime(context, Math.max(0, gateDeadlineMs - age(since)), objection).catch((error: unknown) => {
         throw close(
           "late",
           tooLate(since ?? reading) ?? `the event store did not answer whether the act is still allowed: ${explain(error)}`,

@@ -5,15 +5,15 @@ import { type Obligation, RunLostError, sourceOfRun } from "../../journal.ts";
 import { inheritedMarks, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
+import { RunEnd } from "../control.ts";
 import type { Step } from "../function.ts";
 import { takeEffect } from "../take-effect.ts";
 import { actStep } from "./act.ts";
 import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
-import { RunEnd } from "./control.ts";
-import type { StepMemory } from "./memory.ts";
 import { gateDeadlineMs } from "./perform.ts";
-import { countdown, deadline, limited, outage, outageMs, probeOnce, retryStore, showWait } from "./waits.ts";
+import type { StepMemory } from "./step-memory.ts";
+import { countdown, deadline, outage, outageMs, probeOnce, retryStore, showWait, withinTime } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const awayEveryMs = 10_000;
@@ -209,7 +209,7 @@ async function attempted<Result>(
       return await runtime.slots.with(context.spec.on.lane, async () => {
         if (marks) await asOwner(context);
         const nextWake = runtime.clock.now() + timeoutMs;
-        return limited(context, timeoutMs, (signal) =>
+        return withinTime(context, timeoutMs, (signal) =>
           work(halt ? AbortSignal.any([signal, halt]) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal)),
         );
       });

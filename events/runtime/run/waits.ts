@@ -1,7 +1,7 @@
 import { DeviceError, explain, LightsoutError } from "../../errors.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
-import { RunEnd } from "./control.ts";
+import { RunEnd } from "../control.ts";
 
 /** Clocks of two workers may be this far apart. */
 const clocksApartMs = 60_000;
@@ -87,7 +87,7 @@ export async function probeOnce<Result>(
   timeoutMs: number,
 ): Promise<{ readonly found: Result } | { readonly error: unknown }> {
   try {
-    return { found: await context.runtime.slots.with(context.spec.on.lane, () => limited(context, timeoutMs, probe)) };
+    return { found: await context.runtime.slots.with(context.spec.on.lane, () => withinTime(context, timeoutMs, probe)) };
   } catch (error) {
     if (error instanceof RunEnd || error instanceof RunLostError) throw error;
     return { error };
@@ -109,7 +109,7 @@ export function outage({ journal }: RunContext, error: unknown): string | undefi
 /**
  * Runs `work` with a signal that aborts after `ms` or when the run must stop here. Rejects after `ms` even if `work` ignores the signal.
  */
-export async function limited<Result>(
+export async function withinTime<Result>(
   context: RunContext,
   ms: number,
   work: (signal: AbortSignal) => Promise<Result> | Result,
@@ -172,14 +172,14 @@ export function pauseOf({ runtime }: Pick<RunContext, "runtime">, sinceMs: numbe
   return Math.min(mostPauseMs, Math.max(leastMs, (runtime.clock.now() - sinceMs) / 10));
 }
 
-/** For each signal that `limited` has given to some work: how to wait on the run's clock, at most until that work has ended. */
+/** For each signal that `withinTime` has given to some work: how to wait on the run's clock, at most until that work has ended. */
 const sleepsOf = new WeakMap<AbortSignal, (ms: number) => Promise<void>>();
 
 /**
  * A signal that aborts with `signal`, or after `ms`: for a part of a step that must not use up the step's time. With the signal of a step
  * or an observation, that time passes on the run's clock.
  */
-export function sooner(signal: AbortSignal | undefined, ms: number): AbortSignal {
+export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortSignal {
   const sleep = signal && sleepsOf.get(signal);
   if (!sleep) return AbortSignal.any([...(signal ? [signal] : []), AbortSignal.timeout(ms)]);
   const late = new AbortController();

@@ -5,12 +5,12 @@ import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
 import { unresolvedIntent, waitsFor } from "../../journal-queries.ts";
-import { asOperator, refuseReserved } from "../../reserved.ts";
+import { asOperator, refuseReserved } from "../../reserved-fields.ts";
 import { machineOf, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { givesWay } from "../run/claim.ts";
 import { refuseHalfDone } from "../run/marks.ts";
-import { takeBackUnstored } from "../run/orders.ts";
+import { revertUnstored } from "../run/orders.ts";
 import { takeEffect } from "../take-effect.ts";
 
 export interface Accepted {
@@ -82,7 +82,7 @@ export async function accept(
     .publish(definition, parsed.data, { id, source, actor, ingress, cause, time })
     .catch(async (error: unknown) => {
       // The sender is told that the order failed, so it must not stay in the ledger. If this fails too, `sweepOrders` reverts it later.
-      if (definition.intends) await takeBackUnstored(runtime, key, id).catch(() => undefined);
+      if (definition.intends) await revertUnstored(runtime, key, id).catch(() => undefined);
       throw error;
     });
   if (release) await runtime.settings.releaseStored(release).catch(() => undefined);

@@ -4,24 +4,24 @@ import { explain } from "../../errors.ts";
 import { createJournal, type Entry, type Journal, type ResumeDecision, RunLostError } from "../../journal.ts";
 import type { Runs } from "../../runs.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
+import { createControl } from "../control.ts";
 import type { FunctionSpec } from "../function.ts";
-import { createControl } from "../run/control.ts";
 import { executeRun, isParked, type RunLeft } from "../run/execute.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
-import { createShow, type Show } from "./run-index.ts";
+import { createIndexWriter, type IndexWriter } from "./run-index.ts";
 
 /** A run that this worker owns. It is being executed, or it is parked until a person decides. */
 export interface ActiveRun {
   readonly context: RunContext;
   /** People's decisions about the run's parked acts. */
-  readonly words: StoredEvent<{ readonly step: string; readonly word: ResumeDecision }>[];
+  readonly decisions: StoredEvent<{ readonly step: string; readonly word: ResumeDecision }>[];
   executing: Promise<RunLeft> | undefined;
-  readonly flushed: Show["flushed"];
-  readonly listed: Show["listed"];
+  readonly flushed: IndexWriter["flushed"];
+  readonly listed: IndexWriter["listed"];
 }
 
 /** A run's journal: its subject and its entries. */
-export interface Found {
+export interface StoredRun {
   readonly run: string;
   readonly subject: string;
   readonly entries: Entry[];
@@ -39,7 +39,7 @@ export interface ActiveRuns {
    * Takes a run and executes it, after `first`. Does nothing if this worker already has the run. Resolves when the run is in the index;
    * rejects if the run is given up before that.
    */
-  take(spec: FunctionSpec, found: Found, first: (one: ActiveRun) => Promise<void>): Promise<void>;
+  take(spec: FunctionSpec, found: StoredRun, first: (one: ActiveRun) => Promise<void>): Promise<void>;
   /** Continues a parked run if it was ended, or if a person has decided about its act. */
   applyDecision(one: ActiveRun): void;
   /** Wakes the runs of one key. */
@@ -99,12 +99,12 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
     const { journal, control } = one.context;
     const parked = journal.entries.findLast((entry) => entry.is === "parked");
     if (parked?.is !== "parked" || !isParked(journal.entries)) return;
-    const word = one.words.find(
+    const word = one.decisions.find(
       (item, index) =>
         item.position > parked.position &&
         item.event.data.step === parked.step &&
         // The same event, sent again, does not count for a later act.
-        !one.words.slice(0, index).some(({ event: { id, source } }) => id === item.event.id && source === item.event.source),
+        !one.decisions.slice(0, index).some(({ event: { id, source } }) => id === item.event.id && source === item.event.source),
     );
     if (control.ended) execute(one, async () => undefined);
     else if (word) {
@@ -171,7 +171,7 @@ function activeRunOf(
   runtime: RuntimeContext,
   runs: Runs,
   spec: FunctionSpec,
-  { run, subject, entries, last, revision }: Found,
+  { run, subject, entries, last, revision }: StoredRun,
 ): ActiveRun | undefined {
   const started = entries[0];
   if (started?.is !== "started") return undefined;
@@ -190,7 +190,7 @@ function activeRunOf(
   };
   const event = started.event as StoredCloudEvent;
   const base = { runtime, spec, name, event, position: started.position, journal: watched, control };
-  const { show, flushed, listed } = createShow(runs, base, revision);
+  const { show, flushed, listed } = createIndexWriter(runs, base, revision);
   if (revision === 0) show({ status: "running", reason: "accepted", nextWake: clock.now() });
-  return { context: { ...base, show }, words: [], executing: undefined, flushed, listed };
+  return { context: { ...base, show }, decisions: [], executing: undefined, flushed, listed };
 }

@@ -3,11 +3,11 @@ import { RunLostError, readJournal } from "../../journal.ts";
 import { openObligations, ownerOf } from "../../journal-queries.ts";
 import { forEachConcurrently } from "../../loops.ts";
 import type { RunSummary, Runs } from "../../runs.ts";
-import type { RunContext, RuntimeContext, Shown } from "../context.ts";
+import type { RunContext, RunState, RuntimeContext } from "../context.ts";
 
 /** Writes what one run is doing to the index. */
-export interface Show {
-  show(state: Shown): void;
+export interface IndexWriter {
+  show(state: RunState): void;
   flushed(): Promise<void>;
   /** Resolves when the run is in the index; rejects if the run is given up before that. */
   readonly listed: Promise<void>;
@@ -19,9 +19,9 @@ export interface Show {
  * @param revision the revision of the run's index entry, if this worker wrote it. Until another worker changes the entry, it need not be
  * read again. 0: there is no entry yet
  */
-export function createShow(runs: Runs, context: Omit<RunContext, "show">, revision: number | undefined): Show {
+export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">, revision: number | undefined): IndexWriter {
   const { runtime, name, journal, event, control } = context;
-  let next: Shown | undefined;
+  let next: RunState | undefined;
   let writing: Promise<void> | undefined;
   /** Set while a write is delayed. Calling it cancels the delay. */
   let cancelDelay: (() => void) | undefined;
@@ -31,7 +31,7 @@ export function createShow(runs: Runs, context: Omit<RunContext, "show">, revisi
   inIndex.promise.catch(() => undefined);
   if (revision !== 0) inIndex.resolve();
 
-  const summaryOf = (state: Shown): RunSummary => ({
+  const summaryOf = (state: RunState): RunSummary => ({
     run: name.run,
     function: name.function,
     key: name.key,
@@ -147,7 +147,7 @@ export async function summaryFromJournal(runtime: RuntimeContext, subject: strin
     subject,
     event: { type, id, source },
     worker: ownerOf(entries) ?? "",
-    ...(last.is === "finished" && (await wasSeenTo(runtime, run, started))
+    ...(last.is === "finished" && (await isEpilogueDone(runtime, run, started))
       ? { status: "finished", reason: `${last.status}${last.reason ? `: ${last.reason}` : ""}` }
       : { status: "queued", reason: "found in its journal", nextWake: new Date(runtime.clock.now()).toISOString() }),
     startedAt: new Date(started.at).toISOString(),
@@ -161,7 +161,7 @@ export async function summaryFromJournal(runtime: RuntimeContext, subject: strin
  * Whether everything that follows the end of a run was done. Its last part is to publish `run-finished`. If even the event that started the
  * run is no longer stored, the run ended long ago and counts as done.
  */
-async function wasSeenTo(
+async function isEpilogueDone(
   { bus, store }: Pick<RuntimeContext, "bus" | "store">,
   run: string,
   { key, position }: { key: string; position: number },

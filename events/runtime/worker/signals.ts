@@ -3,7 +3,7 @@ import { clusterSeen } from "../../catalogue/node.ts";
 import { runCancelRequested, runResumeRequested, trustChanged } from "../../catalogue/operator.ts";
 import { runFinished, runSuperseded } from "../../catalogue/run.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
-import { RunEnd } from "../run/control.ts";
+import { RunEnd } from "../control.ts";
 import { endOf } from "../run/endings.ts";
 import { retryStore } from "../run/waits.ts";
 import type { ActiveRun, ActiveRuns } from "./active-runs.ts";
@@ -12,7 +12,7 @@ import type { OrphanScan } from "./orphan-scan.ts";
 /** Passes events to the runs of this worker: cancellations, decisions about parked acts, and events that may end a wait. */
 export interface RunSignals {
   /** Every event after this position will be passed to `deliver`. */
-  hearsAfter(position: number): void;
+  deliversAfter(position: number): void;
   /** Passes an event to the runs that it concerns: those with its key, or all runs if it may end any wait. */
   deliver(item: StoredEvent): void;
   /** Passes a run the events about it that arrived after the run's own event, but before this worker had the run. */
@@ -31,26 +31,26 @@ export function createRunSignals(
   active: ActiveRuns,
   orphans: OrphanScan,
 ): RunSignals {
-  const words = [runCancelRequested, runSuperseded, runResumeRequested];
-  const types = new Set([...words, ...specs.flatMap((spec) => spec.cancelOn ?? [])].map(({ type }) => type));
+  const decisions = [runCancelRequested, runSuperseded, runResumeRequested];
+  const types = new Set([...decisions, ...specs.flatMap((spec) => spec.cancelOn ?? [])].map(({ type }) => type));
   const recent: StoredEvent[] = [];
   let knownAfter = Number.POSITIVE_INFINITY;
 
   const stored = async ({ name, position, spec }: RunContext): Promise<StoredEvent[]> => {
-    const events: Promise<StoredEvent[]>[] = words.map((word) => bus.since<unknown>(word as never, name.run, position));
+    const events: Promise<StoredEvent[]>[] = decisions.map((word) => bus.since<unknown>(word as never, name.run, position));
     if (spec.cancelOn) events.push(bus.since(spec.cancelOn, name.key, position));
     return (await Promise.all(events)).flat().sort((a, b) => a.position - b.position);
   };
 
   return {
-    hearsAfter(position) {
+    deliversAfter(position) {
       knownAfter = position;
     },
     deliver(item) {
       const { type, subject } = item.event;
       if (types.has(type) && recent.push(item) > remembered) knownAfter = recent.shift()?.position ?? knownAfter;
       const concerned = active.about(subject);
-      if (concerned.length === 0 && words.some((word) => word.type === type)) orphans.signalled(subject);
+      if (concerned.length === 0 && decisions.some((word) => word.type === type)) orphans.signalled(subject);
       for (const one of concerned) {
         passOn(one, item);
         one.context.control.wake();
@@ -72,8 +72,9 @@ export function createRunSignals(
 }
 
 /** Passes on an event that ends the run, or a decision about its parked act. The run reads all other events itself when it is woken. */
-function passOn({ context: { spec, name, position, control }, words }: ActiveRun, item: StoredEvent): void {
+function passOn({ context: { spec, name, position, control }, decisions }: ActiveRun, item: StoredEvent): void {
   const why = item.position > position ? endOf(item, spec, name) : undefined;
   if (why) control.end(why);
-  if (item.event.type === runResumeRequested.type && item.event.subject === name.run) words.push(item as ActiveRun["words"][number]);
+  if (item.event.type === runResumeRequested.type && item.event.subject === name.run)
+    decisions.push(item as ActiveRun["decisions"][number]);
 }

@@ -6,7 +6,7 @@ import type { Runs } from "../../runs.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import { endOf } from "../run/endings.ts";
 import { epilogue } from "../run/finish.ts";
-import type { Found } from "./active-runs.ts";
+import type { StoredRun } from "./active-runs.ts";
 import { searchEveryMs } from "./orphan-scan.ts";
 import { summaryFromJournal } from "./run-index.ts";
 
@@ -18,13 +18,19 @@ const attentionId = (run: string) => `stranded/${run}`;
  *
  * @param why the reason why no worker can take the run
  */
-export async function handleStranded(runtime: RuntimeContext, runs: Runs, found: Found, why: string, halted: AbortSignal): Promise<void> {
+export async function handleStranded(
+  runtime: RuntimeContext,
+  runs: Runs,
+  found: StoredRun,
+  why: string,
+  halted: AbortSignal,
+): Promise<void> {
   const { entries, run, subject } = found;
   const [started] = entries;
   if (started?.is !== "started") return;
   const { function: id, key, position } = started;
   const name = { run, function: id, key };
-  const end = isFinished(entries) ? undefined : await requestedEnd(runtime, name, position);
+  const end = isFinished(entries) ? undefined : await requestedFinish(runtime, name, position);
   if (!isFinished(entries) && !end) {
     const { clock } = runtime;
     const command = `lightsout cancel ${run}`;
@@ -62,7 +68,7 @@ export const forgetStranded = ({ attention }: Pick<RuntimeContext, "attention">,
   attention.end(attentionId(run));
 
 /** Returns the end that was requested for the run: a cancellation, an abandoned parked act, or a takeover of its machine by another run. */
-async function requestedEnd(
+async function requestedFinish(
   { bus }: Pick<RuntimeContext, "bus">,
   name: RunName,
   position: number,

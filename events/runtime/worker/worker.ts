@@ -10,8 +10,8 @@ import { parseRate } from "../../reservations.ts";
 import { createRuns, type Runs } from "../../runs.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import type { RuntimeContext, RuntimeLog } from "../context.ts";
+import { createSlots } from "../context.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts";
-import { createSlots } from "../slots.ts";
 import { type Accepted, accept, type Prepare } from "./accept.ts";
 import { createActiveRuns } from "./active-runs.ts";
 import { defaultRetention, type Retention, tidyEveryHour } from "./housekeeping.ts";
@@ -120,14 +120,14 @@ export function createWorker(options: WorkerOptions): Worker {
     runs,
     async start() {
       await lease.begin();
-      await runtime.settings.gather();
+      await runtime.settings.migrateHolds();
       const from = await runtime.bus.position();
       const deliver = (item: StoredEvent) => {
         signals.deliver(item);
         void takeReleased(parts, item);
       };
       stops.push(await runtime.bus.follow(from, deliver));
-      signals.hearsAfter(from);
+      signals.deliversAfter(from);
       stops.push(await store.kv.watch("claims", (machine) => active.wake(decodeToken(machine))));
       // Also notices workers that start and die between two scans, because they leave runs too.
       stops.push(await store.kv.watch("leases", orphans.saw));

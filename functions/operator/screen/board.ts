@@ -12,10 +12,10 @@ import {
   type Hold,
   type Incident,
   type MachineGpus,
+  memoize,
   type RunSummary,
   readJournal,
   readNewest,
-  remembered,
   settingsOf,
 } from "#events";
 import { cached } from "../../guards/cached.ts";
@@ -75,7 +75,7 @@ async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly Ru
   const seen = sources.ports.cluster.seen();
   const nodes = seen?.reachable ? byMachine(seen.nodes) : undefined;
   const cluster = nodes ? "answers" : sources.clusterHealth().ok ? "none" : "silent";
-  const acts = remembered((name) => specs.some((spec) => spec.id === name && spec.acts.length > 0));
+  const acts = memoize((name) => specs.some((spec) => spec.id === name && spec.acts.length > 0));
   const runsOf = Map.groupBy(open, ({ key }) => key);
   const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
   const shared = holds.filter(({ scope }) => scope !== "machine");

@@ -6,9 +6,9 @@ import {
   hasActed,
   isAsleep,
   isGpuRepair,
+  lastDisruption,
   type RuntimeContext,
   rebootLabelled,
-  tookAway,
 } from "#events";
 import type { Ports } from "../../define.ts";
 import { cutQuestion } from "../../fragments/mains.ts";
@@ -83,7 +83,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
 
 function outOfService({ journal, order, spec }: Run): StepToCome[] {
   const drains = spec.id === "sleep" ? order.drain : !order.hard && !spec.acts.includes("taint-out-of-service");
-  const hasDrained = tookAway(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
+  const hasDrained = lastDisruption(journal) !== undefined || journal.some((entry) => entry.is === "done" && entry.step === "drain");
   return [
     ...(hasActed(journal, "cordon") ? [] : [act(actWords.cordon)]),
     ...(drains && !hasDrained ? [act("Evict its pods, if needed")] : []),

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, readSince, watcherOf } from "#events";
+import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, powerReadSince, watcherOf } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
 async function watching(
@@ -216,7 +216,7 @@ test("stores the identity that the BMC reports, and when it was read", async () 
   const seen = (await memory.kv.get("seen", powerKey("gpu-01")))?.value as unknown as PowerSeen;
   expect(seen).toMatchObject({ state: "on", bmc: { identity: await world.ports.power.of("gpu-01").identity() } });
   expect(seen.bmc?.can).toContain("prove-off");
-  expect(clock.now() - Date.parse((await readSince(memory)) ?? "")).toBeLessThan(100_000);
+  expect(clock.now() - Date.parse((await powerReadSince(memory)) ?? "")).toBeLessThan(100_000);
 });
 
 test("a large fleet has its power read in the first round and its identities in the next ones, with one write for each", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkTelling } from "#config/doctor/people.ts";
+import { checkNotifications } from "#config/doctor/people.ts";
 import { parseConfig } from "#config/load.ts";
 import { forTest, token } from "#test/contracts/chat/rig.ts";
 import { startNtfy } from "#test/lab/ntfy.ts";
@@ -24,7 +24,7 @@ test.for<[string, RegExp]>([
   const ntfy = await forTest(startNtfy({ token }));
   const env = { TOPIC: `${ntfy.url}/s3cret-topic`, TOKEN: token, WRONG: "s3cret-wrong" };
   const config = parseConfig(yaml.replaceAll(/@(\w+)/g, `"\${env:$1}"`), { file: "lightsout.yaml", folder: "/nowhere", env });
-  const found = await checkTelling(config, 30_000);
+  const found = await checkNotifications(config, 30_000);
   expect(found.flatMap(({ result, seen }) => (result === "ok" ? [] : `${result}: ${seen}`)).join("\n")).toMatch(said);
   expect(JSON.stringify(found)).not.toContain("s3cret");
   expect(ntfy.requests.filter(({ url }) => !url.searchParams.has("poll"))).toEqual([]);

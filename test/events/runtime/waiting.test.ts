@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type EventStore, nodeRetired, powerOffRequested, runCancelRequested } from "#events";
-import { createControl } from "#events/runtime/run/control.ts";
+import { createControl } from "#events/runtime/control.ts";
 import { createRig, storeThrough } from "./rig.ts";
 import { cycle, nudged, pressed, says, toyFunction, turn } from "./toy.ts";
 

@@ -2,7 +2,7 @@ import { explain, LightsoutError, RefusedError } from "../../errors.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
-import { RunEnd } from "./control.ts";
+import { RunEnd } from "../control.ts";
 
 type Done = Extract<Entry, { is: "done" }>;
 

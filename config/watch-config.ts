@@ -8,7 +8,7 @@ import { type Serving, tooEarly } from "./live-reload.ts";
 import { type LoadedConfig, loadConfig } from "./load.ts";
 
 /** If machines are missing from a CSV file, it counts as half written until it is unchanged for this many checks. */
-const looksUntilWhole = 30;
+const checksUntilComplete = 30;
 
 /**
  * Reloads the configuration on SIGHUP, when a person accepts a refused file, and when the content, mode or owner of one of its files has
@@ -18,7 +18,7 @@ const looksUntilWhole = 30;
  * @param options.everyMs how often to look at the files; default 1 s. Unlike change notifications, polling works on every file system
  * @param options.read the files of the configuration in use, as they were when they were read; default: `file` as it is now
  */
-export function followConfig(
+export function watchConfig(
   file: string,
   serving: Pick<Serving, "replace" | "outdated" | "accepted"> & { readonly lightsout: Pick<Serving["lightsout"], "fingerprint"> },
   options: { log: Pick<RuntimeLog, "note">; everyMs?: number; read?: FileVersions },
@@ -41,10 +41,10 @@ export function followConfig(
       loaded = loadConfig(file, { env: process.env, onFile: noteVersions(read) });
       const before = serving.lightsout.fingerprint;
       const { config, inventory } = loaded;
-      const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && looks < looksUntilWhole });
+      const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && looks < checksUntilComplete });
       log.note("info", `${why}: ${file} is in use${changes.length === 0 ? ", and changes nothing" : `: it ${changes.join("; ")}`}`);
       const { fingerprint } = serving.lightsout;
-      if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${toCompare(fingerprint)}`);
+      if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${fingerprintHint(fingerprint)}`);
     } catch (error) {
       const code = error instanceof LightsoutError ? error.code : undefined;
       if (code === tooEarly) again = setTimeout(() => queue("tried again"), 10 * everyMs).unref();
@@ -85,7 +85,7 @@ export function followConfig(
 }
 
 /** The message that tells people which fingerprint to expect when they log in. */
-export const toCompare = (fingerprint: string) => `Compare the fingerprint of its certificate at \`lightsout login\`: ${fingerprint}`;
+export const fingerprintHint = (fingerprint: string) => `Compare the fingerprint of its certificate at \`lightsout login\`: ${fingerprint}`;
 
 /** The files of a configuration by path, with the version of each. */
 export type FileVersions = Map<string, string | undefined>;

@@ -1,5 +1,5 @@
 /** Calls `ask` once for each key. Forgets all answers when it has `most` of them. The answer `undefined` is not remembered. */
-export function remembered<Answer, Key = string>(ask: (about: Key) => Answer, most = Number.POSITIVE_INFINITY): (about: Key) => Answer {
+export function memoize<Answer, Key = string>(ask: (about: Key) => Answer, most = Number.POSITIVE_INFINITY): (about: Key) => Answer {
   let answers = new Map<Key, Answer>();
   return (about) => {
     const known = answers.get(about);

@@ -2,13 +2,13 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoAsked } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
-import { closet, closetLine, closetRack, deafAmt, playCloset } from "./demo-closet.ts";
-import { gpuLine, gpuRack, playGpu } from "./demo-gpu.ts";
-import { type PeopleResult, playPeople, startPhone } from "./demo-people.ts";
-import { playScale, type ScaleResult, scalingRack } from "./demo-scale.ts";
-import { blank, followed, playStory, type StoryResult } from "./demo-stories.ts";
-import { type Lab, startLab } from "./lab.ts";
-import { printAddress, stopSignal } from "./serve.ts";
+import { type Lab, startLab } from "../lab.ts";
+import { printAddress, stopSignal } from "../serve.ts";
+import { closet, closetLine, closetRack, deafAmt, playCloset } from "./closet.ts";
+import { gpuLine, gpuRack, playGpu } from "./gpu.ts";
+import { blank, followed, playStory, type StoryResult } from "./ordered.ts";
+import { type PeopleResult, playPeople, startPhone } from "./people.ts";
+import { playScale, type ScaleResult, scalingRack } from "./scale.ts";
 
 /** The result of the demo. Milliseconds are in the lab's time. */
 export interface DemoResult {

@@ -2,7 +2,7 @@
 export class TooLongError extends Error {}
 
 /** Passes a stream through. Throws a `TooLongError` and closes the stream as soon as more than `most` bytes have arrived. */
-export async function* upTo(most: number, stream: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+export async function* limitBytes(most: number, stream: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   let size = 0;
   for await (const part of stream) {
     size += part.byteLength;
@@ -11,9 +11,9 @@ export async function* upTo(most: number, stream: AsyncIterable<Uint8Array>): As
   }
 }
 
-/** Reads a whole stream. Rejects like `upTo`. */
+/** Reads a whole stream. Rejects like `limitBytes`. */
 export async function readAll(most: number, stream: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
-  for await (const part of upTo(most, stream)) parts.push(part);
+  for await (const part of limitBytes(most, stream)) parts.push(part);
   return Buffer.concat(parts);
 }

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { followConfig } from "#config/follow.ts";
 import { tooEarly } from "#config/live-reload.ts";
+import { watchConfig } from "#config/watch-config.ts";
 import { LightsoutError } from "#events";
 import { eventually } from "#test/contracts/store/opened.ts";
 
@@ -105,7 +105,7 @@ test("a configuration that came too early is tried again automatically, and logg
   const notes: string[] = [];
   const why: string[] = [];
   let busy = 3;
-  const stop = followConfig(
+  const stop = watchConfig(
     file,
     {
       lightsout: {},

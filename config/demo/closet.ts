@@ -1,8 +1,8 @@
 import { drillRequested, type Entry } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
-import { hasBooted, until } from "./demo-scale.ts";
-import { approve, followAndApprove, followed, person } from "./demo-stories.ts";
-import { type Lab, labSpeed } from "./lab.ts";
+import { type Lab, labSpeed } from "../lab.ts";
+import { approve, followAndApprove, followed, person } from "./ordered.ts";
+import { hasBooted, until } from "./scale.ts";
 
 /** Every kind of box: the rack of `lightsout demo`. */
 export const closet: readonly RackMachine[] = [

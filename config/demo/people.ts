@@ -1,6 +1,6 @@
 import { type LabNtfy, startNtfy } from "#test/lab/ntfy.ts";
-import { hasBooted, until } from "./demo-scale.ts";
-import type { Lab } from "./lab.ts";
+import type { Lab } from "../lab.ts";
+import { hasBooted, until } from "./scale.ts";
 
 /** The result of `lightsout demo people`. */
 export interface PeopleResult {

@@ -1,5 +1,5 @@
-import type { Clock } from "../../clock.ts";
-import type { RunStatus } from "../../journal.ts";
+import type { Clock } from "../clock.ts";
+import type { RunStatus } from "../journal.ts";
 
 /** Thrown by steps to end a run before its handler has returned. If the handler catches it, the next step throws it again. */
 export class RunEnd extends Error {

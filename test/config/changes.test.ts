@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { changesOf, same } from "#config/same.ts";
+import { changesOf, same } from "#config/changes.ts";
 import { Secret } from "#config/secret.ts";
 
 test("secrets are compared by their values, and never shown", () => {
