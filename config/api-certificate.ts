@@ -3,8 +3,8 @@ import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
 import { createKey, fingerprintOf, type KeyPair, readPair, signOwn } from "#adapters/http/certificate.ts";
-import { isLoopback } from "#adapters/http/loopback.ts";
 import { writePrivate } from "#adapters/private-file.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { type Clock, explain, jittered, LightsoutError, type RuntimeLog, type Stop, startPolling } from "#events";
 import type { ApiTls } from "./schema/http.ts";
 

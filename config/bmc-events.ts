@@ -7,10 +7,10 @@ import { portOf } from "#adapters/power/drivers.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import type { PowerWatcher } from "#adapters/power/watcher.ts";
 import { createDestinations, type Destinations } from "#adapters/triggers/bmc/destinations.ts";
-import { createHints } from "#adapters/triggers/bmc/hints.ts";
-import { keepSubscriptions } from "#adapters/triggers/bmc/keeper.ts";
 import { createReceiver } from "#adapters/triggers/bmc/receiver.ts";
 import { allSubscribed } from "#adapters/triggers/bmc/records.ts";
+import { createRereads } from "#adapters/triggers/bmc/rereads.ts";
+import { keepSubscriptions } from "#adapters/triggers/bmc/subscriptions.ts";
 import { hostInUrl, hostOf } from "#adapters/url-host.ts";
 import { explain, LightsoutError, type RuntimeContext, type Stop, systemClock } from "#events";
 import type { BmcEventsConfig } from "./schema/bmc-events.ts";
@@ -31,7 +31,7 @@ export async function startBmcEvents(config: Config, { listeners, operator, powe
   const destinations = destinationsOf(config);
   if (bmcEvents) {
     const certificate = await prepareReceiver(bmcEvents);
-    const { hint, stop } = createHints(runtime.clock, readNow);
+    const { hint, stop } = createRereads(runtime.clock, readNow);
     started(stop);
     const app = { fetch: createReceiver({ runtime, power, destinations, hint }), guarded: true, endStreams: () => undefined };
     const served = await listeners.serve("bmc-events", app, bmcEvents.listen, certificate).catch((error: Error) => {

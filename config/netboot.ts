@@ -1,4 +1,3 @@
-import { isLoopback } from "#adapters/http/loopback.ts";
 import type { Listeners } from "#adapters/http/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { MachineConfigs } from "#adapters/machineconfig/port.ts";
@@ -15,6 +14,7 @@ import {
   type RefusedBoot,
 } from "#adapters/netboot/mod.ts";
 import type { Arms, Netboot } from "#adapters/netboot/port.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { type Clock, type EventStore, LightsoutError, type RuntimeLog } from "#events";
 import type { Config } from "./schema.ts";
 

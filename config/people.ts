@@ -3,8 +3,8 @@ import type { Chat } from "#adapters/chat/port.ts";
 import { services } from "#adapters/chat/services.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import type { NotifierContext, NotifyPolicy } from "#adapters/notify/context.ts";
 import { startNotifier } from "#adapters/notify/notifier.ts";
-import type { NotifyPolicy, NotifySite } from "#adapters/notify/site.ts";
 import { createHeartbeat } from "#adapters/notify/watchdog.ts";
 import { memoize, milliseconds, systemClock } from "#events";
 import { ingressName } from "./ingress.ts";
@@ -25,11 +25,11 @@ export function openChats({ notify, people, site }: Config): Promise<Chat[]> {
 /** Starts to tell people, if the configuration names anybody or a heartbeat. */
 export function tellPeople(
   config: Config,
-  { everyMs, inventory, ...parts }: Pick<NotifySite, "runtime" | "operator" | "chats"> & { inventory: Inventory; everyMs?: number },
+  { everyMs, inventory, ...parts }: Pick<NotifierContext, "runtime" | "operator" | "chats"> & { inventory: Inventory; everyMs?: number },
 ): ReturnType<typeof startNotifier> {
   const { heartbeat } = config.notify;
   if (parts.chats.length === 0 && !heartbeat) return { stop: async () => undefined, troubles: async () => [] };
-  const site: NotifySite = {
+  const site: NotifierContext = {
     ...parts,
     policy: notifyPolicyOf(config),
     placeOf: finderOf(inventory),

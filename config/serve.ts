@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { rackLines } from "#adapters/cli/mod.ts";
+import { machineTable } from "#adapters/cli/mod.ts";
 import { createPause, explain, LightsoutError, listed, type RuntimeLog, type Trust } from "#events";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
 import { trustedNow } from "#functions/operator/machines.ts";
@@ -78,7 +78,7 @@ async function printFirstSteps({ inventory, machines }: Lightsout, out: (line: s
   if (inventory.machines().length > 50) return;
   const rack = await machines();
   if (rack.some(({ trustInForce }) => trustInForce !== "observe")) return;
-  for (const line of rackLines(rack, { columns: process.stdout.columns || 120 })) out(line);
+  for (const line of machineTable(rack, { columns: process.stdout.columns || 120 })) out(line);
   for (const line of next) out(line);
 }
 

@@ -3,8 +3,8 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { createConnector } from "#adapters/power/tls.ts";
 import { createSilences } from "#adapters/triggers/alertmanager.ts";
 import { createAlertReceiver } from "#adapters/triggers/alerts.ts";
-import { createAway } from "#adapters/triggers/away.ts";
-import { createHints } from "#adapters/triggers/hints.ts";
+import { createDowntimeFinder } from "#adapters/triggers/downtime.ts";
+import { createHintSender } from "#adapters/triggers/hints.ts";
 import { createMachineLabels } from "#adapters/triggers/labels.ts";
 import type { ReadinessOf, Triggers } from "#adapters/triggers/port.ts";
 import { keepSilences } from "#adapters/triggers/silences.ts";
@@ -43,7 +43,7 @@ export function openTriggers(config: TriggersConfig, site: Site): Triggers {
   const { runtime } = site.worker;
   const [problem] = triggerProblems(config, [...runtime.bus.known.values()]);
   if (problem) throw new LightsoutError("LO_CONFIG", `${problem.path.join(".")}: ${problem.message}`, { hint: problem.fix });
-  const send = createHints({ ...site, ingress: ingressName("http") });
+  const send = createHintSender({ ...site, ingress: ingressName("http") });
   const signed = webhooks && { webhook: createWebhookReceiver(webhooks, { clock: systemClock, send }) };
   if (!alertmanager || Object.keys(alertmanager.alerts).length === 0) return { ...signed };
   const machines = createMachineLabels(site.inventory, alertmanager);
@@ -69,7 +69,7 @@ export function watchAlerts(
   const silences = openSilences(config, runtime.site);
   if (!silences) return () => findUnusable(runtime);
   const machines = createMachineLabels(inventory, config.alertmanager);
-  const keeper = keepSilences(runtime, { silences, machines, away: createAway(runtime, inventory, readinessOf) });
+  const keeper = keepSilences(runtime, { silences, machines, away: createDowntimeFinder(runtime, inventory, readinessOf) });
   started(() => keeper.stop().finally(silences.close));
   return async () => [...(await findUnusable(runtime)), ...(await keeper.find())];
 }

@@ -85,8 +85,8 @@ function nodeOf(template: Template, gpuLabel: string) {
 
 /** The answer replaces all defaults, so it repeats them. Times only become longer. */
 function optionsOf({ provisionMs, unneededMs }: Group, defaults: Options): Options {
-  const atLeast = (leastMs: number, given: Options["unneeded"], old: Options["oldUnneeded"]) => {
-    const ms = Math.ceil(Math.max(leastMs, given ? durationMs(given) : Number(old?.nanoseconds ?? 0) / 1e6));
+  const atLeast = (minMs: number, given: Options["unneeded"], old: Options["oldUnneeded"]) => {
+    const ms = Math.ceil(Math.max(minMs, given ? durationMs(given) : Number(old?.nanoseconds ?? 0) / 1e6));
     return [durationFromMs(ms), create(Options_OldDurationSchema, { nanoseconds: BigInt(ms) * 1_000_000n })] as const;
   };
   const [unneeded, oldUnneeded] = atLeast(unneededMs, defaults.unneeded, defaults.oldUnneeded);

@@ -1,6 +1,5 @@
 import { z } from "zod";
-import { isLoopback } from "../http/loopback.ts";
-import { hostOf } from "../url-host.ts";
+import { hostOf, isLoopback } from "../url-host.ts";
 import { baseUrl, like, Refused, Secret, secret, section, value } from "../values.ts";
 
 /** A section that can also be written as the value of its `main` key alone. */

@@ -50,7 +50,7 @@ export interface Client {
 }
 
 const longestWaitMs = 10_000;
-const mostTries = 3;
+const maxTries = 3;
 
 /** A failure of a chat service. */
 export const chatError = (message: string, hint: string): LightsoutError => new LightsoutError("LO_CHAT", message, { hint });
@@ -84,10 +84,10 @@ export function createClient(options: ClientOptions): Client {
     return { status: response.statusCode, text, json: jsonOf(text), retryAfter: Number(response.headers["retry-after"]) };
   };
   const refused: Client["refused"] = ({ status, text }, hint) => {
-    const said = options.secrets.reduce<string>((left, secret) => (secret ? left.replaceAll(secret, "‹secret›") : left), text);
+    const redacted = options.secrets.reduce<string>((left, secret) => (secret ? left.replaceAll(secret, "‹secret›") : left), text);
     const usual = status === 429 ? "It takes no more requests for now" : status >= 500 ? "The service has a fault" : `Check ${key}`;
     // The error page of a proxy may repeat the URL in any encoding.
-    const quoted = jsonOf(text) === undefined ? "" : `: ${harmless(said.trim().slice(0, 200))}`;
+    const quoted = jsonOf(text) === undefined ? "" : `: ${harmless(redacted.trim().slice(0, 200))}`;
     return chatError(`${name} answered HTTP ${status}${quoted}`, hint ?? usual);
   };
   const limited = withinLimits(options, once);
@@ -114,7 +114,7 @@ function withinLimits(
     for (const [other, { until }] of reached) if (until <= clock.mono()) reached.delete(other);
     for (let tries = 0; ; tries += 1) {
       const last = reached.get(limit);
-      if (last && (tries >= mostTries || last.until - clock.mono() > longestWaitMs)) return last.answer;
+      if (last && (tries >= maxTries || last.until - clock.mono() > longestWaitMs)) return last.answer;
       if (last) await clock.sleep(last.until - clock.mono(), signal);
       const answer = await once(call, signal);
       if (answer.status !== 429) return answer;

@@ -1,5 +1,5 @@
+import { wayText } from "#adapters/operator/machines.ts";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { wayText } from "#adapters/operator/way.ts";
 import {
   approvalDecided,
   attestationEnded,

@@ -40,7 +40,7 @@ import { trustCommand } from "./commands/trust.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
 import { whyCommand } from "./commands/why.ts";
 import { exitCodes, Failure } from "./failure.ts";
-import { type CommandHelp, helpsOf } from "./help.ts";
+import { type CommandHelp, helpOf } from "./help.ts";
 import { targetOf } from "./logins.ts";
 import type { CliHooks, Shell } from "./shell.ts";
 import { processTerminal } from "./terminal.ts";
@@ -105,7 +105,7 @@ const commands = [
 export function createCli(hooks: CliHooks): Cli {
   return {
     get commands() {
-      return assemble(hooks, () => undefined).commands.flatMap((command) => helpsOf(command));
+      return assemble(hooks, () => undefined).commands.flatMap((command) => helpOf(command));
     },
     async run(argv) {
       const json = argv.slice(0, argv.indexOf("--") === -1 ? undefined : argv.indexOf("--")).includes("--json");
@@ -179,7 +179,7 @@ function checkOptions(command: Command): void {
  * At a terminal, a line that fills more rows than this is cut, so that one long text from a machine does not push everything else off the
  * screen.
  */
-const mostRows = 25;
+const maxRows = 25;
 
 function createShell(hooks: CliHooks, program: Command, leave: (code: number) => void): Shell {
   const globals = () => program.opts<Shell["globals"] & { json?: boolean }>();
@@ -198,7 +198,7 @@ function createShell(hooks: CliHooks, program: Command, leave: (code: number) =>
       return globals();
     },
     say(...lines) {
-      if (!shell.json) for (const line of lines) hooks.out(shortened(line, shell.columns * mostRows));
+      if (!shell.json) for (const line of lines) hooks.out(shortened(line, shell.columns * maxRows));
     },
     show(document, lines) {
       if (shell.json) for (const line of jsonLines(document)) hooks.out(line);

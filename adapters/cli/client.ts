@@ -7,10 +7,10 @@ export interface Client {
   post<Answer>(path: string, body?: unknown): Promise<Answer>;
   remove<Answer>(path: string, body?: unknown): Promise<Answer>;
   /** The server-sent events after `lastId`. They end when the server ends the stream or the connection breaks. With `post`, a POST asks for them, and its signal ends them. */
-  events(path: string, lastId: string, post?: { readonly body: unknown; readonly signal: AbortSignal }): AsyncIterable<Sent>;
+  events(path: string, lastId: string, post?: { readonly body: unknown; readonly signal: AbortSignal }): AsyncIterable<ServerEvent>;
 }
 
-const patienceMs = 40_000;
+const timeoutMs = 40_000;
 
 /** Encodes one segment of a path. */
 export const segment = (text: string): string => encodeURIComponent(text.toWellFormed());
@@ -54,7 +54,7 @@ export function createClient(options: {
     }
   };
   const call = async (method: string, path: string, body?: unknown) => {
-    const reply = await send(method, path, { body, signal: AbortSignal.timeout(patienceMs) });
+    const reply = await send(method, path, { body, signal: AbortSignal.timeout(timeoutMs) });
     const text = await reply.text().catch((error: unknown) => {
       throw unreachable(base, error, method);
     });
@@ -177,20 +177,20 @@ export function unreachable(base: string, error: unknown, method: string): Failu
   const connecting = beneath?.syscall === "connect" ? `connect ${cause}` : cause;
   const known = neverSent.find(([pattern]) => pattern.test(cause) || pattern.test(connecting));
   if (known) return new Failure("unreachable", `${known[1](base)} (${cause})`, { hint: known[2] });
-  const late = cause === "TimeoutError" ? `did not answer within ${patienceMs / 1000} s` : `closed the connection (${cause})`;
+  const late = cause === "TimeoutError" ? `did not answer within ${timeoutMs / 1000} s` : `closed the connection (${cause})`;
   const again = base.startsWith("http:") ? "Try again; if it speaks TLS, write https://" : "Try again";
   const changed = method === "GET" ? again : "The request may have taken effect: look at `lightsout runs` before you try again";
   return new Failure("unreachable", `Lightsout at ${base} ${late}`, { hint: changed });
 }
 
 /** One server-sent event. */
-export interface Sent {
+export interface ServerEvent {
   readonly id: string;
   readonly data: string;
 }
 
 /** Reads a `text/event-stream` (HTML Living Standard, 9.2). Comments are heartbeats and are skipped. */
-async function* readEvents(body: AsyncIterable<Uint8Array>): AsyncGenerator<Sent> {
+async function* readEvents(body: AsyncIterable<Uint8Array>): AsyncGenerator<ServerEvent> {
   const decoder = new TextDecoder();
   let rest = "";
   let id = "";

@@ -10,9 +10,9 @@ export interface CommandHelp {
 }
 
 /** The help of a command, or of each of its subcommands. */
-export function helpsOf(command: Command, before = ""): CommandHelp[] {
+export function helpOf(command: Command, before = ""): CommandHelp[] {
   const name = `${before}${command.name()}`;
-  if (command.commands.length > 0) return command.commands.flatMap((part) => helpsOf(part, `${name} `));
+  if (command.commands.length > 0) return command.commands.flatMap((part) => helpOf(part, `${name} `));
   const given = command.registeredArguments.map((one) => {
     const text = `${one.name()}${one.variadic ? "..." : ""}`;
     return one.required ? `<${text}>` : `[${text}]`;

@@ -8,17 +8,17 @@ import type { Shell } from "./shell.ts";
 import { watch } from "./watch.ts";
 
 /** The options of every command that sends an event. */
-export interface Sending {
+export interface SendOptions {
   readonly reason?: string;
   readonly plan?: boolean;
   readonly wait?: boolean;
 }
 
-/** Adds the options of `Sending` to a command. */
-export const sendingOptions = (command: Command): Command => planAndWaitOptions(command.option("--reason <text>", "why"));
+/** Adds the options of `SendOptions` to a command. */
+export const addSendOptions = (command: Command): Command => addPlanAndWait(command.option("--reason <text>", "why"));
 
-/** Adds the options of `Sending` to a command, except the reason, which some events do not have. */
-export const planAndWaitOptions = (command: Command): Command =>
+/** Adds the options of `SendOptions` to a command, except the reason, which some events do not have. */
+export const addPlanAndWait = (command: Command): Command =>
   command
     .option("--plan", "show what would be done, and do nothing")
     .option("--wait", "follow it until it has finished or waits for a person");
@@ -32,7 +32,7 @@ export async function send(
   shell: Shell,
   what: string,
   event: { readonly type: string; readonly data: Readonly<Record<string, unknown>> },
-  options: Sending & { readonly asks?: string },
+  options: SendOptions & { readonly asks?: string },
 ): Promise<Exit> {
   const { asks, plan, reason, wait } = options;
   const { type } = event;
@@ -53,13 +53,13 @@ export function readVersion(given: string, example: string): string {
 }
 
 /** The options of commands that can be about several machines. */
-export interface Choosing extends GroupOptions {
+export interface SelectOptions extends GroupOptions {
   readonly atOnce?: number;
   readonly yes?: boolean;
 }
 
-/** Adds the options of `Choosing` to a command. */
-export const choosingOptions = (command: Command): Command =>
+/** Adds the options of `SelectOptions` to a command. */
+export const addSelectOptions = (command: Command): Command =>
   command
     .option("--pool <pool>", "every machine of this pool")
     .option("--rack <rack>", "every machine in this rack")
@@ -85,7 +85,12 @@ export interface MachineOrder {
 }
 
 /** Sends an order for each chosen machine, or with `--plan` shows what would follow. */
-export async function sendToEach(shell: Shell, names: readonly string[], order: MachineOrder, options: Sending & Choosing): Promise<Exit> {
+export async function sendToEach(
+  shell: Shell,
+  names: readonly string[],
+  order: MachineOrder,
+  options: SendOptions & SelectOptions,
+): Promise<Exit> {
   const { data, type, what, ...more } = order;
   const { plan, reason, wait, ...choosing } = options;
   const machines = await chooseMachines(shell, names, choosing);
@@ -103,14 +108,14 @@ export async function sendToEach(shell: Shell, names: readonly string[], order: 
     return showPlan(shell, { plan: machines.flatMap((machine) => (plans.get(machine) ?? []).map((run) => ({ machine, ...run }))) }, type);
   }
   const post = (machine: string) => shell.client.post<Accepted>("/v1/events", body(machine));
-  return oneAfterTheOther(shell, machines, { ...choosing, type, what, post });
+  return sendInSequence(shell, machines, { ...choosing, type, what, post });
 }
 
 /** Sends an order for several machines, and follows each run until it has ended. After a failure, it sends no more orders. */
-async function oneAfterTheOther(
+async function sendInSequence(
   shell: Shell,
   machines: readonly string[],
-  options: Choosing & Pick<MachineOrder, "type" | "what"> & { readonly post: (machine: string) => Promise<Accepted> },
+  options: SelectOptions & Pick<MachineOrder, "type" | "what"> & { readonly post: (machine: string) => Promise<Accepted> },
 ): Promise<Exit> {
   const { atOnce = 1, pool, post, rack, type, what, yes } = options;
   if ((pool ?? rack) !== undefined && !yes) await confirm(shell, what, machines);

@@ -10,11 +10,11 @@ export interface CliHooks {
   /** The JSON Schema of `lightsout.yaml`. */
   schema(): Promise<object>;
   /** Runs the demonstration and returns the exit code. */
-  demo(options: DemoAsked): Promise<number>;
+  demo(options: DemoOptions): Promise<number>;
   /** Checks everything that a configuration names, and changes nothing. With `machines`, the other machines are left out. */
   doctor(options: { readonly config: string; readonly machines: readonly string[] }): Promise<readonly Check[]>;
   /** Creates a first configuration from what BMCs report. */
-  init(asked: InitAsked): Promise<InitMade>;
+  init(asked: InitOptions): Promise<InitResult>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */
   personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
   /** Prints a line to the standard output, as `createPrinter` does. */
@@ -56,7 +56,7 @@ export interface Check {
 }
 
 /** The input for a first configuration. Missing values are asked for at the terminal, if there is one. */
-export interface InitAsked {
+export interface InitOptions {
   /** Addresses of BMCs, plugs and PDUs. Without any and without `scan`, the machines of the file are completed, or an address is asked for. */
   readonly addresses: readonly string[];
   /** A subnet to look through, such as `10.0.10.0/24`. */
@@ -116,7 +116,7 @@ export interface InitMachine {
 }
 
 /** A device that was not added. */
-export interface InitLeft {
+export interface SkippedDevice {
   readonly address: string;
   readonly kind: string;
   readonly fingerprint?: string;
@@ -127,12 +127,12 @@ export interface InitLeft {
 }
 
 /** What `init` has done. */
-export interface InitMade {
+export interface InitResult {
   readonly file: string;
   /** The CSV file that was written instead, because `file` names it for its machines. */
   readonly csv?: string;
   readonly machines: readonly InitMachine[];
-  readonly left: readonly InitLeft[];
+  readonly left: readonly SkippedDevice[];
   /** Whether all machines of the file have the trust `observe`. */
   readonly observes: boolean;
   /** The environment variables that have to be set. */
@@ -155,13 +155,13 @@ export interface Shell {
   /** Prints the command's result: a document with `--json`, else these lines. */
   show(document: unknown, lines: () => readonly string[]): void;
   /** Creates a commander action from a function that may return an exit code. */
-  action<Given extends readonly unknown[]>(
-    work: (...given: Given) => Promise<Exit | number | undefined>,
-  ): (...given: Given) => Promise<void>;
+  action<Options extends readonly unknown[]>(
+    work: (...given: Options) => Promise<Exit | number | undefined>,
+  ): (...given: Options) => Promise<void>;
 }
 
 /** The options of the demonstration. Without `story` it shows a recovery. */
-export interface DemoAsked {
+export interface DemoOptions {
   readonly json: boolean;
   /** Ends after the story. Otherwise the lab stays up for a person to look around. */
   readonly once: boolean;

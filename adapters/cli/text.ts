@@ -42,11 +42,11 @@ export const firstOf = (lines: readonly string[], most: number, option: string):
   lines.length <= most + 1 ? lines : [...lines.slice(0, most), paint("dim", `${lines.length - most} more lines: ${option} shows them`)];
 
 /** A terminal that reports fewer columns does not know its real width. */
-const leastColumns = 40;
+const minColumns = 40;
 
 /** Breaks a line between words where it is wider than the terminal, and indents the following lines. */
 export function wrapped(text: string, { columns, indent }: { columns: number; indent: number }): string[] {
-  const most = Math.max(columns, leastColumns);
+  const most = Math.max(columns, minColumns);
   const lines: string[] = [];
   let line = "";
   for (const word of text.split(/(?<=\S) +/)) {

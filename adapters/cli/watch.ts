@@ -12,7 +12,7 @@ export interface Run {
 }
 
 const beginMs = 30_000;
-const mostBreaks = 5;
+const maxDisconnects = 5;
 
 /** Reads a run and its journal. */
 export const readRun = (shell: Shell, run: string): Promise<Run> => shell.client.get<Run>(`/v1/runs/${segment(run)}`);
@@ -57,11 +57,28 @@ export async function watch(shell: Shell, run: string, options: { untilPerson: b
     const now = await readRun(shell, run);
     if (now.summary.status === "finished" && now.journal.length === 0) return { exit: "failed", ...now };
     breaks += 1;
-    if (breaks > mostBreaks) {
+    if (breaks > maxDisconnects) {
       throw new Failure("unreachable", `The connection that shows the progress of run ${run} broke ${breaks} times`, {
         hint: `The run continues; look again with: lightsout show ${run}`,
       });
     }
     await shell.clock.sleep(500);
+  }
+}
+
+const everyMs = 2000;
+
+/** Reads again and again for `--watch`, until the program is ended. Continues after a restart of the server. */
+export async function* poll<Answer extends object>(shell: Shell, read: () => Promise<Answer>): AsyncIterable<Answer> {
+  let reachable = true;
+  for (;;) {
+    await shell.clock.sleep(everyMs);
+    const now = await read().catch((error: unknown) => {
+      if (!(error instanceof Failure) || error.exit !== "unreachable") throw error;
+      if (reachable) shell.hooks.err(`${error.message}; trying again`);
+    });
+    if (now && !reachable) shell.hooks.err("Lightsout answers again");
+    reachable = now !== undefined;
+    if (now) yield now;
   }
 }

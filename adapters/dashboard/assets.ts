@@ -10,7 +10,7 @@ import { joinModules } from "./join.ts";
 export interface Asset {
   readonly type: string;
   readonly plain: Uint8Array<ArrayBuffer>;
-  readonly packed: Uint8Array<ArrayBuffer>;
+  readonly gzipped: Uint8Array<ArrayBuffer>;
 }
 
 /** The files of the page by their path. `version` is a digest of all, and part of their addresses, so browsers may keep them for ever. */
@@ -66,7 +66,7 @@ async function readLibraries(): Promise<(readonly [string, Buffer])[]> {
 /** Compresses a body. */
 export async function assetOf(type: string, body: string | Buffer): Promise<Asset> {
   const plain = Buffer.from(body);
-  return { type, plain, packed: type.startsWith("font/") ? plain : await promisify(gzip)(plain, { level: 4, chunkSize: 65_536 }) };
+  return { type, plain, gzipped: type.startsWith("font/") ? plain : await promisify(gzip)(plain, { level: 4, chunkSize: 65_536 }) };
 }
 
 /** Reads and compresses all that a browser loads. */

@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { type Clock, explain, type Stop } from "#events";
-import { within } from "../http/deadline.ts";
 import { ProblemError } from "../http/problem.ts";
+import { withDeadline } from "../http/time.ts";
 import type { Board, ScreenApi } from "../operator/port.ts";
 import { createChanges } from "./changes.ts";
 import type { Message } from "./message.ts";
@@ -10,13 +10,13 @@ import type { Message } from "./message.ts";
 export type Feed = (person: string, send: (event: string) => void) => Stop;
 
 const everyMs = 1000;
-const patienceMs = 5000;
-const packedFrom = 8192;
+const timeoutMs = 5000;
+const gzipFromLength = 8192;
 
 /** Long events are compressed one by one. Compressing the response instead would repeat the work for every page. */
 function eventOf(message: Message): string {
   const text = JSON.stringify(message);
-  return text.length < packedFrom ? `data: ${text}\n\n` : `event: gzip\ndata: ${gzipSync(text, { level: 3 }).toString("base64")}\n\n`;
+  return text.length < gzipFromLength ? `data: ${text}\n\n` : `event: gzip\ndata: ${gzipSync(text, { level: 3 }).toString("base64")}\n\n`;
 }
 
 /** Reads the board once for all pages, and only while one is open. A page gets the whole board first, then what changes. */
@@ -41,7 +41,7 @@ export function createFeed(screen: Pick<ScreenApi, "board" | "now">, clock: Cloc
       sent = board;
       for (const { send } of pages) send(event);
       // A large fleet is read less often, so that open pages take about a twentieth of the time at most.
-      await clock.sleep(Math.min(patienceMs, Math.max(everyMs, 20 * (clock.mono() - began))));
+      await clock.sleep(Math.min(timeoutMs, Math.max(everyMs, 20 * (clock.mono() - began))));
     }
     [running, whole] = [false, undefined];
   }
@@ -65,10 +65,10 @@ function createReader(screen: Pick<ScreenApi, "board" | "now">, clock: Clock): (
       reading = undefined;
     });
     try {
-      last = { board: await within(clock, patienceMs, reading, () => undefined), now: screen.now() };
+      last = { board: await withDeadline(clock, timeoutMs, reading, () => undefined), now: screen.now() };
       return last;
     } catch (error) {
-      return { now: screen.now(), ...last, stale: error instanceof ProblemError ? `no answer in ${patienceMs / 1000} s` : explain(error) };
+      return { now: screen.now(), ...last, stale: error instanceof ProblemError ? `no answer in ${timeoutMs / 1000} s` : explain(error) };
     }
   };
 }

@@ -24,7 +24,7 @@ export interface Message extends Change {
 }
 
 /** All that a page needs for its first paint. The browser asks for it while it still loads the script. */
-export interface FirstLook {
+export interface InitialState {
   readonly me: { readonly name: string; readonly role: Role };
   readonly board: Board;
   readonly now: number;

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { systemClock } from "#events";
 import { ProblemError } from "../http/problem.ts";
-import { type Ask, answer, type PageRoute } from "../http/route.ts";
+import { json, type PageRoute, type RouteRequest } from "../http/route.ts";
 import type { ScreenApi } from "../operator/port.ts";
 import { type Asset, type Assets, assetOf, loadAssets } from "./assets.ts";
 import { createFeed } from "./feed.ts";
-import type { FirstLook } from "./message.ts";
+import type { InitialState } from "./message.ts";
 
 const policy = [
   ...["default-src", "base-uri", "form-action", "frame-ancestors"].map((kind) => `${kind} 'none'`),
@@ -24,13 +24,13 @@ function assets(): Promise<Assets> {
   return loaded;
 }
 
-function file(asset: Asset | undefined, { headers }: Ask, cache: string): Response {
+function file(asset: Asset | undefined, { headers }: RouteRequest, cache: string): Response {
   if (!asset) throw new ProblemError(404, "LO_HTTP_PATH", "This version of the dashboard has no such file", { hint: "Reload the page" });
-  const packs = asset.packed.length < asset.plain.length && /\bgzip\b/.test(headers.get("accept-encoding") ?? "");
-  return new Response(packs ? asset.packed : asset.plain, {
+  const useGzip = asset.gzipped.length < asset.plain.length && /\bgzip\b/.test(headers.get("accept-encoding") ?? "");
+  return new Response(useGzip ? asset.gzipped : asset.plain, {
     headers: {
       ...{ "content-type": asset.type, "cache-control": cache, vary: "accept-encoding" },
-      ...(packs && { "content-encoding": "gzip" }),
+      ...(useGzip && { "content-encoding": "gzip" }),
       ...(/html|svg/.test(asset.type) && { "content-security-policy": policy, "referrer-policy": "same-origin" }),
     },
   });
@@ -53,7 +53,7 @@ export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
   const feed = createFeed(screen, systemClock);
   const readAhead = readingAhead(screen);
   const get = (path: string, needs: PageRoute["needs"], handle: PageRoute["handle"]) => ({ method: "GET", path, needs, handle }) as const;
-  const follow = async ({ method, streams, who }: Ask) => {
+  const follow = async ({ method, streams, who }: RouteRequest) => {
     if (method === "HEAD") return new Response();
     // The stream opens before anything is awaited, so that a reload cannot miss it.
     const [stream, { version }] = await Promise.all([streams.send(async (send) => feed(who.name, send), who), assets()]);
@@ -61,22 +61,26 @@ export function dashboardRoutes(screen: ScreenApi): readonly PageRoute[] {
     return stream;
   };
   return [
-    get("/", "nobody", async (ask) => {
+    get("/", "nobody", async (request) => {
       readAhead();
-      return file((await assets()).files.get("index.html"), ask, "no-cache");
+      return file((await assets()).files.get("index.html"), request, "no-cache");
     }),
-    get("/assets/:version/:path{.+}", "nobody", async (ask) => {
+    get("/assets/:version/:path{.+}", "nobody", async (request) => {
       const { files, version } = await assets();
-      return file(ask.param("version") === version ? files.get(ask.param("path")) : undefined, ask, "max-age=31536000, immutable");
+      return file(
+        request.param("version") === version ? files.get(request.param("path")) : undefined,
+        request,
+        "max-age=31536000, immutable",
+      );
     }),
-    get("/screen/first", "viewer", async (ask) => {
-      const { name, role } = ask.who;
-      const first: FirstLook = { me: { name, role }, board: await screen.board(), now: screen.now() };
-      return file(await assetOf("application/json", JSON.stringify(first)), ask, "no-store");
+    get("/screen/first", "viewer", async (request) => {
+      const { name, role } = request.who;
+      const first: InitialState = { me: { name, role }, board: await screen.board(), now: screen.now() };
+      return file(await assetOf("application/json", JSON.stringify(first)), request, "no-store");
     }),
     { ...get("/screen/events", "viewer", follow), stream: true },
-    get("/screen/machines/:name", "viewer", async ({ param }) => answer(await screen.machine(param("name")))),
-    get("/screen/runs/:id", "viewer", async ({ param }) => answer(await screen.run(param("id")))),
-    { ...get("/screen/runs", "viewer", async ({ query }) => answer(await screen.findRuns(search.parse(query).q))), query: search },
+    get("/screen/machines/:name", "viewer", async ({ param }) => json(await screen.machine(param("name")))),
+    get("/screen/runs/:id", "viewer", async ({ param }) => json(await screen.run(param("id")))),
+    { ...get("/screen/runs", "viewer", async ({ query }) => json(await screen.findRuns(search.parse(query).q))), query: search },
   ];
 }

@@ -1,11 +1,11 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { Clock, LogRecord, Stop, Subject } from "#events";
 import type { Commits } from "./commit.ts";
-import type { StreamTable } from "./records.ts";
-import { BATCH, coalesced } from "./records.ts";
+import type { StreamTable } from "./stream-table.ts";
+import { BATCH, coalesced } from "./stream-table.ts";
 
 const RETRY_FIRST = 1_000;
-const RETRY_MOST = 30_000;
+const RETRY_MAX = 30_000;
 
 export interface ConsumersOptions {
   readonly db: DatabaseSync;
@@ -138,7 +138,7 @@ export function createConsumers({ db, commits, clock, closing }: ConsumersOption
 
   async function redeliverLater(group: Group, seq: number, rejections: number): Promise<void> {
     try {
-      await clock.sleep(Math.min(RETRY_MOST, RETRY_FIRST * 2 ** rejections), closing);
+      await clock.sleep(Math.min(RETRY_MAX, RETRY_FIRST * 2 ** rejections), closing);
     } catch {
       return;
     }

@@ -26,7 +26,7 @@ export function sharedFileSystem(type: number): string | undefined {
 }
 
 /** Throws `LO_STORE_PLACE` when the folder of `path` is on a network file system. */
-export function checkPlace(path: string): void {
+export function checkFileSystem(path: string): void {
   const shared = sharedFileSystem(statfsSync(dirname(path)).type);
   if (shared === undefined) return;
   throw new LightsoutError("LO_STORE_PLACE", `${path} is on a ${shared} file system, where file locks and syncs are not reliable`, {

@@ -4,39 +4,39 @@ import { DatabaseSync } from "node:sqlite";
 import type { Json } from "#events";
 import { sharedFileSystem } from "./disk-space.ts";
 import { ownerOf, SQLITE_BUSY } from "./lock.ts";
-import { belongsTo, checkPages, readable, schemaOf } from "./schema.ts";
+import { belongsTo, checkPages, schemaOf, toStoreError } from "./schema.ts";
 
 /** File systems that lose their files at a restart. Numbers: linux/magic.h. */
-const FORGETFUL: ReadonlyMap<number, string> = new Map([
+const VOLATILE: ReadonlyMap<number, string> = new Map([
   [0x01021994, "tmpfs"],
   [0x858458f6, "ramfs"],
 ]);
 
 /** The place where a store is, or would be created. */
-export interface StorePlace {
+export interface StoreFolder {
   /** The folder, or its nearest existing parent. */
   readonly folder: string;
   readonly writable: boolean;
   /** The name of the file system if locks are not reliable on it. */
   readonly shared?: string;
   /** The name of the file system if it loses its files at a restart. */
-  readonly forgetful?: string;
+  readonly volatile?: string;
   readonly freeBytes: number;
 }
 
 /** Checks the folder of a store's file. Creates nothing. */
-export function inspectStoreFolder(path: string): StorePlace {
+export function inspectStoreFolder(path: string): StoreFolder {
   let folder = dirname(path);
   while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
   const { bavail, bsize, type } = statfsSync(folder);
   const shared = sharedFileSystem(type);
-  const forgetful = FORGETFUL.get(type >>> 0);
+  const volatile = VOLATILE.get(type >>> 0);
   return {
     folder,
     writable: mayWrite(folder) && (!existsSync(path) || mayWrite(path)),
     freeBytes: bavail * bsize,
     ...(shared !== undefined && { shared }),
-    ...(forgetful !== undefined && { forgetful }),
+    ...(volatile !== undefined && { volatile }),
   };
 }
 
@@ -50,7 +50,7 @@ function mayWrite(path: string): boolean {
 }
 
 /** The state of a store's file. `owned` means that another process has locked it, so nothing was read. */
-export type StoreFound =
+export type StoreInspection =
   | { readonly is: "absent" }
   | { readonly is: "owned"; readonly pid: number | undefined }
   /** `settings` holds the values of the requested keys. */
@@ -62,7 +62,7 @@ export type StoreFound =
  *
  * @param options.keys the keys to read from the bucket `settings`
  */
-export function inspectStore(path: string, options: { site: string; keys: readonly string[] }): StoreFound {
+export function inspectStore(path: string, options: { site: string; keys: readonly string[] }): StoreInspection {
   if (!existsSync(path)) return { is: "absent" };
   let db: DatabaseSync | undefined;
   try {
@@ -82,7 +82,7 @@ export function inspectStore(path: string, options: { site: string; keys: readon
     return { is: "free", journal, schema, settings: new Map(settings) };
   } catch (error) {
     if ((error as { errcode?: number }).errcode === SQLITE_BUSY) return { is: "owned", pid: ownerOf(path) };
-    throw readable(error, path);
+    throw toStoreError(error, path);
   } finally {
     db?.close();
   }

@@ -11,7 +11,7 @@ export const SQLITE_BUSY = 5;
  *
  * Nothing else in this process may open the database file: POSIX drops a process's locks on a file when *any* descriptor of it is closed.
  */
-export function own(db: DatabaseSync, path: string): void {
+export function lockDatabase(db: DatabaseSync, path: string): void {
   try {
     // In exclusive mode SQLite keeps the lock that its first write takes, and needs no shared-memory file next to the log.
     db.exec("PRAGMA locking_mode = EXCLUSIVE");

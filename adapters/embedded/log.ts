@@ -3,14 +3,14 @@ import type { Appended, Clock, Log, LogRecord, Stop, Stream, Subject } from "#ev
 import { checkName } from "#events";
 import type { Commits } from "./commit.ts";
 import { createConsumers } from "./consumers.ts";
-import type { StreamTable } from "./records.ts";
-import { BATCH, coalesced, createRecords } from "./records.ts";
+import type { StreamTable } from "./stream-table.ts";
+import { BATCH, coalesced, prepareStatements } from "./stream-table.ts";
 
 const STREAMS: readonly Stream[] = ["events", "journal", "dead", "runs"];
 /** The `Log` port requires at least two minutes. Older ids are deleted from time to time. */
 const DUPLICATE_WINDOW = 120_000;
 const SWEEP_EVERY = 60_000;
-const SWEEP_AT_MOST = 1_000;
+const SWEEP_LIMIT = 1_000;
 
 export interface LogOptions {
   readonly db: DatabaseSync;
@@ -25,7 +25,7 @@ export interface LogOptions {
 /** The log in one SQLite file. */
 export function createLog({ db, commits, clock, closing, keepEvents }: LogOptions): Log {
   const tables = new Map(
-    STREAMS.map((stream) => [stream, { stream, records: createRecords(db, stream), listeners: new Set<() => void>() }]),
+    STREAMS.map((stream) => [stream, { stream, records: prepareStatements(db, stream), listeners: new Set<() => void>() }]),
   );
   const knownId = db.prepare("SELECT seq, time FROM ids WHERE stream = ? AND id = ?");
   const keepId = db.prepare("INSERT OR REPLACE INTO ids (stream, id, seq, time) VALUES (?, ?, ?, ?)");
@@ -56,7 +56,7 @@ export function createLog({ db, commits, clock, closing, keepEvents }: LogOption
     swept = clock.mono();
     const now = clock.now();
     dropIds.run(now - 2 * DUPLICATE_WINDOW);
-    tables.get("events")?.records.expire(now - keepEvents, SWEEP_AT_MOST);
+    tables.get("events")?.records.expire(now - keepEvents, SWEEP_LIMIT);
   }
 
   return {

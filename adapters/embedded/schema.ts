@@ -2,9 +2,9 @@ import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { LightsoutError } from "#events";
-import { checkPlace } from "./disk-space.ts";
-import { own } from "./lock.ts";
-import { createPrivate, narrow } from "./private.ts";
+import { checkFileSystem } from "./disk-space.ts";
+import { lockDatabase } from "./lock.ts";
+import { createPrivate, restrictAccess } from "./permissions.ts";
 
 /** "LOUT": marks the file as a store of Lightsout in SQLite's header. */
 const APPLICATION_ID = 0x4c4f5554;
@@ -42,21 +42,21 @@ export function openDatabase(path: string, site: string, note: (text: string) =>
   let db: DatabaseSync | undefined;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-    checkPlace(path);
+    checkFileSystem(path);
     const existed = !createPrivate(path);
     db = new DatabaseSync(path, { timeout: 0 });
     // Lock the file first: while another process writes to it, it must not even be checked.
-    own(db, path);
+    lockDatabase(db, path);
     db.exec("PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216");
     if (existed) checkPages(db, path);
     migrate(db, path);
     checkSite(db, path, site);
     // Only change the mode of a file that is known to be a store of Lightsout, not that of another program's database.
-    if (existed) narrow(path, note);
+    if (existed) restrictAccess(path, note);
     return db;
   } catch (error) {
     db?.close();
-    throw readable(error, path);
+    throw toStoreError(error, path);
   }
 }
 
@@ -115,7 +115,7 @@ function numberOf(db: DatabaseSync, pragma: string): number {
  * Converts an error of SQLite to a `LightsoutError` that names the file. SQLite's primary result codes: 8 SQLITE_READONLY, 11
  * SQLITE_CORRUPT, 14 SQLITE_CANTOPEN, 26 SQLITE_NOTADB.
  */
-export function readable(error: unknown, path: string): unknown {
+export function toStoreError(error: unknown, path: string): unknown {
   if (error instanceof LightsoutError || !(error instanceof Error)) return error;
   const primary = ((error as { errcode?: number }).errcode ?? 14) & 0xff;
   if (primary === 11 || primary === 26) return corrupt(path, error.message, error);

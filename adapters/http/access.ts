@@ -2,8 +2,8 @@ import type { Socket } from "node:net";
 import { type Clock, createMemoryStore } from "#events";
 import type { OperatorApi, Role } from "../operator/port.ts";
 import { hasRole } from "../operator/submit.ts";
-import { createAuthenticator, demand, nobody, type Token, unauthorized, type Who } from "./auth.ts";
-import { type Cookie, demandOwnPage } from "./browser.ts";
+import { type Caller, createAuthenticator, nobody, requireRole, type Token, unauthorized } from "./auth.ts";
+import { type Cookie, requireSameOrigin } from "./browser.ts";
 import { createSessions, type Sessions } from "./sessions.ts";
 
 /** Who may use the API. */
@@ -21,9 +21,9 @@ export interface AccessOptions {
 /** Identifies callers. */
 export interface Access extends Required<Omit<AccessOptions, "tokens">> {
   /** Identifies by the token, else by the cookie, else as a user of this host. Throws unless the caller may use the route. */
-  admit(request: Request, route: { path: string; needs: Role | "nobody" }, cookie: Cookie, socket: Socket | undefined): Promise<Who>;
+  admit(request: Request, route: { path: string; needs: Role | "nobody" }, cookie: Cookie, socket: Socket | undefined): Promise<Caller>;
   /** Throws unless this is a valid token. */
-  whoHasToken(token: string): Promise<Who>;
+  callerOfToken(token: string): Promise<Caller>;
 }
 
 /** The client's address. Behind a proxy this is the proxy's address, because anybody can forge the headers that name the client. */
@@ -35,11 +35,11 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
   const sessions = options.sessions ?? createSessions({ store: createMemoryStore({ clock }), clock, tokens, people: {} });
   const refused = (by: string, detail: string, socket: Socket | undefined) =>
     operator.note({ by, what: "refused", detail, from: addressOf(socket) });
-  const whoIs = createAuthenticator(tokens, clock.now, (name, socket) => refused(name, "the token has expired", socket));
+  const authenticate = createAuthenticator(tokens, clock.now, (name, socket) => refused(name, "the token has expired", socket));
 
-  async function bySession(secret: string, socket: Socket | undefined): Promise<Who> {
+  async function bySession(secret: string, socket: Socket | undefined): Promise<Caller> {
     const who = await sessions.find(secret);
-    if (who || tokens.length === 0) return who ?? whoIs(null, socket);
+    if (who || tokens.length === 0) return who ?? authenticate(null, socket);
     throw unauthorized("This browser's session has ended", "", { hint: "Log in again: lightsout login --browser" });
   }
 
@@ -47,24 +47,24 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
     ...{ sessions, url, isFromHost },
     async admit(request, { needs, path }, { secret }, socket) {
       // Finding the user of a connection is slow, and the page's next request on it needs the answer.
-      if (path === "/" && tokens.length === 0) void whoIs(null, socket);
+      if (path === "/" && tokens.length === 0) void authenticate(null, socket);
       // Public files are the same for everybody, and must not wait for a store that is away.
       if (needs === "nobody" && request.method === "GET" && path !== "/healthz") return nobody;
       const authorization = request.headers.get("authorization");
       // A proxy's own login can make the browser send another scheme, such as Basic.
       const hasToken = /^bearer /i.test(authorization ?? "");
       const isBrowser = !hasToken && (secret !== undefined || (needs === "nobody" && request.headers.has("origin")));
-      if (isBrowser && !["GET", "HEAD"].includes(request.method)) demandOwnPage(request, url);
-      const found = hasToken || secret === undefined ? whoIs(authorization, socket) : bySession(secret, socket);
+      if (isBrowser && !["GET", "HEAD"].includes(request.method)) requireSameOrigin(request, url);
+      const found = hasToken || secret === undefined ? authenticate(authorization, socket) : bySession(secret, socket);
       if (needs === "nobody") return found.catch(() => nobody);
       const who = await found;
       if (!hasRole(who.role, needs))
         refused(who.name, `${request.method} ${new URL(request.url).pathname} needs the role ${needs}`, socket);
-      demand(who, needs, `${request.method} ${path}`);
+      requireRole(who, needs, `${request.method} ${path}`);
       return who;
     },
-    async whoHasToken(token) {
-      if (tokens.length > 0) return whoIs(`Bearer ${token}`);
+    async callerOfToken(token) {
+      if (tokens.length > 0) return authenticate(`Bearer ${token}`);
       throw unauthorized("No tokens are configured", "", { hint: "Log in with a link: lightsout login --browser" });
     },
   };

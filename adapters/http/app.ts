@@ -4,16 +4,16 @@ import { type Clock, LightsoutError, type RuntimeLog, systemClock } from "#event
 import type { OperatorApi } from "../operator/port.ts";
 import type { Triggers } from "../triggers/port.ts";
 import { type AccessOptions, addressOf, createAccess } from "./access.ts";
-import { guardLoopback } from "./auth.ts";
-import { fields, readJson, readText } from "./body.ts";
+import { requireLoopback } from "./auth.ts";
+import { parseBody, readJson, readText } from "./body.ts";
 import { cookieOf, streamWhile } from "./browser.ts";
-import { within } from "./deadline.ts";
 import { createDocument } from "./openapi/document.ts";
 import { ProblemError, problemResponse, statusOf } from "./problem.ts";
 import { readQuery } from "./query.ts";
-import type { Ask, PageRoute, RouteSpec } from "./route.ts";
+import type { PageRoute, RouteRequest, RouteSpec } from "./route.ts";
 import { routes } from "./routes/mod.ts";
 import { createStreams } from "./stream.ts";
+import { withDeadline } from "./time.ts";
 
 /** Options of the API. */
 export interface AppOptions extends AccessOptions {
@@ -67,7 +67,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
   };
 
   app.use(async (c, next) => {
-    if (tokens.length === 0) guardLoopback(c.req.raw);
+    if (tokens.length === 0) requireLoopback(c.req.raw);
     await next();
     c.res.headers.set("x-content-type-options", "nosniff");
     if (!c.res.headers.has("cache-control")) c.res.headers.set("cache-control", "no-store");
@@ -78,7 +78,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     app.on(spec.method, spec.path, async (c) => {
       // Authorisation comes first. The query and the body are read only after it.
       const [cookie, from] = [cookieOf(c.req.raw, operator.site), addressOf(socketOf(c))];
-      const note: Ask["note"] = (noted) => operator.note({ ...noted, from });
+      const note: RouteRequest["note"] = (noted) => operator.note({ ...noted, from });
       const who = await access.admit(c.req.raw, spec, cookie, socketOf(c));
       if (tokens.length > 0 && spec.needs !== "nobody" && who.session === undefined) options.onUse?.(who.name, from);
       const query = readQuery(spec, c.req.queries());
@@ -87,7 +87,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
           log?.note("info", `${who.name}: ${spec.method} ${new URL(c.req.url).pathname}: ${status}`);
       };
       const handled = async () => {
-        const body = spec.body && fields(spec.body, await readJson(c.req.raw, spec.bodyLimitBytes ?? limits.body));
+        const body = spec.body && parseBody(spec.body, await readJson(c.req.raw, spec.bodyLimitBytes ?? limits.body));
         const { method, raw } = c.req;
         return spec.handle({
           ...shared,
@@ -102,7 +102,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
         });
       };
       try {
-        const reply = await within(clock, limits.ms, handled(), (late) => void late.body?.cancel());
+        const reply = await withDeadline(clock, limits.ms, handled(), (late) => void late.body?.cancel());
         audit(reply.status);
         if (!spec.stream || who.session === undefined) return reply;
         const isValid = async () => (await access.sessions.find(cookie.secret ?? "")) !== undefined;

@@ -17,7 +17,7 @@ export interface Token {
 }
 
 /** The caller of a request. */
-export interface Who {
+export interface Caller {
   readonly name: string;
   readonly role: Role;
   /** When the caller's token expires, in milliseconds since the epoch. */
@@ -29,10 +29,10 @@ export interface Who {
 }
 
 /** A caller without a valid token, if tokens are configured. */
-export const nobody: Who = { name: "nobody", role: "viewer" };
+export const nobody: Caller = { name: "nobody", role: "viewer" };
 
 /** Root, or the user that runs Lightsout. */
-export const local: Who = { name: "local", role: "admin" };
+export const local: Caller = { name: "local", role: "admin" };
 
 const how = "Send the header: Authorization: Bearer <token>";
 
@@ -46,19 +46,19 @@ export function createAuthenticator(
   tokens: readonly Token[],
   now: () => number,
   onExpired?: (token: string, socket: Socket | undefined) => void,
-): (authorization: string | null, socket?: Socket | undefined) => Promise<Who> {
+): (authorization: string | null, socket?: Socket | undefined) => Promise<Caller> {
   const known = tokens.map(({ sha256, ...who }) => ({ who, digest: Buffer.from(sha256, "hex") }));
   const userOf = createUserLookup();
   /** The caller of each local connection. A connection's user does not change, so it is looked up once. */
-  const users = new WeakMap<Socket, Promise<Who>>();
-  const look = async (socket: Socket): Promise<Who> => {
+  const users = new WeakMap<Socket, Promise<Caller>>();
+  const lookUp = async (socket: Socket): Promise<Caller> => {
     const uid = await userOf(socket);
     return uid === undefined ? local : { name: `user ${uid} of this host`, role: "viewer", uid };
   };
   return async (authorization, socket) => {
     if (known.length === 0) {
       if (!socket) return local;
-      const who = users.get(socket) ?? look(socket);
+      const who = users.get(socket) ?? lookUp(socket);
       users.set(socket, who);
       return who;
     }
@@ -79,7 +79,7 @@ export function createAuthenticator(
 }
 
 /** Throws `LO_HTTP_FORBIDDEN` unless the caller's role is `needed` or higher. */
-export function demand(who: Who, needed: Role, what: string): void {
+export function requireRole(who: Caller, needed: Role, what: string): void {
   if (hasRole(who.role, needed)) return;
   const token = `Use a token whose role in http.tokens is ${needed}${needed === "admin" ? "" : " or higher"}`;
   const user = "Do it as root or as the user that runs Lightsout, or create a token: lightsout token";
@@ -109,7 +109,7 @@ const loopback = /^(localhost|127(\.\d{1,3}){3}|\[::1\])(:\d{1,5})?$/;
  * Blocks web pages while no tokens are configured: a page may resolve its own name to 127.0.0.1 (DNS rebinding) or post here from another
  * origin. Throws `LO_HTTP_HOST` unless the `Host` is a loopback name, and `LO_HTTP_ORIGIN` for a page from another origin.
  */
-export function guardLoopback({ headers, url }: Request): void {
+export function requireLoopback({ headers, url }: Request): void {
   const own = new URL(url);
   const [host, origin] = [headers.get("host") ?? own.host, headers.get("origin")];
   const name = host.toLowerCase();

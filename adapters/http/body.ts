@@ -2,7 +2,7 @@ import type { z } from "zod";
 import { issueText } from "./issues.ts";
 import { ProblemError } from "./problem.ts";
 
-const mostDepth = 64;
+const maxDepth = 64;
 
 /** The body of a request as text; empty if there is none. Throws `LO_HTTP_TOO_LARGE` as soon as the body exceeds `limit` bytes. */
 export async function readText(request: Request, limit: number): Promise<string> {
@@ -48,7 +48,7 @@ export async function readJson(request: Request, limit: number): Promise<unknown
   } catch {
     throw new ProblemError(400, "LO_HTTP_JSON", "The body is not JSON");
   }
-  if (isDeeper(value, mostDepth)) throw new ProblemError(400, "LO_HTTP_JSON", `The body is nested deeper than ${mostDepth} levels`);
+  if (isDeeper(value, maxDepth)) throw new ProblemError(400, "LO_HTTP_JSON", `The body is nested deeper than ${maxDepth} levels`);
   return value;
 }
 
@@ -63,7 +63,7 @@ function isDeeper(value: unknown, most: number): boolean {
 }
 
 /** Parses a body with the schema. Throws `LO_HTTP_INVALID` (422), which names every invalid field. */
-export function fields<Schema extends z.ZodType>(schema: Schema, body: unknown): z.output<Schema> {
+export function parseBody<Schema extends z.ZodType>(schema: Schema, body: unknown): z.output<Schema> {
   const given = body === undefined ? {} : body;
   const parsed = schema.safeParse(given);
   if (parsed.success) return parsed.data;

@@ -35,7 +35,7 @@ export function cookieOf({ headers, url }: Request, site: string): Cookie {
  *
  * @param publicUrl `http.url`, for a proxy that changes the `Host`
  */
-export function demandOwnPage({ headers, url }: Request, publicUrl: string | undefined): void {
+export function requireSameOrigin({ headers, url }: Request, publicUrl: string | undefined): void {
   const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
   // Browsers send Sec-Fetch-Site only over TLS and to loopback.
   const own = [url, publicUrl].flatMap((one) => (one === undefined ? [] : new URL(one).origin));

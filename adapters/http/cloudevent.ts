@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { EventDefinition } from "#events";
-import { fields } from "./body.ts";
+import { parseBody } from "./body.ts";
 import { ProblemError } from "./problem.ts";
 
 /** An event as its sender describes it. */
@@ -63,7 +63,7 @@ export const idempotency = z.strictObject({
  * needed.
  */
 export const headerId = (headers: Headers): string | undefined =>
-  fields(idempotency, { "Idempotency-Key": headers.get("idempotency-key") ?? undefined })["Idempotency-Key"];
+  parseBody(idempotency, { "Idempotency-Key": headers.get("idempotency-key") ?? undefined })["Idempotency-Key"];
 
 /**
  * Reads `{type, data, id?}`, a structured CloudEvent (`application/cloudevents+json`) or a binary one (`ce-*` headers), as defined in
@@ -72,17 +72,17 @@ export const headerId = (headers: Headers): string | undefined =>
 export function readMessage(headers: Headers, body: unknown): Message {
   if (headers.has("ce-specversion")) {
     const given = Object.fromEntries(Object.keys(attributes).map((name) => [name, decode(headers.get(`ce-${name}`))]));
-    return produced({ ...fields(binary, given), data: body });
+    return produced({ ...parseBody(binary, given), data: body });
   }
   const media = (headers.get("content-type") ?? "").toLowerCase();
   if (!media.startsWith("application/cloudevents+json")) {
-    const { type, data = {}, id } = fields(plain, body);
+    const { type, data = {}, id } = parseBody(plain, body);
     return { type, data, id };
   }
   if (typeof body === "object" && body !== null && "data_base64" in body) {
     throw new ProblemError(422, "LO_HTTP_INVALID", "data_base64 is not supported", { hint: "Send the event's data as JSON in data" });
   }
-  return produced(fields(envelope, body));
+  return produced(parseBody(envelope, body));
 }
 
 const produced = (event: z.output<typeof binary> & { data?: unknown }): Message => ({

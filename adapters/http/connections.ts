@@ -2,7 +2,7 @@ import type { RequestListener, Server } from "node:http";
 import { isIPv6, type Socket } from "node:net";
 import { Server as TlsServer } from "node:tls";
 import { type Clock, startPolling } from "#events";
-import { rawAnswer } from "./broken.ts";
+import { rawResponse } from "./client-errors.ts";
 import { ProblemError } from "./problem.ts";
 
 /** The limits of one server, so that no client can block the others. */
@@ -15,7 +15,7 @@ export interface Limits {
 }
 
 /** Enough for a thousand machines that boot at once, and for a client on a bad line that waits for retransmissions. */
-export const usualLimits: Limits = { connections: 2048, waiting: 16, stallMs: 60_000 };
+export const defaultLimits: Limits = { connections: 2048, waiting: 16, stallMs: 60_000 };
 
 interface Connection {
   /** The socket that requests arrive on. With TLS this is the TLS socket, not the accepted TCP socket. */
@@ -39,7 +39,7 @@ interface Connection {
  *   them end the connection.
  * - A client that does not read its response is disconnected.
  */
-export function answerWithin(limits: Limits, server: Server, listener: RequestListener, clock: Clock): void {
+export function limitConnections(limits: Limits, server: Server, listener: RequestListener, clock: Clock): void {
   /** Connections by the client's address and port. */
   const open = new Map<string, Connection>();
   /** Each client's connections, oldest first. */
@@ -66,7 +66,7 @@ export function answerWithin(limits: Limits, server: Server, listener: RequestLi
     const dropped = [...most].find(({ waiting }) => waiting === undefined) ?? [...most].at(-1) ?? newest;
     dropped.forget();
     if (dropped !== newest || server instanceof TlsServer) dropped.socket.destroy();
-    else newest.socket.end(rawAnswer(full), () => newest.socket.destroy());
+    else newest.socket.end(rawResponse(full), () => newest.socket.destroy());
   }
 
   async function cutStalled(): Promise<void> {

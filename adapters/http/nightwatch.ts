@@ -3,10 +3,10 @@ import { z } from "zod";
 import { type Clock, type Duration, type Entry, explain, LightsoutError, type RuntimeLog, sleepRequested, wakeRequested } from "#events";
 import type { OperatorApi } from "../operator/port.ts";
 import { submitEvent } from "../operator/submit.ts";
-import { createAuthenticator, demand } from "./auth.ts";
-import { fields, readText } from "./body.ts";
+import { createAuthenticator, requireRole } from "./auth.ts";
+import { parseBody, readText } from "./body.ts";
 import { ProblemError } from "./problem.ts";
-import { answer } from "./route.ts";
+import { json } from "./route.ts";
 import type { Servable } from "./serve.ts";
 import { tokenDigest } from "./token.ts";
 
@@ -21,7 +21,7 @@ interface Options {
 const who = { name: "nightwatch", role: "operator" } as const;
 const source = "lightsout/nightwatch";
 /** A call is answered after this time, even if its run has not ended. */
-const patienceMs = 3_600_000;
+const timeoutMs = 3_600_000;
 const everyMs = 500;
 /** Runs of these functions end soon or give way, so a call waits for them. */
 const brief = ["wake", "sleep", "csr-approver", "drift-repair"];
@@ -34,7 +34,7 @@ const ignored = {
 
 /** Creates the HTTP API of nightwatch (github.com/imlach/nightwatch) on top of `wake` and `sleep`. Its token is valid for nothing else. */
 export function createNightwatchApp(operator: OperatorApi, { awakeFor, clock, log, token }: Options): Servable {
-  const whoIs = createAuthenticator([{ ...who, sha256: tokenDigest(token) }], clock.now);
+  const authenticate = createAuthenticator([{ ...who, sha256: tokenDigest(token) }], clock.now);
   /** The machines with an open call. A run is listed only a moment after its event. */
   const called = new Set<string>();
 
@@ -59,7 +59,7 @@ export function createNightwatchApp(operator: OperatorApi, { awakeFor, clock, lo
 
   /** Only reads the store, which stays open during a reload. If the caller leaves, the run goes on. */
   const outcomeOf = async (run: string, left: AbortSignal): Promise<{ journal: readonly Entry[]; error?: string }> => {
-    for (const end = clock.mono() + patienceMs; ; ) {
+    for (const end = clock.mono() + timeoutMs; ; ) {
       await clock.sleep(everyMs);
       const { journal = [], summary } = (await operator.run(run)) ?? {};
       const last = journal.at(-1);
@@ -82,14 +82,14 @@ export function createNightwatchApp(operator: OperatorApi, { awakeFor, clock, lo
     const reply = (error: string | undefined, done: typeof notes = []) => {
       const [steps, status] = [[...notes, ...done], error === undefined ? 200 : 409];
       log.note("info", `${who.name}: ${body.dryRun ? "plan of " : ""}${type} ${machine}: ${status}`);
-      return answer({ ok: error === undefined, node, ...(steps.length > 0 && { steps }), error }, status);
+      return json({ ok: error === undefined, node, ...(steps.length > 0 && { steps }), error }, status);
     };
     const busy = await whyNotNow(machine);
     if (busy !== undefined || called.has(machine)) return reply(busy ?? `${machine} already has an operation in progress`);
     if (body.dryRun) return reply((await operator.plan(event)).find(({ stops }) => stops !== undefined)?.stops);
     called.add(machine);
     try {
-      const [run] = (await submitEvent(operator, event, (role, what) => demand(who, role, what))).runs;
+      const [run] = (await submitEvent(operator, event, (role, what) => requireRole(who, role, what))).runs;
       if (run === undefined) return reply(`no function listens to ${type}`);
       const { error, journal } = await outcomeOf(run, c.req.raw.signal);
       return reply(error, journal.flatMap(stepsOf));
@@ -101,7 +101,7 @@ export function createNightwatchApp(operator: OperatorApi, { awakeFor, clock, lo
   const app = new Hono();
   app.get("/healthz", (c) => c.text("ok\n"));
   app.use(async (c, next) => {
-    const known = await whoIs(c.req.header("authorization") ?? null).catch(() => undefined);
+    const known = await authenticate(c.req.header("authorization") ?? null).catch(() => undefined);
     return known ? next() : c.json({ error: "unauthorized" }, 401, { "www-authenticate": "Bearer" });
   });
   app.post("/v1/nodes/:node/wake", order(wakeRequested.type, { for: awakeFor }, "skipGpuWait"));
@@ -109,13 +109,13 @@ export function createNightwatchApp(operator: OperatorApi, { awakeFor, clock, lo
   app.get("/v1/nodes/:node/status", async (c) => {
     const node = c.req.param("node");
     const [{ power = "", powerState = "unknown" } = {}] = (await operator.machines({ names: [machineOf(node)], live: true })).machines;
-    return answer({ node, bmcPower: powerState, ...(powerState === "unknown" && { bmcError: power }) });
+    return json({ node, bmcPower: powerState, ...(powerState === "unknown" && { bmcError: power }) });
   });
   app.onError((error, c) => {
-    if (error instanceof ProblemError) return answer({ error: error.message }, error.status);
+    if (error instanceof ProblemError) return json({ error: error.message }, error.status);
     log.note("error", `${who.name}: ${c.req.method} ${c.req.path} failed: ${explain(error)}`);
     const text = error instanceof LightsoutError ? explain(error) : "something failed inside Lightsout; see its log";
-    return answer({ ok: false, node: c.req.param("node"), error: text }, 500);
+    return json({ ok: false, node: c.req.param("node"), error: text }, 500);
   });
   return { fetch: app.fetch, guarded: true, endStreams: () => undefined };
 }
@@ -125,7 +125,7 @@ async function readOptions(request: Request, option: string): Promise<Record<str
   const flag = z.boolean().nullish();
   const text = (await readText(request, 4096)).trim();
   try {
-    return fields(z.strictObject({ dryRun: flag, [option]: flag }), JSON.parse(text || "{}") ?? {});
+    return parseBody(z.strictObject({ dryRun: flag, [option]: flag }), JSON.parse(text || "{}") ?? {});
   } catch (error) {
     throw new ProblemError(400, "LO_HTTP_INVALID", `invalid request body: ${explain(error)}`);
   }

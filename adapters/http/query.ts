@@ -14,7 +14,7 @@ export function readQuery({ path, query }: Pick<RouteSpec, "path" | "query">, gi
     if (values.length > 1) throw new ProblemError(400, "LO_HTTP_QUERY", `${name} is given ${values.length} times`, { hint });
   }
   if (!query) return {};
-  const read = Object.fromEntries(Object.entries(given).map(([name, [text = ""]]) => [name, meantBy(query.shape[name], text)]));
+  const read = Object.fromEntries(Object.entries(given).map(([name, [text = ""]]) => [name, coerce(query.shape[name], text)]));
   const parsed = query.safeParse(read);
   if (parsed.success) return parsed.data;
   const detail = parsed.error.issues.map((issue) => issueText(issue, read)).join("; ");
@@ -22,7 +22,7 @@ export function readQuery({ path, query }: Pick<RouteSpec, "path" | "query">, gi
 }
 
 /** The text itself if the schema accepts it, else the whole number, `true` or `false` that it spells. */
-function meantBy(schema: z.core.$ZodType | undefined, text: string): unknown {
+function coerce(schema: z.core.$ZodType | undefined, text: string): unknown {
   const plain = /^(true|false|0|[1-9]\d{0,15})$/.test(text) ? (JSON.parse(text) as unknown) : text;
   return (schema as z.ZodType | undefined)?.safeParse(text).success ? text : plain;
 }

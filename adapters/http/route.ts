@@ -3,15 +3,15 @@ import { type Clock, createPause, type EventDefinition } from "#events";
 import type { Note, OperatorApi, Role } from "../operator/port.ts";
 import type { Triggers } from "../triggers/port.ts";
 import type { Access } from "./access.ts";
-import type { Who } from "./auth.ts";
+import type { Caller } from "./auth.ts";
 import type { Cookie } from "./browser.ts";
-import type { Trouble } from "./openapi/troubles.ts";
+import type { ErrorGroup } from "./openapi/errors.ts";
 import type { Streams } from "./stream.ts";
 
 /** A request as a route's handler gets it: authorised, with the query and the body parsed by the route's schemas. */
-export interface Ask<Query = unknown, Body = unknown> {
+export interface RouteRequest<Query = unknown, Body = unknown> {
   readonly operator: OperatorApi;
-  readonly who: Who;
+  readonly who: Caller;
   /** The client's address; behind a proxy, the proxy's. */
   readonly from: string;
   readonly cookie: Cookie;
@@ -61,42 +61,46 @@ export interface RouteSpec {
   /** Schemas of the body by media type, for the document. They are more exact than `body`, because they depend on the known events. */
   readonly bodies?: (events: readonly EventDefinition[]) => Readonly<Record<string, z.ZodType>>;
   /** The schema of the JSON response, by status. */
-  readonly answers: Readonly<Record<number, z.ZodType>>;
-  /** The responses are streams of server-sent events, and `answers` describes each event's data. */
+  readonly responses: Readonly<Record<number, z.ZodType>>;
+  /** The responses are streams of server-sent events, and `responses` describes each event's data. */
   readonly stream?: true;
   /** Its requests are left out of the log, where they would show the rhythm of typing. */
   readonly unlogged?: true;
   /** The media type of the responses, if it is not JSON. */
   readonly media?: string;
   /** Errors that this route can return, in addition to those that any request can get. */
-  readonly troubles?: readonly Trouble[];
+  readonly errors?: readonly ErrorGroup[];
 }
 
 /** A route with its handler. */
 export interface Route extends RouteSpec {
-  handle(ask: Ask): Promise<Response>;
+  handle(request: RouteRequest): Promise<Response>;
 }
 
 /** A route of the dashboard. It changes with the page, so the OpenAPI document leaves it out. */
-export type PageRoute = Omit<Route, "id" | "tag" | "summary" | "answers">;
+export type PageRoute = Omit<Route, "id" | "tag" | "summary" | "responses">;
 
 /** Declares a route. The types of the handler's query and body follow from the schemas. */
 export function route<Query extends z.ZodObject = z.ZodObject, Body extends z.ZodType = z.ZodType>(
-  spec: RouteSpec & { readonly query?: Query; readonly body?: Body; handle(ask: Ask<z.output<Query>, z.output<Body>>): Promise<Response> },
+  spec: RouteSpec & {
+    readonly query?: Query;
+    readonly body?: Body;
+    handle(request: RouteRequest<z.output<Query>, z.output<Body>>): Promise<Response>;
+  },
 ): Route {
   // The server parses both with these very schemas before it calls the handler.
-  return { ...spec, handle: (ask) => spec.handle(ask as Ask<z.output<Query>, z.output<Body>>) };
+  return { ...spec, handle: (request) => spec.handle(request as RouteRequest<z.output<Query>, z.output<Body>>) };
 }
 
 /** A JSON response. */
-export const answer = (body: unknown, status = 200): Response => Response.json(body, { status });
+export const json = (body: unknown, status = 200): Response => Response.json(body, { status });
 
 /** How many items of a list are sent at a time. */
 const perPart = 100;
 
 /** The JSON response `{ ...rest, [name]: items }`. It is sent in parts, because encoding thousands of items at once would delay acts. */
-export function answerList(name: string, items: readonly unknown[], rest: object): Response {
-  if (items.length <= perPart) return answer({ ...rest, [name]: items });
+export function jsonList(name: string, items: readonly unknown[], rest: object): Response {
+  if (items.length <= perPart) return json({ ...rest, [name]: items });
   async function* parts() {
     const pause = createPause();
     yield Buffer.from(JSON.stringify({ ...rest, [name]: [] }).slice(0, -"]}".length));

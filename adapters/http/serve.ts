@@ -3,11 +3,11 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import { type Clock, LightsoutError, systemClock } from "#events";
+import { isLoopback } from "../url-host.ts";
 import type { App } from "./app.ts";
-import { answerBroken } from "./broken.ts";
 import type { KeyPair } from "./certificate.ts";
-import { answerWithin, type Limits, usualLimits } from "./connections.ts";
-import { isLoopback } from "./loopback.ts";
+import { handleClientErrors } from "./client-errors.ts";
+import { defaultLimits, type Limits, limitConnections } from "./connections.ts";
 import { ProblemError, problemResponse } from "./problem.ts";
 
 /** Where to listen: `"127.0.0.1:7480"`, `"[::1]:0"`, or host and port separately. Port 0 takes any free port. */
@@ -52,12 +52,12 @@ export async function serveHttp(
   // Node's `closeAllConnections` misses those that are in their TLS handshake, and those that have asked for a tunnel.
   const sockets = new Set<Socket>();
   server.on("connection", (socket: Socket) => sockets.add(socket.once("close", () => sockets.delete(socket))));
-  answerBroken(server);
+  handleClientErrors(server);
   // Without this, a connection that was busy when the server closed would stay open for seconds.
   server.on("request", (_, outgoing) =>
     outgoing.once("close", () => server.listening || setImmediate(() => server.closeIdleConnections())),
   );
-  answerWithin({ ...usualLimits, ...options.limits }, server, listener, clock);
+  limitConnections({ ...defaultLimits, ...options.limits }, server, listener, clock);
   await begin(server, host, port);
   const { address, port: bound, family } = server.address() as AddressInfo;
   return {

@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { type Clock, canonical, createRecords, type EventStore, forEachConcurrently, LightsoutError } from "#events";
 import type { Role } from "../operator/port.ts";
-import { local, type Token, type Who } from "./auth.ts";
-import { within } from "./deadline.ts";
+import { type Caller, local, type Token } from "./auth.ts";
+import { withDeadline } from "./time.ts";
 import { tokenDigest } from "./token.ts";
 
 /** Whom a link or a session is for: a token, somebody in `people`, or the user of this host while there are no tokens. */
@@ -24,9 +24,9 @@ export interface SessionRow {
 }
 
 /** A new session. Only its cookie holds the secret. */
-export interface Opened {
+export interface NewSession {
   readonly secret: string;
-  readonly who: Who;
+  readonly who: Caller;
 }
 
 /** The logins of browsers, which all workers share. */
@@ -34,10 +34,10 @@ export interface Sessions {
   /** Makes a code that logs one browser in, within ten minutes. The caller must know that only the holder gets it. */
   link(holder: Holder): Promise<{ readonly code: string; readonly role: Role; readonly expires: string }>;
   /** Exchanges a code for a session; `undefined` if it is unknown, used or too old. */
-  redeem(code: string, client: string): Promise<Opened | undefined>;
-  open(holder: Holder, client: string): Promise<Opened>;
+  redeem(code: string, client: string): Promise<NewSession | undefined>;
+  open(holder: Holder, client: string): Promise<NewSession>;
   /** Whose session this is, with the role that is configured now. Throws `LO_STORE_AWAY` if the store does not say. */
-  find(secret: string): Promise<Who | undefined>;
+  find(secret: string): Promise<Caller | undefined>;
   /** Oldest first. */
   list(): Promise<SessionRow[]>;
   revoke(id: string): Promise<void>;
@@ -54,7 +54,7 @@ export interface SessionOptions {
 }
 
 /** What the store keeps, under the beginning of `digest`. */
-type Kept = Pick<SessionRow, "is" | "name" | "since" | "expires" | "client"> & {
+type StoredSession = Pick<SessionRow, "is" | "name" | "since" | "expires" | "client"> & {
   readonly digest: string;
   /** Changes when the holder's token is replaced. */
   readonly credential: string;
@@ -64,20 +64,20 @@ type Kept = Pick<SessionRow, "is" | "name" | "since" | "expires" | "client"> & {
 /** How long each is valid. */
 export const lifetimeMs = { link: 10 * 60_000, session: 90 * 86_400_000 } as const;
 /** A holder's oldest sessions and links end beyond this number, so that nobody can fill the store. */
-const mostEach = 100;
-const patienceMs = 5000;
+const maxPerHolder = 100;
+const timeoutMs = 5000;
 
 const idOf = (digest: string) => digest.slice(0, 16);
 
 /** Creates the sessions of one configuration. The store gets no secret and no role. */
 export function createSessions({ clock, people, store: { kv, signer }, tokens }: SessionOptions): Sessions {
-  const records = createRecords<Kept>(kv, "sessions");
+  const records = createRecords<StoredSession>(kv, "sessions");
   const holders = [
     ...tokens.map(({ sha256, ...who }) => ({ kind: "token", credential: tokenDigest(`${who.name} ${sha256}`), who })),
     ...Object.entries(people).map(([name, { role }]) => ({ kind: "person", credential: `person ${name}`, who: { name, role } })),
     ...(tokens.length === 0 ? [{ kind: "local", credential: "local", who: local }] : []),
   ];
-  const byCredential = new Map<string, Who>(holders.map(({ credential, who }) => [credential, who]));
+  const byCredential = new Map<string, Caller>(holders.map(({ credential, who }) => [credential, who]));
   const revoke = async (id: string) => void (await records.change(id, () => null));
 
   function configured({ kind, name }: Holder) {
@@ -86,7 +86,7 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
     throw new LightsoutError("LO_UNKNOWN_PERSON", `Nobody in people is called ${name}`, { hint: "Add the person to lightsout.yaml" });
   }
 
-  function whoHas({ signature, ...kept }: Kept): (Who & { readonly expires: number }) | undefined {
+  function callerOf({ signature, ...kept }: StoredSession): (Caller & { readonly expires: number }) | undefined {
     const who = byCredential.get(kept.credential);
     // Other programs may be able to write into the store.
     if (!who || (signer && !signer.verify(canonical(kept), signature))) return undefined;
@@ -97,10 +97,10 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
   const all = async () => (await records.all()).sort((one, other) => one.revision - other.revision);
   const remove = (ended: readonly { key: string }[]) => forEachConcurrently(ended, 10, ({ key }) => revoke(key));
 
-  async function create(is: Kept["is"], credential: string, who: Who, client: string) {
+  async function create(is: StoredSession["is"], credential: string, who: Caller, client: string) {
     const now = clock.now();
     const own = (await all()).filter(({ value }) => value?.credential === credential && value.is === is);
-    await remove(own.filter(({ value }, index) => index <= own.length - mostEach || Date.parse(value.expires) <= now));
+    await remove(own.filter(({ value }, index) => index <= own.length - maxPerHolder || Date.parse(value.expires) <= now));
     const secret = randomBytes(24).toString("base64url");
     const [since, expires] = [new Date(now).toISOString(), new Date(now + lifetimeMs[is]).toISOString()];
     const kept = { is, name: who.name, credential, digest: tokenDigest(secret), since, expires, client };
@@ -108,13 +108,13 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
     return { secret, expires, who: { ...who, session: idOf(kept.digest) } };
   }
 
-  async function read(is: Kept["is"], secret: string) {
+  async function read(is: StoredSession["is"], secret: string) {
     const digest = tokenDigest(secret);
-    const found = await within(clock, patienceMs, records.get(idOf(digest)), () => undefined).catch((cause: unknown) => {
+    const found = await withDeadline(clock, timeoutMs, records.get(idOf(digest)), () => undefined).catch((cause: unknown) => {
       const hint = "Nobody is logged out. Try again when the store is back";
       throw new LightsoutError("LO_STORE_AWAY", "The login cannot be checked, because the store does not answer", { hint, cause });
     });
-    const who = found?.value?.digest === digest && found.value.is === is ? whoHas(found.value) : undefined;
+    const who = found?.value?.digest === digest && found.value.is === is ? callerOf(found.value) : undefined;
     return found && who && { ...found, who };
   }
 
@@ -136,12 +136,12 @@ export function createSessions({ clock, people, store: { kv, signer }, tokens }:
     find: async (secret) => (await read("session", secret))?.who,
     list: async () =>
       (await all()).flatMap(({ key: id, value }) => {
-        const who = value && whoHas(value);
+        const who = value && callerOf(value);
         if (!who) return [];
         const { client, is, name, since } = value;
         return { id, is, name, role: who.role, since, expires: new Date(who.expires).toISOString(), client };
       }),
     revoke,
-    sweep: async () => remove((await all()).filter(({ value }) => !value || !whoHas(value))),
+    sweep: async () => remove((await all()).filter(({ value }) => !value || !callerOf(value))),
   };
 }

@@ -1,5 +1,5 @@
 import type { Clock, Entry, Stop } from "#events";
-import type { Who } from "./auth.ts";
+import type { Caller } from "./auth.ts";
 import { ProblemError } from "./problem.ts";
 
 /** How a run's journal can be followed. */
@@ -14,16 +14,16 @@ export interface Streams {
    * A live journal as `text/event-stream`, starting after position `after`. The stream ends after the `finished` entry, or when the
    * reader's token expires.
    */
-  open(follow: Follow, after: number, reader: Who): Promise<Response>;
+  open(follow: Follow, after: number, reader: Caller): Promise<Response>;
   /** Like `open`, for events of any kind. */
-  send(source: Source, reader: Who): Promise<Response>;
+  send(source: Source, reader: Caller): Promise<Response>;
   /** Ends all streams, because the server stops. */
   end(): void;
 }
 
 /** No further stream opens when so many are open. Viewers leave some to those who can answer a question. */
-const mostOpen = { viewer: 150, operator: 200, admin: 200 };
-const mostBuffered = 1024 * 1024;
+const maxStreams = { viewer: 150, operator: 200, admin: 200 };
+const maxBuffered = 1024 * 1024;
 
 /**
  * @param options.heartbeatMs how often an idle stream sends a heartbeat
@@ -36,7 +36,7 @@ export function createStreams(options: { clock: Clock; heartbeatMs: number }): S
     },
     open: (follow, after, reader) => streams.send(journalAfter(follow, after), reader),
     async send(source, { expires = Number.POSITIVE_INFINITY, role }) {
-      if (open.size >= mostOpen[role]) {
+      if (open.size >= maxStreams[role]) {
         throw new ProblemError(503, "LO_HTTP_STREAMS", `${open.size} streams are open already`, { hint: "Close some, and try again" });
       }
       const over = new AbortController();
@@ -94,7 +94,7 @@ function createPipe(over: AbortController): { body: ReadableStream<Uint8Array>; 
       },
       cancel: () => over.abort(),
     },
-    { highWaterMark: mostBuffered, size: (chunk) => chunk.byteLength },
+    { highWaterMark: maxBuffered, size: (chunk) => chunk.byteLength },
   );
   return { body, pipe: (text) => pipe(text) };
 }

@@ -1,27 +1,27 @@
 import { z } from "zod";
 import type { Accepted, Incoming } from "#events";
 import { submitEvent } from "../operator/submit.ts";
-import { demand } from "./auth.ts";
+import { requireRole } from "./auth.ts";
 import { headerId, idempotency, type Message } from "./cloudevent.ts";
-import type { Trouble } from "./openapi/troubles.ts";
-import { type Ask, answer, type RouteSpec } from "./route.ts";
+import type { ErrorGroup } from "./openapi/errors.ts";
+import { json, type RouteRequest, type RouteSpec } from "./route.ts";
 import { accepted as acceptedSchema } from "./schema/fleet.ts";
 import { plannedRun } from "./schema/machine.ts";
 
 /** The part of a request that says who sends an event. */
-type Sender = Pick<Ask, "operator" | "who" | "headers">;
+type Sender = Pick<RouteRequest, "operator" | "who" | "headers">;
 
 /** The event as the runtime gets it. Its actor is the token's name, whatever the sender says. */
-function incoming(ask: Sender, message: Message): Incoming & { readonly actor: string } {
+function incoming(request: Sender, message: Message): Incoming & { readonly actor: string } {
   const { type, data, source = "lightsout/http", time, cause } = message;
-  const given = headerId(ask.headers);
+  const given = headerId(request.headers);
   const id = message.id ?? given;
   return {
     type,
     data,
     origin: "operator",
     source,
-    actor: ask.who.name,
+    actor: request.who.name,
     ...(id === undefined ? {} : { id }),
     ...(time === undefined ? {} : { time }),
     ...(cause === undefined ? {} : { cause }),
@@ -29,31 +29,31 @@ function incoming(ask: Sender, message: Message): Incoming & { readonly actor: s
 }
 
 /** What all routes that send an event have in common. */
-export const sent = (id: string, tag: RouteSpec["tag"], ...more: readonly Trouble[]) =>
+export const sendsEvent = (id: string, tag: RouteSpec["tag"], ...more: readonly ErrorGroup[]) =>
   ({
     id,
     tag,
     needs: "operator",
     headers: idempotency,
-    troubles: ["event", ...more],
+    errors: ["event", ...more],
   }) as const;
 
 /** What all routes with the query `plan` have in common, for a given body. */
-export const planOr = <Body extends z.ZodType>(body: Body) => ({
+export const plannable = <Body extends z.ZodType>(body: Body) => ({
   query: z.strictObject({ plan: z.boolean().default(false).describe("shows what would follow, and does nothing") }),
   body,
-  answers: { 200: z.strictObject({ plan: z.array(plannedRun) }), 202: acceptedSchema },
+  responses: { 200: z.strictObject({ plan: z.array(plannedRun) }), 202: acceptedSchema },
 });
 
 /** Sends an event with the rights of the request's token. The header `Idempotency-Key` is the event's id if the message has none. */
-export const submit = async (ask: Sender, message: Message): Promise<Accepted> =>
-  submitEvent(ask.operator, incoming(ask, message), (role, what) => demand(ask.who, role, what));
+export const submit = async (request: Sender, message: Message): Promise<Accepted> =>
+  submitEvent(request.operator, incoming(request, message), (role, what) => requireRole(request.who, role, what));
 
 /** The response to an accepted event: 202, because a run does the work afterwards. */
-export const accepted = ({ position: _, ...told }: Accepted, more: object = {}): Response => answer({ ...told, ...more }, 202);
+export const accepted = ({ position: _, ...told }: Accepted, more: object = {}): Response => json({ ...told, ...more }, 202);
 
 /** Sends the event, or with `?plan=true` returns what would follow and does nothing. */
-export async function submitOrPlan(ask: Ask<{ readonly plan: boolean }>, message: Message): Promise<Response> {
-  if (ask.query.plan) return answer({ plan: await ask.operator.plan(incoming(ask, message)) });
-  return accepted(await submit(ask, message));
+export async function submitOrPlan(request: RouteRequest<{ readonly plan: boolean }>, message: Message): Promise<Response> {
+  if (request.query.plan) return json({ plan: await request.operator.plan(incoming(request, message)) });
+  return accepted(await submit(request, message));
 }

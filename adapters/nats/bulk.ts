@@ -7,10 +7,10 @@ const BATCH = 1_000;
  * How long the server waits for messages that were pending and have been removed since, such as the marks of deleted keys. 1 s is the least
  * that it accepts.
  */
-const WITHIN = 1_000;
+const FETCH_TIMEOUT = 1_000;
 
 /** The common part of messages from a consumer and messages that are read one by one. */
-export interface Stored {
+export interface StoredMessage {
   readonly seq: number;
   readonly subject: string;
   readonly time: Date;
@@ -27,7 +27,7 @@ export async function readBulk(
   filter: string,
   after: number,
   most: number,
-  onMessage: (message: Stored) => void,
+  onMessage: (message: StoredMessage) => void,
 ): Promise<number> {
   const name = `read_${nuid.next()}`;
   let cursor = after;
@@ -37,7 +37,7 @@ export async function readBulk(
     const wanted = Math.min(num_pending, most);
     for (let delivered = 0; delivered < wanted; ) {
       const before = delivered;
-      for await (const message of await consumer.fetch({ max_messages: Math.min(BATCH, wanted - delivered), expires: WITHIN })) {
+      for await (const message of await consumer.fetch({ max_messages: Math.min(BATCH, wanted - delivered), expires: FETCH_TIMEOUT })) {
         delivered += 1;
         if (message.info.deliverySequence !== delivered) return cursor;
         cursor = message.seq;

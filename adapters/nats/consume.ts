@@ -12,12 +12,12 @@ import type { Link } from "./link.ts";
 const MAX_ACK_PENDING = 20_000;
 const PULL = { expires: 30_000, idle_heartbeat: 5_000 };
 const RETRY_FIRST = 1_000;
-const RETRY_MOST = 30_000;
+const RETRY_MAX = 30_000;
 const RETURN_DELAY = 100;
 const PAUSE = 250;
 
 /** A durable consumer of a stream. Workers share it. */
-export interface Position {
+export interface ConsumerSpec {
   readonly stream: string;
   readonly filter: string;
   readonly name: string;
@@ -31,11 +31,11 @@ export interface Position {
 /** Handles the messages of a consumer, at most `atOnce` at the same time, until stopped. */
 export async function consumeStream(
   link: Link,
-  position: Position,
+  spec: ConsumerSpec,
   atOnce: number,
   handle: (message: JsMsg) => Promise<void>,
 ): Promise<Stop> {
-  let consumer = await openConsumer(link, position);
+  let consumer = await openConsumer(link, spec);
   let pulling: ConsumerMessages | undefined;
   const inProgress = new Set<JsMsg>();
   let freed = () => {};
@@ -72,7 +72,7 @@ export async function consumeStream(
     // If the acknowledgement is lost, the message is delivered again. Handlers are made for that.
     if (settled) message.ack();
     // Without a delay, the server would deliver the message again at once, whatever its backoff setting.
-    else message.nak(Math.min(RETRY_MOST, RETRY_FIRST * 2 ** Math.min(message.info.deliveryCount - 1, 10)));
+    else message.nak(Math.min(RETRY_MAX, RETRY_FIRST * 2 ** Math.min(message.info.deliveryCount - 1, 10)));
   }
 
   async function run(): Promise<void> {
@@ -93,14 +93,14 @@ export async function consumeStream(
   async function stayAlive(): Promise<void> {
     const signal = AbortSignal.any([over.signal, link.closing]);
     while (!signal.aborted) {
-      await link.clock.sleep(position.ackWait / 3, signal).catch(() => {});
+      await link.clock.sleep(spec.ackWait / 3, signal).catch(() => {});
       if (!signal.aborted && link.connected()) for (const message of inProgress) message.working();
     }
   }
 
   function reopen() {
     stale = false;
-    return openConsumer(link, position);
+    return openConsumer(link, spec);
   }
 
   /** Returns unfinished messages, so that other workers get them. Messages that were already acknowledged are not affected. */
@@ -121,7 +121,7 @@ export async function consumeStream(
   };
 }
 
-async function openConsumer(link: Link, { stream, filter, name, ackWait }: Position) {
+async function openConsumer(link: Link, { stream, filter, name, ackWait }: ConsumerSpec) {
   const durable = encodeToken(name);
   const wanted: Partial<ConsumerConfig> = {
     durable_name: durable,
@@ -132,7 +132,7 @@ async function openConsumer(link: Link, { stream, filter, name, ackWait }: Posit
     max_deliver: -1,
     max_ack_pending: MAX_ACK_PENDING,
   };
-  return link.ask(
+  return link.request(
     `consume ${filter} as ${durable}`,
     async () => {
       const found = await link.jsm.consumers.info(stream, durable).catch((error: unknown) => {

@@ -1,5 +1,5 @@
 import type { Authenticator, NatsConnection, NodeConnectionOptions } from "@nats-io/transport-node";
-import { connect, credsAuthenticator, nkeyAuthenticator } from "@nats-io/transport-node";
+import { connect, credsAuthenticator, nkeyAuthenticator, nkeys } from "@nats-io/transport-node";
 import type { Clock } from "#events";
 import { LightsoutError, systemClock } from "#events";
 
@@ -19,11 +19,11 @@ export interface NatsAddress {
   /**
    * How long a call waits for servers that do not answer, in milliseconds. Default 15 s, because electing a new leader takes up to 11 s.
    */
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
 }
 
 /** How long a call waits by default, in milliseconds. */
-export const PATIENCE = 15_000;
+export const DEFAULT_TIMEOUT = 15_000;
 const PAUSE = 200;
 
 /**
@@ -33,17 +33,17 @@ const PAUSE = 200;
 export const WORKERS_INBOX = "_INBOX.worker";
 
 /** The servers for messages, without credentials. */
-export function placeOf(address: NatsAddress): string {
+export function describeServers(address: NatsAddress): string {
   return `nats ${[address.servers].flat().map(withoutCredentials).join(", ")}`;
 }
 
-/** Connects, and retries for `patienceMs`: after a power cut, the servers may start later than this process. */
+/** Connects, and retries for `timeoutMs`: after a power cut, the servers may start later than this process. */
 export async function dial(address: NatsAddress, name: string, where: string): Promise<NatsConnection> {
-  const { clock = systemClock, patienceMs = PATIENCE } = address;
-  const until = clock.mono() + patienceMs;
+  const { clock = systemClock, timeoutMs = DEFAULT_TIMEOUT } = address;
+  const until = clock.mono() + timeoutMs;
   for (;;) {
     try {
-      return await attempt(address, name, where, patienceMs);
+      return await attempt(address, name, where, timeoutMs);
     } catch (error) {
       if ((error as LightsoutError).code !== "LO_STORE_UNREACHABLE" || clock.mono() >= until) throw error;
       await clock.sleep(PAUSE);
@@ -51,13 +51,13 @@ export async function dial(address: NatsAddress, name: string, where: string): P
   }
 }
 
-async function attempt(address: NatsAddress, name: string, where: string, patienceMs: number): Promise<NatsConnection> {
+async function attempt(address: NatsAddress, name: string, where: string, timeoutMs: number): Promise<NatsConnection> {
   try {
     return await connect({
       servers: [address.servers].flat(),
       name,
       inboxPrefix: WORKERS_INBOX,
-      timeout: Math.min(patienceMs, 5_000),
+      timeout: Math.min(timeoutMs, 5_000),
       maxReconnectAttempts: -1,
       reconnectTimeWait: 500,
       pingInterval: 10_000,
@@ -109,4 +109,10 @@ function certificates({ ca, cert, key }: NonNullable<NatsAddress["tls"]>): NonNu
 
 function withoutCredentials(server: string): string {
   return server.replace(/\/\/[^@/]*@/, "//");
+}
+
+/** Creates a login for NATS. The server gets the public key, and only the client has the seed. */
+export function createNkey(): { readonly seed: string; readonly publicKey: string } {
+  const made = nkeys.createUser();
+  return { seed: new TextDecoder().decode(made.getSeed()), publicKey: made.getPublicKey() };
 }

@@ -14,7 +14,7 @@ export interface Envelope {
 
 export type Parsed = { readonly envelope: Envelope } | { readonly why: string };
 
-const LARGEST = 256 * 1024;
+const MAX_BYTES = 256 * 1024;
 
 /**
  * Parses a message from another program: plain JSON on `<prefix>.<type>[.<key>]`, or a CloudEvent in either form of the NATS binding
@@ -22,7 +22,7 @@ const LARGEST = 256 * 1024;
  * Source: CloudEvents 1.0.2, NATS protocol binding, §3.
  */
 export function parseEnvelope(prefix: string, message: Pick<Msg, "subject" | "data" | "headers">): Parsed {
-  if (message.data.length > LARGEST) return { why: `the message has ${message.data.length} bytes; at most ${LARGEST} are accepted` };
+  if (message.data.length > MAX_BYTES) return { why: `the message has ${message.data.length} bytes; at most ${MAX_BYTES} are accepted` };
   let body: unknown;
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(message.data);

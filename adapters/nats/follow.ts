@@ -34,7 +34,7 @@ export async function followStream(
   async function openReader() {
     stale = false;
     const config = { ...readerConfig(filter, cursor), name: `follow_${nuid.next()}` };
-    return link.ask(
+    return link.request(
       `follow ${filter}`,
       async () => {
         const { name } = await link.jsm.consumers.add(stream, config);
@@ -76,7 +76,7 @@ export async function followStream(
   };
 }
 
-const FORGOTTEN_AFTER = 90_000;
+const INACTIVE_THRESHOLD = 90_000;
 
 /** A consumer that only reads. The server keeps it in memory, and deletes it if nobody pulls from it. */
 export function readerConfig(filter: string, after: number): Partial<ConsumerConfig> {
@@ -85,7 +85,7 @@ export function readerConfig(filter: string, after: number): Partial<ConsumerCon
     deliver_policy: DeliverPolicy.StartSequence,
     opt_start_seq: after + 1,
     filter_subject: filter,
-    inactive_threshold: nanos(FORGOTTEN_AFTER),
+    inactive_threshold: nanos(INACTIVE_THRESHOLD),
     mem_storage: true,
     num_replicas: 1,
   };

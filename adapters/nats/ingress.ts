@@ -27,7 +27,7 @@ export interface Ingress {
   close(): Promise<void>;
 }
 
-const KEPT_OF_REFUSED = 1024;
+const MAX_REFUSED_BYTES = 1024;
 
 /**
  * Whether a response may be sent to this subject. Workers may publish to subjects that senders may not. So a sender could otherwise make a
@@ -62,7 +62,7 @@ export async function openIngress(options: IngressOptions): Promise<Ingress> {
     let result: IngressAnswer;
     try {
       result = await answer(message);
-      if (!result.accepted) reject(message.subject, result.why, new TextDecoder().decode(message.data.subarray(0, KEPT_OF_REFUSED)));
+      if (!result.accepted) reject(message.subject, result.why, new TextDecoder().decode(message.data.subarray(0, MAX_REFUSED_BYTES)));
     } catch (error) {
       result = { accepted: false, why: `not stored, send it again: ${explain(error)}` };
     }

@@ -9,7 +9,7 @@ import { checkServer, checkStream, configOf, STREAMS, streamInfo } from "./strea
 import { readSync, type SyncSetting } from "./sync.ts";
 
 /** The state of the NATS servers of a store. */
-export interface NatsFound {
+export interface NatsInspection {
   /** The servers, without credentials. */
   readonly where: string;
   readonly version: string;
@@ -44,14 +44,14 @@ export interface NatsFound {
  */
 export async function inspectNats(
   options: Omit<NatsStoreOptions, "ackWaitMs"> & { replicas: number; keys: readonly string[]; signal: AbortSignal },
-): Promise<NatsFound> {
+): Promise<NatsInspection> {
   const { keys, replicas, signal, site } = options;
   const link = await openLink(options, `lightsout-${site}-doctor`);
   const stop = () => void link.close();
   signal.addEventListener("abort", stop, { once: true });
   try {
     const { connect_urls: known = [], server_id: id = "", tls_required: encrypted = false, version = "" } = link.nc.info ?? {};
-    const account = await link.ask("look at the account", () => link.jsm.getAccountInfo(), { repeatable: true });
+    const account = await link.request("look at the account", () => link.jsm.getAccountInfo(), { repeatable: true });
     const limit = account.limits.max_storage;
     const streams = await inspectStreams(link, site, replicas);
     const settings = await readSettings(link, site, [...keys, eventKeySetting]);
@@ -117,7 +117,7 @@ async function readSettings(link: Link, site: string, keys: readonly string[]): 
   if (!(await streamInfo(link, `KV_${bucket}`))) return found;
   for (const key of keys) {
     const query = { last_by_subj: `$KV.${bucket}.${key}` };
-    const message = await link.ask(`read ${key}`, () => link.jsm.streams.getMessage(`KV_${bucket}`, query), { repeatable: true });
+    const message = await link.request(`read ${key}`, () => link.jsm.streams.getMessage(`KV_${bucket}`, query), { repeatable: true });
     if (message && message.data.length > 0) found.set(key, message.json<Json>());
   }
   return found;

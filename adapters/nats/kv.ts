@@ -4,7 +4,7 @@ import type { KV } from "@nats-io/kv";
 import { Kvm } from "@nats-io/kv";
 import type { Bucket, Json, Kv, KvEntry } from "#events";
 import { checkName } from "#events";
-import type { Stored } from "./bulk.ts";
+import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { followStream } from "./follow.ts";
 import type { Link } from "./link.ts";
@@ -45,12 +45,12 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
   const stream = (bucket: Bucket) => `KV_${bucketName(site, bucket)}`;
   const subject = (bucket: Bucket, key: string) => `$KV.${bucketName(site, bucket)}.${key}`;
 
-  const read = (bucket: Bucket, key: string) => link.ask(`read ${bucket} ${key}`, () => kvOf(bucket).get(key), { repeatable: true });
+  const read = (bucket: Bucket, key: string) => link.request(`read ${bucket} ${key}`, () => kvOf(bucket).get(key), { repeatable: true });
 
   /** Runs a write that depends on a revision. Returns `undefined` if the server refused it. */
   async function guarded<T>(what: string, write: () => Promise<T>): Promise<T | undefined> {
     try {
-      return await link.ask(what, write, { expected: CONFLICTS });
+      return await link.request(what, write, { expected: CONFLICTS });
     } catch (error) {
       if (error instanceof JetStreamApiError) return undefined;
       throw error;
@@ -87,8 +87,8 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
    */
   async function many(bucket: Bucket, keys: readonly string[], last: number): Promise<KvEntry[]> {
     const filter = subject(bucket, ">");
-    const newest = new Map<string, Stored>();
-    const keep = (message: Stored) => void newest.set(message.subject.slice(filter.length - 1), message);
+    const newest = new Map<string, StoredMessage>();
+    const keep = (message: StoredMessage) => void newest.set(message.subject.slice(filter.length - 1), message);
     let cursor = await readBulk(link, stream(bucket), filter, 0, Number.POSITIVE_INFINITY, keep);
     for (let asked = 0; cursor < last; asked += 1) {
       if (cursor === 0 || asked === FEW) return each(bucket, keys);
@@ -142,7 +142,7 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
       kvOf(bucket);
       const name = stream(bucket);
       const prefix = subject(bucket, "");
-      const info = await link.ask(`watch ${bucket}`, () => link.jsm.streams.info(name), { repeatable: true });
+      const info = await link.request(`watch ${bucket}`, () => link.jsm.streams.info(name), { repeatable: true });
       return followStream(link, name, `${prefix}>`, info.state.last_seq, (message) => onChange(message.subject.slice(prefix.length)));
     },
   };
@@ -150,8 +150,8 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
 
 async function openBucket(link: Link, name: string, replicas: number): Promise<KV> {
   const options = { history: 1, replicas, allow_direct: false };
-  const kv = await link.ask(`open bucket ${name}`, () => new Kvm(link.js).create(name, { ...options }), { repeatable: true });
-  const { config } = await link.ask(`look at bucket ${name}`, () => link.jsm.streams.info(`KV_${name}`), { repeatable: true });
+  const kv = await link.request(`open bucket ${name}`, () => new Kvm(link.js).create(name, { ...options }), { repeatable: true });
+  const { config } = await link.request(`look at bucket ${name}`, () => link.jsm.streams.info(`KV_${name}`), { repeatable: true });
   checkServer(link.where, link.nc.info?.version ?? "", config.num_replicas ?? 1);
   checkBucket(link.where, name, config, replicas);
   return kv;

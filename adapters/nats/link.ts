@@ -5,7 +5,7 @@ import { NoRespondersError } from "@nats-io/transport-node";
 import type { Clock } from "#events";
 import { LightsoutError, RefusedError, systemClock } from "#events";
 import type { NatsAddress } from "./dial.ts";
-import { dial, PATIENCE, placeOf } from "./dial.ts";
+import { DEFAULT_TIMEOUT, describeServers, dial } from "./dial.ts";
 
 /** A connection that reconnects by itself. Calls over it end in bounded time. */
 export interface Link {
@@ -20,21 +20,21 @@ export interface Link {
   /** Calls `listener` after every reconnection, until the returned function is called. */
   onReconnect(listener: () => void): () => void;
   /**
-   * Makes a call, and retries for `patienceMs` if no server received it. If a server may have received it, it is only retried if it is
+   * Makes a call, and retries for `timeoutMs` if no server received it. If a server may have received it, it is only retried if it is
    * `repeatable`. Rejects with `LO_STORE_UNREACHABLE` (the result is unknown), `LO_STORE_REFUSED` (the server refused the call, and nothing
    * was written) or `LO_STORE_CLOSED`. A `JetStreamApiError` with a code in `expected` is passed on unchanged.
    */
-  ask<T>(what: string, call: () => Promise<T>, options?: { repeatable?: boolean; expected?: readonly number[] }): Promise<T>;
+  request<T>(what: string, call: () => Promise<T>, options?: { repeatable?: boolean; expected?: readonly number[] }): Promise<T>;
   close(): Promise<void>;
 }
 
 const REQUEST_TIMEOUT = 4_000;
 const PAUSE = 200;
 
-/** Connects, or rejects with `LO_STORE_UNREACHABLE` or `LO_STORE_AUTH` within `patienceMs`. */
+/** Connects, or rejects with `LO_STORE_UNREACHABLE` or `LO_STORE_AUTH` within `timeoutMs`. */
 export async function openLink(address: NatsAddress, name: string): Promise<Link> {
-  const { clock = systemClock, patienceMs = PATIENCE } = address;
-  const where = placeOf(address);
+  const { clock = systemClock, timeoutMs = DEFAULT_TIMEOUT } = address;
+  const where = describeServers(address);
   const nc = await dial(address, name, where);
   const js = jetstream(nc, { timeout: REQUEST_TIMEOUT });
   const jsm = await js.jetstreamManager(false);
@@ -76,12 +76,12 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
       );
     });
 
-  async function ask<T>(
+  async function request<T>(
     what: string,
     call: () => Promise<T>,
     options: { repeatable?: boolean; expected?: readonly number[] } = {},
   ): Promise<T> {
-    const until = clock.mono() + patienceMs;
+    const until = clock.mono() + timeoutMs;
     for (;;) {
       closing.signal.throwIfAborted();
       let trouble: unknown;
@@ -115,7 +115,7 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
-    ask,
+    request,
     async close() {
       if (closing.signal.aborted) return;
       closing.abort(new LightsoutError("LO_STORE_CLOSED", `The connection to ${where} is closed`));

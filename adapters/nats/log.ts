@@ -2,7 +2,7 @@ import type { JsMsg, NextMsgRequest, SeqMsgRequest } from "@nats-io/jetstream";
 import { JetStreamApiCodes, JetStreamApiError, PubHeaders } from "@nats-io/jetstream";
 import type { Appended, Json, Log, LogRecord, Stream, Subject } from "#events";
 import { checkName, RefusedError } from "#events";
-import type { Stored } from "./bulk.ts";
+import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { consumeStream } from "./consume.ts";
 import { followStream } from "./follow.ts";
@@ -18,14 +18,14 @@ export const FEW = 50;
 /** The log in a site's streams. */
 export function createLog(link: Link, site: string, ackWait: number): Log {
   /** Returns `undefined` if the message is not JSON: then another program wrote it into the stream. */
-  const recordOf = (stream: Stream, message: Stored): LogRecord | undefined => {
+  const recordOf = (stream: Stream, message: StoredMessage): LogRecord | undefined => {
     const data = parse(message.string());
     if (data === undefined) return undefined;
     return { seq: message.seq, subject: plainSubject(site, stream, message.subject), time: message.time.getTime(), data };
   };
   const newest = (stream: Stream, subject: Subject) => {
     const query = { last_by_subj: natsSubject(site, stream, subject) };
-    return link.ask(`read ${subject}`, () => link.jsm.streams.getMessage(streamName(site, stream), query), { repeatable: true });
+    return link.request(`read ${subject}`, () => link.jsm.streams.getMessage(streamName(site, stream), query), { repeatable: true });
   };
   /** Checks whether a refused append is a duplicate. Newer servers check the expected sequence before the id. */
   const written = async (stream: Stream, subject: Subject, id: string): Promise<Appended | undefined> => {
@@ -44,7 +44,7 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
       try {
         const call = () => link.js.publish(natsSubject(site, stream, subject), payload, options);
         // After a lost response, only an append with an id can be retried: the server then recognises the record.
-        const { seq, duplicate } = await link.ask(`append to ${stream} ${subject}`, call, {
+        const { seq, duplicate } = await link.request(`append to ${stream} ${subject}`, call, {
           repeatable: id !== undefined,
           expected: CONFLICTS,
         });
@@ -56,12 +56,12 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
     },
     async read(stream, filter, { after = 0, limit = Number.POSITIVE_INFINITY } = {}) {
       const found: LogRecord[] = [];
-      const keep = (message: Stored) => {
+      const keep = (message: StoredMessage) => {
         const record = recordOf(stream, message);
         if (record) found.push(record);
       };
       let cursor = after;
-      if (isWide(filter) && limit > FEW) {
+      if (hasWildcard(filter) && limit > FEW) {
         cursor = await readBulk(link, streamName(site, stream), natsSubject(site, stream, filter), after, limit, keep);
       }
       while (found.length < limit) {
@@ -77,7 +77,7 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
       return message ? recordOf(stream, message) : undefined;
     },
     async position(stream) {
-      const info = await link.ask(`look at ${stream}`, () => link.jsm.streams.info(streamName(site, stream)), { repeatable: true });
+      const info = await link.request(`look at ${stream}`, () => link.jsm.streams.info(streamName(site, stream)), { repeatable: true });
       return info.state.last_seq;
     },
     async subjects(stream, filter) {
@@ -100,32 +100,32 @@ export function createLog(link: Link, site: string, ackWait: number): Log {
     async purge(stream, subject, { keep = 0 } = {}) {
       const filter = natsSubject(site, stream, subject);
       const options = keep === 0 ? { filter } : { filter, keep };
-      await link.ask(`purge ${subject}`, () => link.jsm.streams.purge(streamName(site, stream), options), { repeatable: true });
+      await link.request(`purge ${subject}`, () => link.jsm.streams.purge(streamName(site, stream), options), { repeatable: true });
     },
     async trim(stream, from) {
       const name = streamName(site, stream);
-      const { state } = await link.ask(`look at ${stream}`, () => link.jsm.streams.info(name), { repeatable: true });
+      const { state } = await link.request(`look at ${stream}`, () => link.jsm.streams.info(name), { repeatable: true });
       // If a purge goes beyond the last message, the server continues its sequence from there. It treats 0 as a purge of everything.
       const seq = Math.min(from, state.last_seq + 1);
-      if (seq > 1) await link.ask(`trim ${stream}`, () => link.jsm.streams.purge(name, { seq }), { repeatable: true });
+      if (seq > 1) await link.request(`trim ${stream}`, () => link.jsm.streams.purge(name, { seq }), { repeatable: true });
     },
   };
 }
 
 /** Reads the first message at or after `seq` from the leader of the stream. */
-export function nextOf(link: Link, stream: string, filter: string, seq: number): Promise<Stored | null> {
+export function nextOf(link: Link, stream: string, filter: string, seq: number): Promise<StoredMessage | null> {
   const query: SeqMsgRequest & NextMsgRequest = { seq, next_by_subj: filter };
-  return link.ask(`read ${filter}`, () => link.jsm.streams.getMessage(stream, query), { repeatable: true });
+  return link.request(`read ${filter}`, () => link.jsm.streams.getMessage(stream, query), { repeatable: true });
 }
 
 /** Reads the distinct subjects that match a filter, and the last sequence of the stream, from its leader. */
 export async function subjectsOf(link: Link, stream: string, filter: string): Promise<{ subjects: string[]; last: number }> {
   const look = () => link.jsm.streams.info(stream, { subjects_filter: filter });
-  const { state } = await link.ask(`list ${filter}`, look, { repeatable: true });
+  const { state } = await link.request(`list ${filter}`, look, { repeatable: true });
   return { subjects: Object.keys(state.subjects ?? {}).toSorted(), last: state.last_seq };
 }
 
-function isWide(filter: Subject): boolean {
+function hasWildcard(filter: Subject): boolean {
   return /(^|\.)[*>](\.|$)/.test(filter);
 }
 

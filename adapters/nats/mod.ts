@@ -1,7 +1,7 @@
 export type { NatsAddress } from "./dial.ts";
 export type { Envelope, Ingress, IngressAnswer, IngressOptions } from "./ingress.ts";
 export { openIngress } from "./ingress.ts";
-export type { NatsFound } from "./inspect.ts";
+export type { NatsInspection } from "./inspect.ts";
 export { askRights, inspectNats } from "./inspect.ts";
 export type { NatsRights } from "./rights.ts";
 export type { NatsStoreOptions } from "./store.ts";

@@ -6,7 +6,7 @@ import { createLog } from "./log.ts";
 import { checkSite } from "./names.ts";
 import { checkServer, ensureStreams } from "./streams.ts";
 
-const HEALTH_WITHIN = 2_000;
+const HEALTH_TIMEOUT = 2_000;
 
 export interface NatsStoreOptions extends NatsAddress {
   /** Part of every subject, stream and bucket: letters, digits, `-`, `_`. */
@@ -33,7 +33,7 @@ export interface NatsStoreOptions extends NatsAddress {
  * Opens the event store on NATS JetStream (2.9 or newer). Any number of workers can share it. It uses the streams
  * `LIGHTSOUT_<site>_EVENTS|JOURNAL|DEAD` and the buckets `lightsout_<site>_<bucket>`. Missing ones are created, existing ones are checked.
  *
- * It never stops trying to reconnect. A call waits up to `patienceMs` for servers that do not answer, and then rejects with
+ * It never stops trying to reconnect. A call waits up to `timeoutMs` for servers that do not answer, and then rejects with
  * `LO_STORE_UNREACHABLE`. Opening rejects with the same code, with `LO_STORE_AUTH`, with `LO_STORE_SERVER` if the server is too old for
  * replicas, or with `LO_STORE_CONFIG` if the limits of a stream could lose data that must be kept.
  *
@@ -57,7 +57,7 @@ export async function createNatsStore(options: NatsStoreOptions): Promise<EventS
         if (link.closing.aborted) return { ok: false, detail: "nats: closed" };
         if (!link.connected()) return { ok: false, detail: `${link.where}: not connected, trying again. Check that nats-server runs` };
         try {
-          await link.nc.request("$JS.API.INFO", "", { timeout: HEALTH_WITHIN });
+          await link.nc.request("$JS.API.INFO", "", { timeout: HEALTH_TIMEOUT });
           const { version = "", server_name = "" } = link.nc.info ?? {};
           return {
             ok: true,

@@ -38,12 +38,12 @@ export function configOf(site: string, stream: Stream, replicas: number): Partia
 }
 
 /** How long servers may take to report a new stream right after an election. */
-const KNOWN_WITHIN = 30_000;
+const CREATION_TIMEOUT = 30_000;
 
 async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: string }): Promise<void> {
   const { clock, closing, jsm, where } = link;
   const { name } = wanted;
-  for (const until = clock.mono() + KNOWN_WITHIN; ; await clock.sleep(200, closing)) {
+  for (const until = clock.mono() + CREATION_TIMEOUT; ; await clock.sleep(200, closing)) {
     // Check the configuration that the server reports: old servers drop fields that they do not know.
     const info = await streamInfo(link, name);
     if (info) {
@@ -55,7 +55,7 @@ async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: 
         hint: "Look at the servers: nats server report jetstream",
       });
     }
-    await link.ask(`create stream ${name}`, () => jsm.streams.add({ ...wanted }), { repeatable: true });
+    await link.request(`create stream ${name}`, () => jsm.streams.add({ ...wanted }), { repeatable: true });
   }
 }
 
@@ -63,7 +63,7 @@ async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: 
 export function streamInfo(link: Link, name: string) {
   const options = { repeatable: true, expected: [JetStreamApiCodes.StreamNotFound] };
   return link
-    .ask(`look at stream ${name}`, () => link.jsm.streams.info(name), options)
+    .request(`look at stream ${name}`, () => link.jsm.streams.info(name), options)
     .catch((error: unknown) => {
       if (error instanceof JetStreamApiError) return undefined;
       throw error;

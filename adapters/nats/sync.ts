@@ -2,7 +2,7 @@
 export type SyncSetting = "always" | number;
 
 /** The usual port for monitoring nats-server. */
-const MONITORED = 8222;
+const MONITORING_PORT = 8222;
 
 /**
  * Reads how a server syncs from its monitoring page, because servers do not report it to clients. Tries the usual port on each server, and
@@ -13,7 +13,7 @@ export async function readSync(servers: string | readonly string[], id: string, 
     const url = new URL(server.includes("://") ? server : `nats://${server}`);
     try {
       const within = AbortSignal.any([signal, AbortSignal.timeout(2000)]);
-      const answer = await fetch(`http://${url.hostname}:${MONITORED}/jsz`, { signal: within, redirect: "error" });
+      const answer = await fetch(`http://${url.hostname}:${MONITORING_PORT}/jsz`, { signal: within, redirect: "error" });
       const page = (await answer.json()) as { server_id?: unknown; config?: { sync_interval?: unknown; sync_always?: unknown } } | null;
       if (page?.server_id !== id) continue;
       if (page.config?.sync_always === true) return "always";

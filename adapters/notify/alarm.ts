@@ -1,4 +1,4 @@
-import { type Item, mostMachines, togetherMs } from "./grouping.ts";
+import { groupingMs, type Item, maxMachines } from "./grouping.ts";
 import { isWithin, type Matter } from "./matter.ts";
 
 /** Something that people must hear of, unless they know it by its name or have expected it. */
@@ -12,8 +12,8 @@ interface Problem {
 /** Kinds of entries that follow when a person says to leave a machine alone. They tell that person nothing new. */
 const consequences = ["off", "cut", "lost", "hold", "freeze", "behind", "control-plane"];
 /** A problem that returns after so long is a new one. */
-const forgottenMs = 15 * 60_000;
-const mostKnown = 4000;
+const forgetAfterMs = 15 * 60_000;
+const maxKnown = 4000;
 
 /** What a person knows who has said to leave a machine alone. */
 export const leftAlone = (machine: string): string => `left alone ${machine}`;
@@ -22,10 +22,10 @@ export const approvedFor = (machine: string): string => `approved ${machine}`;
 
 /** The alarm that these items need, and what people know with it. */
 export function alarmFor(matter: Matter, items: readonly Item[], now: number): Pick<Matter, "alarm" | "known"> {
-  const before = new Map(Object.entries(matter.known).filter(([, goneAt]) => goneAt === null || isWithin(forgottenMs, goneAt, now)));
-  const problems = items.flatMap(problemsOf).slice(0, mostKnown);
+  const before = new Map(Object.entries(matter.known).filter(([, goneAt]) => goneAt === null || isWithin(forgetAfterMs, goneAt, now)));
+  const problems = items.flatMap(problemsOf).slice(0, maxKnown);
   const fresh = problems.filter(({ follows, name }) => ![name, ...follows].some((one) => before.has(one)));
-  const names = [...before].slice(-mostKnown).map(([name, goneAt]) => [name, goneAt ?? now]);
+  const names = [...before].slice(-maxKnown).map(([name, goneAt]) => [name, goneAt ?? now]);
   const known = Object.fromEntries([...names, ...problems.map(({ name }) => [name, null])]);
 
   const { alarm, severity, state } = matter;
@@ -36,7 +36,7 @@ export function alarmFor(matter: Matter, items: readonly Item[], now: number): P
   const isUrgent = fresh.some((problem) => problem.isUrgent);
   // While the last alarm is unanswered, an edit is enough for what is less urgent, and at first for more of the same.
   const isLessUrgent = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
-  const isMoreOfTheSame = isUnanswered && isWithin(togetherMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
+  const isMoreOfTheSame = isUnanswered && isWithin(groupingMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
   if (fresh.length === 0 || isLessUrgent || isMoreOfTheSame) return { alarm, known };
   const count = alarm.count + 1;
   const first = isEscalating ? alarm.first : count;
@@ -49,7 +49,7 @@ function problemsOf({ id, kind, machines, question, severity }: Item): Problem[]
     const prefix = isUrgent ? "urgent " : "";
     if (question || machines.length === 0) return [{ name: prefix + (question?.nonce ?? id), isUrgent, follows: [] }];
     const many = `${prefix}many ${id}`;
-    if (machines.length > mostMachines) return [{ name: many, isUrgent, follows: [] }];
+    if (machines.length > maxMachines) return [{ name: many, isUrgent, follows: [] }];
     return machines.map((machine) => {
       const follows = [many];
       if (consequences.includes(kind)) follows.push(leftAlone(machine));

@@ -1,6 +1,6 @@
 import type { Chat } from "../chat/port.ts";
+import type { NotifyPolicy } from "./context.ts";
 import { isWithin, type Matter } from "./matter.ts";
-import type { NotifyPolicy } from "./site.ts";
 
 /** One person on one service. */
 export interface Recipient {
@@ -28,8 +28,8 @@ export function dueAs(matter: Matter, { chat, person }: Recipient, audience: Aud
   const { policy } = audience;
   if (state !== "open" || alarm.count === 0) return undefined;
   if (severity === "news") return policy.news.includes(person) && !chat.pages ? "news" : undefined;
-  if (severity === "urgent" && !alarm.answered && woken(matter, audience, now).includes(person)) return "urgent";
-  if (!toldByDay(audience).includes(person)) return undefined;
+  if (severity === "urgent" && !alarm.answered && urgentRecipients(matter, audience, now).includes(person)) return "urgent";
+  if (!normalRecipients(audience).includes(person)) return undefined;
   const quietUntil = policy.quietUntil(now);
   const dueAt = quietUntil === undefined ? now : Math.min(quietUntil, policy.nextMorning(alarm.at));
   if (now >= dueAt) return "normal";
@@ -38,7 +38,7 @@ export function dueAs(matter: Matter, { chat, person }: Recipient, audience: Aud
 }
 
 /** The people of `normal`. If none of them can be reached, also those of `urgent`, up to the first who can. */
-function toldByDay({ isUnreachable, policy: { normal, urgent }, recipients }: Audience): readonly string[] {
+function normalRecipients({ isUnreachable, policy: { normal, urgent }, recipients }: Audience): readonly string[] {
   const isReached = (person: string) => recipients.some((one) => one.person === person && !isUnreachable(one));
   return normal.length === 0 || normal.some(isReached) ? normal : [...normal, ...upTo(urgent, isReached)];
 }
@@ -49,7 +49,7 @@ function upTo(people: readonly string[], isLast: (person: string) => boolean): r
 }
 
 /** The first people of `urgent`: each one's turn comes when the one before has not answered in time, or cannot be reached. */
-function woken({ alarm, sent }: Matter, { isUnreachable, policy, recipients }: Audience, now: number): readonly string[] {
+function urgentRecipients({ alarm, sent }: Matter, { isUnreachable, policy, recipients }: Audience, now: number): readonly string[] {
   const waitsFor = (person: string) => {
     const addresses = recipients.filter((one) => one.person === person);
     const told = addresses.flatMap(({ chat, name }) => {

@@ -1,9 +1,9 @@
 import { approvalDecided, explain, LightsoutError, stableId } from "#events";
 import { cut } from "../cut.ts";
-import { withResponses } from "./advance.ts";
 import { type Caller, freeze, hold, type Send } from "./commands.ts";
-import { type Asked, isWithin, type Matter, type Matters, type Offer } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
+import type { NotifierContext } from "./context.ts";
+import { type AskedQuestion, isWithin, type Matter, type Matters, type Offer } from "./matter.ts";
+import { withResponses } from "./transitions.ts";
 
 /** An edit can arrive between a person's reading and pressing. So a button that has changed approves nothing for this long. */
 const readingMs = 10_000;
@@ -12,7 +12,7 @@ const readingMs = 10_000;
  * Does what a button offers, and returns the reply. The ids of its events follow from the nonce. So a button works once, even if Lightsout
  * crashes before it has recorded the press.
  */
-export async function press(nonce: string, caller: Caller, site: NotifySite, matters: Matters): Promise<string[]> {
+export async function press(nonce: string, caller: Caller, context: NotifierContext, matters: Matters): Promise<string[]> {
   if (caller.role === "viewer") caller.noteRefusal("a button needs the role operator");
   caller.requireRole("operator");
   const id = /^([0-9a-f]{24})\./.exec(nonce)?.[1];
@@ -20,11 +20,11 @@ export async function press(nonce: string, caller: Caller, site: NotifySite, mat
   const offer = matter?.offers.find((one) => one.nonce === nonce);
   if (!matter || !offer) return ["This button is out of date, so nothing was done.", ...(matter?.notes.slice(-1) ?? [])];
   if (offer.usedBy !== undefined) return [`Already decided by ${offer.usedBy}.`];
-  if (offer.changedAt !== undefined && isWithin(readingMs, offer.changedAt, site.runtime.clock.now()))
+  if (offer.changedAt !== undefined && isWithin(readingMs, offer.changedAt, context.runtime.clock.now()))
     return ["The message has just changed, so nothing was approved. Read it, and press again."];
 
-  const reply = await perform(offer, matter, caller, site);
-  const note = `${caller.name} is on it (${site.policy.localTime(site.runtime.clock.now())}).`;
+  const reply = await perform(offer, matter, caller, context);
+  const note = `${caller.name} is on it (${context.policy.localTime(context.runtime.clock.now())}).`;
   // Decisions are read from the journals, like those of other interfaces.
   const responses = "questions" in offer.action ? [] : [{ note, answersAll: false, knows: [] }];
   await matters.change(matter.id, (stored) => ({
@@ -35,7 +35,7 @@ export async function press(nonce: string, caller: Caller, site: NotifySite, mat
   return reply;
 }
 
-async function perform({ action, nonce }: Offer, matter: Matter, caller: Caller, site: NotifySite): Promise<string[]> {
+async function perform({ action, nonce }: Offer, matter: Matter, caller: Caller, context: NotifierContext): Promise<string[]> {
   const once =
     (part: string): Send =>
     (event, data) =>
@@ -44,9 +44,9 @@ async function perform({ action, nonce }: Offer, matter: Matter, caller: Caller,
   switch (action.does) {
     case "approve":
     case "refuse":
-      return decide(action.questions, action.does === "approve", caller, site);
+      return decide(action.questions, action.does === "approve", caller, context);
     case "hold":
-      return Promise.all(action.machines.map((machine) => hold({ machine, reason }, once(machine), site)));
+      return Promise.all(action.machines.map((machine) => hold({ machine, reason }, once(machine), context)));
     case "freeze":
       return [await freeze(reason, once("freeze"))];
     case "acknowledge":
@@ -54,7 +54,7 @@ async function perform({ action, nonce }: Offer, matter: Matter, caller: Caller,
   }
 }
 
-async function decide(asked: readonly Asked[], approve: boolean, caller: Caller, { operator }: NotifySite): Promise<string[]> {
+async function decide(asked: readonly AskedQuestion[], approve: boolean, caller: Caller, { operator }: NotifierContext): Promise<string[]> {
   const open = (await operator.questions()).filter(({ nonce }) => asked.some((one) => one.nonce === nonce));
   const decided = "Already decided, so nothing was done";
   if (open.length === 0) throw new LightsoutError("LO_QUESTION_CLOSED", decided);

@@ -13,7 +13,7 @@ import {
 import { commands } from "../chat/port.ts";
 import { cut } from "../cut.ts";
 import type { Role } from "../operator/port.ts";
-import type { NotifySite } from "./site.ts";
+import type { NotifierContext } from "./context.ts";
 import { stateOf, statesOf } from "./wording.ts";
 
 /** A person from `people:` who has pressed or written something. */
@@ -34,17 +34,17 @@ export type Send = (event: { readonly type: string }, data: object) => Promise<A
 
 type Name = keyof typeof commands;
 /** Returns the reply, or `undefined` if the words do not fit the command. */
-type Handler = (words: readonly string[], send: Send, site: NotifySite) => Promise<readonly string[] | undefined>;
+type Handler = (words: readonly string[], send: Send, context: NotifierContext) => Promise<readonly string[] | undefined>;
 
 const usageOf = (name: Name) => `${name} ${commands[name].takes}`.trim();
 const names = Object.keys(commands) as readonly Name[];
 const repeatedText = "This was done before, and is not done again.";
-const mostListed = 6;
+const maxListed = 6;
 /** How long the reply to an order waits for the end of its run, to tell of a refusal. */
 const refusalMs = 2000;
 
 /** Carries out what a person has written, and returns the reply. */
-export async function runCommand(text: string, send: Send, site: NotifySite): Promise<readonly string[]> {
+export async function runCommand(text: string, send: Send, context: NotifierContext): Promise<readonly string[]> {
   // People copy commands from messages, and phones write the first letter as a capital.
   const [first = "", ...words] = text
     .trim()
@@ -53,7 +53,7 @@ export async function runCommand(text: string, send: Send, site: NotifySite): Pr
   const name = names.find((one) => one === first.toLowerCase());
   if (!name) return ["Lightsout knows these commands:", ...names.map((one) => `${usageOf(one)}: ${commands[one].does}`)];
   // An option of the CLI, such as --plan, must not pass as a reason. Phones turn two hyphens into a dash.
-  const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await handlers[name](words, send, site);
+  const reply = words.some((word) => /^(--|—|–)\w/.test(word)) ? undefined : await handlers[name](words, send, context);
   return reply ?? [`Nothing was done. Write: ${usageOf(name)}`];
 }
 
@@ -72,7 +72,7 @@ const handlers: Readonly<Record<Name, Handler>> = {
       ...(frozen ? [`Frozen by ${frozen.by}: ${frozen.reason}`] : []),
       ...(cluster.ok ? [] : [`The cluster: ${cluster.detail}`]),
       open.length === 0 ? "Nothing needs you." : `${open.length} ${open.length === 1 ? "thing needs" : "things need"} you:`,
-      ...open.slice(0, mostListed).map(({ what }) => cut(what, 160)),
+      ...open.slice(0, maxListed).map(({ what }) => cut(what, 160)),
     ];
   },
   async machines([pool, ...more], _, { operator }) {
@@ -92,24 +92,24 @@ const handlers: Readonly<Record<Name, Handler>> = {
     const lines: string[] = [];
     for await (const { function: name, key, reason, startedAt, status } of operator.runs(machine)) {
       lines.push(cut(`${policy.localTime(Date.parse(startedAt))} ${name} of ${key}, ${status}: ${reason}`, 190));
-      if (lines.length === mostListed) break;
+      if (lines.length === maxListed) break;
     }
     return lines.length === 0 ? ["No runs yet."] : lines;
   },
-  async wake([machine, length, ...more], send, site) {
+  async wake([machine, length, ...more], send, context) {
     if (machine === undefined || more.length > 0) return undefined;
-    return replyToOrder(`wake of ${machine}`, await send(wakeRequested, { machine, ...(length && { for: length }) }), site);
+    return replyToOrder(`wake of ${machine}`, await send(wakeRequested, { machine, ...(length && { for: length }) }), context);
   },
-  async sleep([machine, ...more], send, site) {
+  async sleep([machine, ...more], send, context) {
     if (machine === undefined || more.length > 0) return undefined;
-    return replyToOrder(`sleep of ${machine}`, await send(sleepRequested, { machine }), site);
+    return replyToOrder(`sleep of ${machine}`, await send(sleepRequested, { machine }), context);
   },
-  async hold([machine, second = "", ...rest], send, site) {
+  async hold([machine, second = "", ...rest], send, context) {
     const length = isDuration(second) ? second : undefined;
     // Neither a second machine nor "2 hours" may pass as a reason.
-    if (machine === undefined || site.placeOf(second) || (!length && /^\d/.test(second))) return undefined;
+    if (machine === undefined || context.placeOf(second) || (!length && /^\d/.test(second))) return undefined;
     const reason = (length ? rest : [second, ...rest]).join(" ") || "from chat";
-    return [await hold({ machine, reason, length }, send, site)];
+    return [await hold({ machine, reason, length }, send, context)];
   },
   async release([machine, ...more], send, { operator }) {
     if (machine === undefined || more.length > 0) return undefined;
@@ -121,10 +121,14 @@ const handlers: Readonly<Record<Name, Handler>> = {
   freeze: async (words, send) => [await freeze(words.join(" ") || "from chat", send)],
 };
 
-async function replyToOrder(what: string, { repeated, runs: [run = ""], waits = [] }: Accepted, site: NotifySite): Promise<string[]> {
+async function replyToOrder(
+  what: string,
+  { repeated, runs: [run = ""], waits = [] }: Accepted,
+  context: NotifierContext,
+): Promise<string[]> {
   if (repeated) return [repeatedText];
-  await site.runtime.clock.sleep(refusalMs);
-  const summary = (await site.operator.run(run).catch(() => undefined))?.summary;
+  await context.runtime.clock.sleep(refusalMs);
+  const summary = (await context.operator.run(run).catch(() => undefined))?.summary;
   return [summary ? `${what}, ${summary.status}: ${summary.reason}` : `${what} is queued.`, ...waits];
 }
 
@@ -132,7 +136,7 @@ async function replyToOrder(what: string, { repeated, runs: [run = ""], waits = 
 export async function hold(
   { length, machine, reason }: { readonly machine: string; readonly reason: string; readonly length?: Duration | undefined },
   send: Send,
-  { operator, policy, runtime }: NotifySite,
+  { operator, policy, runtime }: NotifierContext,
 ): Promise<string> {
   if (length && milliseconds(length) > milliseconds("365d"))
     throw new LightsoutError("LO_DURATION", `${length} is more than a year`, {

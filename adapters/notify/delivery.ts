@@ -1,15 +1,15 @@
 import { explain, stableId } from "#events";
 import type { Message } from "../chat/port.ts";
 import { type Audience, dueAs, type Recipient } from "./audience.ts";
+import type { NotifierContext } from "./context.ts";
 import type { Matter, Matters, Sent } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
 import { messageOf, plainMessage } from "./wording.ts";
 
 /** How long a service may take for one request. */
 export const requestMs = 20_000;
 /** An edit that changes only details, such as the charge of a battery, waits this long after the last. Services limit their messages. */
 const detailsMs = 5 * 60_000;
-const loudness = { news: 0, normal: 1, urgent: 2 };
+const severityRank = { news: 0, normal: 1, urgent: 2 };
 
 /** Keeps the messages of one recipient up to date. Each recipient has its own, so that a slow service delays no other. */
 export interface Delivery {
@@ -28,11 +28,11 @@ interface Failure {
 }
 
 /** One request to the service. Returns how the message stands afterwards; `undefined` if it is gone. */
-type Request = (signal: AbortSignal) => Promise<Sent | undefined>;
+type ServiceRequest = (signal: AbortSignal) => Promise<Sent | undefined>;
 
 /** A message is sent first and recorded then. So a crash in between repeats it, under the same id, and never loses it. */
-export function createDelivery(to: Recipient, site: NotifySite, audience: Audience, matters: Matters, stop: AbortSignal): Delivery {
-  const { clock, log } = site.runtime;
+export function createDelivery(to: Recipient, context: NotifierContext, audience: Audience, matters: Matters, stop: AbortSignal): Delivery {
+  const { clock, log } = context.runtime;
   const failures = new Map<string, Failure>();
   /** What the service has taken, and the store has not. */
   const unrecorded = new Map<string, Sent | undefined>();
@@ -72,7 +72,7 @@ export function createDelivery(to: Recipient, site: NotifySite, audience: Audien
   return {
     deliver(all) {
       const due = all.filter((matter) => unrecorded.has(matter.id) || requestFor(matter, to, audience, clock.now()));
-      queue = due.toSorted((one, other) => loudness[other.severity] - loudness[one.severity]).map(({ id }) => id);
+      queue = due.toSorted((one, other) => severityRank[other.severity] - severityRank[one.severity]).map(({ id }) => id);
       for (const id of failures.keys()) if (!queue.includes(id)) failures.delete(id);
       working ??= work().finally(() => {
         working = undefined;
@@ -84,7 +84,7 @@ export function createDelivery(to: Recipient, site: NotifySite, audience: Audien
 }
 
 /** The next request that the recipient's message about this matter needs, if any. */
-function requestFor(matter: Matter, to: Recipient, audience: Audience, now: number): Request | undefined {
+function requestFor(matter: Matter, to: Recipient, audience: Audience, now: number): ServiceRequest | undefined {
   const { chat, person } = to;
   const { policy } = audience;
   const sent = matter.sent[to.name];
@@ -92,7 +92,7 @@ function requestFor(matter: Matter, to: Recipient, audience: Audience, now: numb
   const answers = !chat.pages && policy.roles.get(person) !== "viewer";
   const severity = dueAs(matter, to, audience, now);
 
-  if (severity && (!sent || sent.alarm < alarm || loudness[severity] > loudness[sent.severity])) {
+  if (severity && (!sent || sent.alarm < alarm || severityRank[severity] > severityRank[sent.severity])) {
     const id = stableId(matter.id, matter.alarm.at, severity, to.name);
     const message = messageOf(matter, { id, severity, answers }, policy);
     const replaces = sent ? [...sent.replaces, { id: sent.id, reference: sent.reference }] : [];
@@ -106,7 +106,7 @@ function requestFor(matter: Matter, to: Recipient, audience: Audience, now: numb
 }
 
 /** The next edit that is due: first of the messages that were replaced, then of the present one. */
-function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }: Recipient, now: number): Request | undefined {
+function editFor(matter: Matter, sent: Sent, message: Message, { chat, person }: Recipient, now: number): ServiceRequest | undefined {
   const [old, ...replaces] = sent.replaces;
   if (old) {
     const replaced = { ...plainMessage(old.id, "news", "A newer message replaces this."), over: true };

@@ -1,15 +1,15 @@
 import { listed, type RunSummary } from "#events";
 import { cut } from "../cut.ts";
+import type { NotifierContext } from "./context.ts";
 import { type Matters, newMatter } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
 
 /** The digest is stored as a matter that never ends, and that has a new alarm each morning. */
 export const digestId = "digest";
-const mostRuns = 20_000;
+const maxRuns = 20_000;
 
 /** Writes the digest if a morning has come since the last one. The first call only notes where the first digest begins. */
-export async function writeDigest(site: NotifySite, matters: Matters): Promise<void> {
-  const { operator, policy, runtime } = site;
+export async function writeDigest(context: NotifierContext, matters: Matters): Promise<void> {
+  const { operator, policy, runtime } = context;
   if (policy.news.length === 0) return;
   const now = runtime.clock.now();
   const last = await matters.get(digestId);
@@ -28,7 +28,7 @@ export async function writeDigest(site: NotifySite, matters: Matters): Promise<v
   const worth = saved?.money === undefined ? "" : `, worth ${((saved.money * kWh) / saved.kWh).toFixed(2)}`;
   const lines = [
     ...(kWh > 0 ? [`Sleep saved ${kWh.toFixed(1)} kWh${worth}.`] : []),
-    ...(await linesOfRuns(site, last.alarm.at)),
+    ...(await linesOfRuns(context, last.alarm.at)),
     ...news.map(({ what }) => cut(what, 200)),
   ];
   const needs = open === 0 ? "nothing needs" : open === 1 ? "1 thing needs" : `${open} things need`;
@@ -40,11 +40,11 @@ export async function writeDigest(site: NotifySite, matters: Matters): Promise<v
 }
 
 /** One line for each function and way of ending, those that did not succeed first. */
-async function linesOfRuns({ operator, placeOf }: NotifySite, since: number): Promise<string[]> {
+async function linesOfRuns({ operator, placeOf }: NotifierContext, since: number): Promise<string[]> {
   const runs: RunSummary[] = [];
   for await (const run of operator.runs()) {
     if (run.status !== "finished") continue;
-    if (Date.parse(run.updatedAt) < since || runs.length === mostRuns) break;
+    if (Date.parse(run.updatedAt) < since || runs.length === maxRuns) break;
     runs.push(run);
   }
   if (runs.length === 0) return ["Lightsout had nothing to do."];
@@ -54,5 +54,5 @@ async function linesOfRuns({ operator, placeOf }: NotifySite, since: number): Pr
     const machines = [...new Set(some.map(({ key }) => key))].filter((key) => placeOf(key));
     return `${some.length} × ${what}${machines.length === 0 ? "" : `: ${listed(machines)}`}`;
   });
-  return runs.length === mostRuns ? [`Of the newest ${mostRuns} runs:`, ...lines] : lines;
+  return runs.length === maxRuns ? [`Of the newest ${maxRuns} runs:`, ...lines] : lines;
 }

@@ -1,7 +1,7 @@
 import { type AttentionEntry, type RunSummary, runOfSource, stableId } from "#events";
 import type { Question } from "../operator/port.ts";
+import type { NotifierContext } from "./context.ts";
 import { isWithin, type Matter, newMatter } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
 
 /** An entry of the attention list, with what it shares with others. */
 export interface Item extends AttentionEntry {
@@ -15,12 +15,12 @@ export interface Item extends AttentionEntry {
 }
 
 /** Problems in one place that begin within this time are taken to have one cause. */
-export const togetherMs = 10 * 60_000;
+export const groupingMs = 10 * 60_000;
 /** If so many matters have begun within that time, further problems join the newest, so that phones do not ring without end. */
-const mostAtOnce = 5;
+const maxAtOnce = 5;
 /** Limits that keep a matter's record small. */
-export const mostMachines = 300;
-const mostItems = 500;
+export const maxMachines = 300;
+const maxItems = 500;
 /** A machine that is found off usually gets a recovery within this time, and that asks a question which has buttons. */
 const recoveryBeginsMs = 2 * 60_000;
 
@@ -28,7 +28,7 @@ const recoveryBeginsMs = 2 * 60_000;
 export const updateTask = "update the messages";
 
 /** Reads what people must be told. News is left to the digest. */
-export async function readItems({ operator, placeOf, runtime }: NotifySite, runs: ReadonlyMap<string, RunSummary>): Promise<Item[]> {
+export async function readItems({ operator, placeOf, runtime }: NotifierContext, runs: ReadonlyMap<string, RunSummary>): Promise<Item[]> {
   const entries = (await operator.attention()).filter(({ id, severity }) => severity !== "news" && id !== `notify/${updateTask}`);
   const questions = new Map(entries.some(({ run }) => run) ? (await operator.questions()).map((one) => [one.run, one]) : []);
   return entries.flatMap((entry) => {
@@ -38,7 +38,7 @@ export async function readItems({ operator, placeOf, runtime }: NotifySite, runs
     // The list lags some seconds behind an answer.
     if (kind === "question" && !question) return [];
     if (kind === "off" && isWithin(recoveryBeginsMs, Date.parse(since), runtime.clock.now())) return [];
-    const some = machines.slice(0, mostMachines);
+    const some = machines.slice(0, maxMachines);
     const parent = runOfSource(runtime.site, runs.get(run)?.event.source ?? "") ?? entry.run;
     const places = some.flatMap((machine) => {
       const { domains = [], rack } = placeOf(machine) ?? {};
@@ -57,14 +57,14 @@ export function group(items: readonly Item[], matters: readonly Matter[], now: n
   const groups = new Map<Matter, Item[]>(current.map((matter) => [matter, []]));
   const oldestFirst = current.toSorted((one, other) => one.openedAt - other.openedAt);
   const byKey = new Map(oldestFirst.flatMap((matter) => matter.keys.map((key) => [key, matter] as const)));
-  const recent = oldestFirst.filter(({ openedAt }) => isWithin(togetherMs, openedAt, now));
+  const recent = oldestFirst.filter(({ openedAt }) => isWithin(groupingMs, openedAt, now));
   for (const item of items) {
     const related = [
       ...item.keys.map((key) => byKey.get(key)),
       ...item.places.map((place) => recent.find((one) => one === byKey.get(place))),
-      recent.length >= mostAtOnce ? recent.at(-1) : undefined,
+      recent.length >= maxAtOnce ? recent.at(-1) : undefined,
     ];
-    const matter = related.find((one) => one && (groups.get(one)?.length ?? 0) < mostItems) ?? begin(item);
+    const matter = related.find((one) => one && (groups.get(one)?.length ?? 0) < maxItems) ?? begin(item);
     if (!groups.has(matter)) recent.push(matter);
     groups.set(matter, [...(groups.get(matter) ?? []), item]);
     for (const key of [...item.keys, ...(recent.includes(matter) ? item.places : [])]) byKey.set(key, matter);

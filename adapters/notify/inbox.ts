@@ -3,41 +3,41 @@ import type { Inbox, Sender } from "../chat/port.ts";
 import { hasRole, submitEvent } from "../operator/submit.ts";
 import { press } from "./buttons.ts";
 import { type Caller, runCommand } from "./commands.ts";
+import type { NotifierContext } from "./context.ts";
 import type { Matters } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
 import { testNonce } from "./test-messages.ts";
-import { fitted } from "./wording.ts";
+import { truncateLines } from "./wording.ts";
 
 /** An order that has waited longer at its service is refused: the person gave it for another moment. */
 const freshMs = 2 * 60_000;
 
 /** Returns what takes the presses and commands of one service. The sender's id decides what they may do. */
-export function createInboxes(site: NotifySite, matters: Matters, onPress: () => void): (kind: string) => Omit<Inbox, "trouble"> {
+export function createInboxes(context: NotifierContext, matters: Matters, onPress: () => void): (kind: string) => Omit<Inbox, "trouble"> {
   /** Presses take turns, so that the second of two people learns that the first has decided. */
   let pressing: Promise<unknown> = Promise.resolve();
   return (kind) => {
     const reply = async (work: () => Promise<readonly string[]>) =>
-      fitted(await work().catch((error: unknown) => [explain(error)])).join("\n");
+      truncateLines(await work().catch((error: unknown) => [explain(error)])).join("\n");
     return {
       press: (from, nonce) =>
         reply(async () => {
-          const caller = callerOf(kind, from, site);
+          const caller = callerOf(kind, from, context);
           if (nonce === testNonce) return [`Your answer has arrived. You are ${caller.name}, with the role ${caller.role}.`];
-          const pressed = pressing.then(() => press(nonce, caller, site, matters));
+          const pressed = pressing.then(() => press(nonce, caller, context, matters));
           pressing = pressed.then(onPress, () => undefined);
           return pressed;
         }),
       command: (from, { ageMs = 0, id, text }) =>
         reply(async () => {
-          const caller = callerOf(kind, from, site);
+          const caller = callerOf(kind, from, context);
           if (ageMs > freshMs) return [`"${text}" has arrived late, so nothing was done. Send it again if you still want it.`];
-          return runCommand(text, (event, data) => caller.send(event, data, stableId(kind, caller.name, id)), site);
+          return runCommand(text, (event, data) => caller.send(event, data, stableId(kind, caller.name, id)), context);
         }),
     };
   };
 }
 
-function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, operator, policy }: NotifySite): Caller {
+function callerOf(kind: string, { member, person, user }: Sender, { ingressOf, operator, policy }: NotifierContext): Caller {
   const role = person === undefined ? undefined : policy.roles.get(person);
   if (person === undefined || role === undefined) {
     throw new LightsoutError("LO_CHAT_STRANGER", "Lightsout does not know you", {

@@ -19,7 +19,7 @@ export interface Matter {
   /** The runs that have waited for a person. */
   readonly runs: readonly string[];
   /** The open questions. */
-  readonly asked: readonly Asked[];
+  readonly asked: readonly AskedQuestion[];
   /** The problems that people know of, each with the time when it went away; `null` while it lasts. Any other may start a new alarm. */
   readonly known: Readonly<Record<string, number | null>>;
   /** It has begun soon after the end of another matter with the same entry, so its problem may return again. */
@@ -42,11 +42,11 @@ export interface Alarm {
   readonly answered?: true;
 }
 
-export type Asked = Pick<Question, "run" | "step" | "nonce" | "digest" | "until">;
+export type AskedQuestion = Pick<Question, "run" | "step" | "nonce" | "digest" | "until">;
 
 /** What a button does. It covers exactly the questions or machines that its message showed. */
 export type Action =
-  | { readonly does: "approve" | "refuse"; readonly questions: readonly Asked[] }
+  | { readonly does: "approve" | "refuse"; readonly questions: readonly AskedQuestion[] }
   | { readonly does: "hold"; readonly machines: readonly string[] }
   | { readonly does: "freeze" | "acknowledge" };
 

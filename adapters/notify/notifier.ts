@@ -1,17 +1,17 @@
 import { createControl, explain, type Found, isLeader, patienceMs, type Source, type Stop, whileLeading } from "#events";
 import { type Audience, recipientsOf } from "./audience.ts";
+import type { NotifierContext } from "./context.ts";
 import { createDelivery, type Delivery } from "./delivery.ts";
 import { updateTask } from "./grouping.ts";
 import { createInboxes } from "./inbox.ts";
 import { createMatters, type Matters } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
 import { createUpdate, settleMs } from "./update.ts";
 import { startWatchdog, type UpdateStatus } from "./watchdog.ts";
 
 /** How often the notifier looks while no matter is open. A change of the attention list wakes it at once. */
 const idleMs = 60_000;
 /** The least time between two looks, because many changes come at once. */
-const gatherMs = 2000;
+const debounceMs = 2000;
 /** After so long without a delivery, the next person is told. */
 const unreachableMs = 60_000;
 /** How long a stop waits for requests that are under way. The next worker would repeat them. */
@@ -22,24 +22,24 @@ const finishMs = 3000;
  *
  * @param everyMs how often the worker checks whether it leads
  */
-export function startNotifier(site: NotifySite, everyMs?: number): { readonly stop: Stop; readonly troubles: Source } {
+export function startNotifier(context: NotifierContext, everyMs?: number): { readonly stop: Stop; readonly troubles: Source } {
   let troubles = (): readonly Found[] => [];
   const start = () => {
-    const leading = lead(site);
+    const leading = lead(context);
     troubles = leading.troubles;
     return leading.stop;
   };
-  return { stop: whileLeading(site.runtime, start, everyMs), troubles: async () => troubles() };
+  return { stop: whileLeading(context.runtime, start, everyMs), troubles: async () => troubles() };
 }
 
 /** The work of the leader: it updates the matters, delivers them, and listens for answers. */
-function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Found[] } {
-  const { clock, log, picture, store } = site.runtime;
+function lead(context: NotifierContext): { readonly stop: Stop; troubles(): readonly Found[] } {
+  const { clock, log, picture, store } = context.runtime;
   const control = createControl(clock);
   const requests = new AbortController();
   const matters = createMatters(store);
-  const update = createUpdate(site, matters);
-  const { audience, deliveries } = createDeliveries(site, matters, requests.signal);
+  const update = createUpdate(context, matters);
+  const { audience, deliveries } = createDeliveries(context, matters, requests.signal);
   const status: UpdateStatus = { updatedAt: clock.mono() };
   /** Why a task fails, by the name of the task. */
   const failing = new Map<string, string | undefined>();
@@ -49,9 +49,9 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
   };
 
   let isBusy = false;
-  const look = async () => {
+  const round = async () => {
     // The next leader may have begun before this one is stopped.
-    if (!(await isLeader(site.runtime))) return;
+    if (!(await isLeader(context.runtime))) return;
     await update();
     const all = await matters.all();
     if (control.ended) return;
@@ -59,20 +59,20 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
     isBusy = all.some(({ severity }) => severity !== "news");
     status.updatedAt = clock.mono();
   };
-  const looking = (async () => {
+  const loop = (async () => {
     while (!control.ended) {
-      status.why = await look().then(() => undefined, explain);
+      status.why = await round().then(() => undefined, explain);
       reporter(updateTask)(status.why);
-      await clock.sleep(gatherMs, control.signal).catch(() => undefined);
+      await clock.sleep(debounceMs, control.signal).catch(() => undefined);
       await control.wait(isBusy ? settleMs : idleMs);
     }
   })();
 
-  const inboxOf = createInboxes(site, matters, control.wake);
+  const inboxOf = createInboxes(context, matters, control.wake);
   const stops = [
     picture.onChange((bucket) => bucket === "attention" && control.wake()),
-    startWatchdog(site, audience, status, reporter("send the heartbeat")),
-    ...site.chats.flatMap((chat) => chat.listen?.({ ...inboxOf(chat.kind), trouble: reporter(`get answers from ${chat.kind}`) }) ?? []),
+    startWatchdog(context, audience, status, reporter("send the heartbeat")),
+    ...context.chats.flatMap((chat) => chat.listen?.({ ...inboxOf(chat.kind), trouble: reporter(`get answers from ${chat.kind}`) }) ?? []),
   ];
   return {
     troubles: () => [...failing, ...[...deliveries].map(([name, one]) => [`tell ${name}`, one.failure()?.why] as const)].flatMap(entriesOf),
@@ -80,7 +80,7 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
       control.end({ kind: "stopped" });
       control.abort.abort();
       for (const delivery of deliveries.values()) delivery.deliver([]);
-      const finished = Promise.all([looking, ...stops.map((stop) => stop()), ...[...deliveries.values()].map((one) => one.idle())]);
+      const finished = Promise.all([loop, ...stops.map((stop) => stop()), ...[...deliveries.values()].map((one) => one.idle())]);
       await Promise.race([finished, clock.sleep(finishMs, requests.signal)]);
       requests.abort();
       await finished;
@@ -89,15 +89,15 @@ function lead(site: NotifySite): { readonly stop: Stop; troubles(): readonly Fou
 }
 
 /** One delivery for each recipient, by name. The audience learns from their failures who cannot be reached. */
-function createDeliveries(site: NotifySite, matters: Matters, stop: AbortSignal) {
-  const { clock } = site.runtime;
+function createDeliveries(context: NotifierContext, matters: Matters, stop: AbortSignal) {
+  const { clock } = context.runtime;
   const audience: Audience = {
-    policy: site.policy,
-    recipients: recipientsOf(site.chats),
+    policy: context.policy,
+    recipients: recipientsOf(context.chats),
     isUnreachable: ({ name }) => clock.mono() - (deliveries.get(name)?.failure()?.since ?? clock.mono()) >= unreachableMs,
   };
   const deliveries: ReadonlyMap<string, Delivery> = new Map(
-    audience.recipients.map((to) => [to.name, createDelivery(to, site, audience, matters, stop)]),
+    audience.recipients.map((to) => [to.name, createDelivery(to, context, audience, matters, stop)]),
   );
   return { audience, deliveries };
 }

@@ -1,10 +1,10 @@
 import { covers, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
 import { cut } from "../cut.ts";
-import type { Response } from "./advance.ts";
 import { approvedFor, leftAlone } from "./alarm.ts";
+import type { NotifierContext } from "./context.ts";
 import type { Item } from "./grouping.ts";
-import type { Asked, Matter } from "./matter.ts";
-import type { NotifySite } from "./site.ts";
+import type { AskedQuestion, Matter } from "./matter.ts";
+import type { PersonResponse } from "./transitions.ts";
 import { stateOf, statesOf, subjectOf } from "./wording.ts";
 
 /** The freeze and the holds in force. */
@@ -14,21 +14,26 @@ export interface Restrictions {
 }
 
 /** Reads what people have done about a matter: in chat, on the dashboard or with the CLI. */
-export async function readResponses(matter: Matter, items: readonly Item[], active: Restrictions, site: NotifySite): Promise<Response[]> {
+export async function readResponses(
+  matter: Matter,
+  items: readonly Item[],
+  active: Restrictions,
+  context: NotifierContext,
+): Promise<PersonResponse[]> {
   const { alarm, asked, machines } = matter;
   const open = new Set(items.map(({ question }) => question?.nonce));
-  const decisions = await Promise.all(asked.filter(({ nonce }) => !open.has(nonce)).map((one) => readDecision(one, items, site)));
+  const decisions = await Promise.all(asked.filter(({ nonce }) => !open.has(nonce)).map((one) => readDecision(one, items, context)));
   const responseOf = (
     { by, since }: Pick<Hold, "by" | "since">,
     did: string,
     leaves: readonly string[],
     answersAll: boolean,
-  ): Response[] => {
+  ): PersonResponse[] => {
     const at = Date.parse(since);
-    return at >= alarm.at ? [{ note: `${by} ${did} (${site.policy.localTime(at)}).`, answersAll, knows: leaves.map(leftAlone) }] : [];
+    return at >= alarm.at ? [{ note: `${by} ${did} (${context.policy.localTime(at)}).`, answersAll, knows: leaves.map(leftAlone) }] : [];
   };
   const holds = active.holds.filter((hold) => Date.parse(hold.since) >= alarm.at);
-  const isHeldBy = (hold: Hold, name: string) => covers(hold, { pool: "", ...site.placeOf(name), name });
+  const isHeldBy = (hold: Hold, name: string) => covers(hold, { pool: "", ...context.placeOf(name), name });
   const held = machines.filter((name) => holds.some((hold) => isHeldBy(hold, name)));
   const hold = holds.find((one) => held.some((name) => isHeldBy(one, name)));
   // Whoever answers one question, or holds one machine, may not have seen the others.
@@ -42,7 +47,11 @@ export async function readResponses(matter: Matter, items: readonly Item[], acti
   ];
 }
 
-async function readDecision({ nonce, run }: Asked, items: readonly Item[], { operator, placeOf, policy }: NotifySite): Promise<Response[]> {
+async function readDecision(
+  { nonce, run }: AskedQuestion,
+  items: readonly Item[],
+  { operator, placeOf, policy }: NotifierContext,
+): Promise<PersonResponse[]> {
   const { journal = [], summary } = (await operator.run(run)) ?? {};
   const after = journal.slice(journal.findIndex((entry) => entry.is === "asked" && entry.nonce === nonce) + 1);
   const next = after.find(({ is }) => is === "decided" || is === "asked" || is === "finished");
@@ -69,7 +78,7 @@ export const workingText = (runs: readonly RunSummary[]): string =>
   `Lightsout is at work: ${listed(runs.map((run) => `${run.function} of ${run.key}`))}.`;
 
 /** The newest run that a matter has followed, and whether it has succeeded. */
-export async function readLastRun({ runs }: Matter, operator: NotifySite["operator"]) {
+export async function readLastRun({ runs }: Matter, operator: NotifierContext["operator"]) {
   const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
@@ -82,7 +91,7 @@ interface Ending extends Pick<Matter, "text" | "lines"> {
 }
 
 /** What a message says in the end. It says "back in service" only of machines that are Ready after a run that has succeeded. */
-export async function readEnding(matter: Matter, { operator, placeOf }: NotifySite): Promise<Ending> {
+export async function readEnding(matter: Matter, { operator, placeOf }: NotifierContext): Promise<Ending> {
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
   const { isOk, summary } = await readLastRun(matter, operator);

@@ -1,10 +1,10 @@
 import { activeSettings, type RunSummary } from "#events";
-import { withItems, withoutItems, withResponses } from "./advance.ts";
+import type { NotifierContext } from "./context.ts";
 import { digestId, writeDigest } from "./digest.ts";
-import { group, type Item, readItems, togetherMs } from "./grouping.ts";
+import { group, groupingMs, type Item, readItems } from "./grouping.ts";
 import { isWithin, type Matter, type Matters } from "./matter.ts";
 import { readEnding, readLastRun, readResponses, runsOf, workingText } from "./progress.ts";
-import type { NotifySite } from "./site.ts";
+import { withItems, withoutItems, withResponses } from "./transitions.ts";
 
 /** A matter ends when nothing has happened for this long. The attention list needs some seconds to show what a run has left. */
 export const settleMs = 15_000;
@@ -14,8 +14,8 @@ const confirmMs = 3 * 60_000;
 const keptMs = 24 * 3_600_000;
 
 /** Returns a function that compares the matters with the attention list and stores what has changed. It sends nothing. */
-export function createUpdate(site: NotifySite, matters: Matters): () => Promise<void> {
-  const { clock, picture } = site.runtime;
+export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<void> {
+  const { clock, picture } = context.runtime;
   /** Since when a matter has had neither entries nor runs. */
   const idleSince = new Map<string, number>();
   const idleMs = ({ id }: Matter) => {
@@ -27,7 +27,7 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
   /** A machine that boots quickly is back before its power is read again. Until then, the list says that it is off. */
   async function isOutdated(matter: Matter, items: readonly Item[]): Promise<boolean> {
     if (matter.state !== "working" || items.length === 0 || items.some(({ kind }) => kind !== "off")) return false;
-    return idleMs(matter) < confirmMs && (await readLastRun(matter, site.operator)).isOk;
+    return idleMs(matter) < confirmMs && (await readLastRun(matter, context.operator)).isOk;
   }
 
   /** How a matter without entries goes on. */
@@ -37,11 +37,11 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
       const followed = [...new Set([...matter.runs, ...runs.map(({ run }) => run)])];
       return (stored) => withoutItems({ ...stored, runs: followed }, { state: "working", text: workingText(runs), lines: [] }, now);
     }
-    if (idleMs(matter) < (matter.recurs ? togetherMs : settleMs)) {
+    if (idleMs(matter) < (matter.recurs ? groupingMs : settleMs)) {
       const lines = matter.recurs ? ["This has stopped for now, but it has returned before."] : [];
       return (stored) => withoutItems(stored, { state: "working", text: stored.text, lines }, now);
     }
-    const { isUnconfirmed, ...ending } = await readEnding(matter, site);
+    const { isUnconfirmed, ...ending } = await readEnding(matter, context);
     if (isUnconfirmed && idleMs(matter) < confirmMs) return (stored) => stored;
     idleSince.delete(matter.id);
     return (stored) => withoutItems(stored, { state: "over", ...ending }, now);
@@ -54,23 +54,23 @@ export function createUpdate(site: NotifySite, matters: Matters): () => Promise<
     const runs = new Map(indexed.flatMap(([key, { value }]) => (key === value.run ? [[key, value]] : [])));
     const restrictions = activeSettings(await picture.records("settings"), now);
     const problems = all.filter(({ id }) => id !== digestId);
-    for (const [matter, items] of group(await readItems(site, runs), problems, now)) {
+    for (const [matter, items] of group(await readItems(context, runs), problems, now)) {
       if (await isOutdated(matter, items)) continue;
-      const responses = await readResponses(matter, items, restrictions, site);
+      const responses = await readResponses(matter, items, restrictions, context);
       if (items.length > 0) idleSince.delete(matter.id);
       const next =
         items.length > 0
-          ? (stored: Matter) => withItems(stored, items, now, site.policy)
+          ? (stored: Matter) => withItems(stored, items, now, context.policy)
           : await follow(matter, runsOf(matter, runs.values()), now);
       await matters.change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
     }
     for (const { id } of all.filter((matter) => isDone(matter, now))) await matters.change(id, () => null);
-    await writeDigest(site, matters);
+    await writeDigest(context, matters);
   };
 }
 
 /** The record stays for some minutes in any case: a message may be on its way, and the problem may return. */
 function isDone({ sent, state, stateSince }: Matter, now: number): boolean {
   const allKnow = Object.values(sent).every(({ over, replaces }) => over && replaces.length === 0);
-  return state === "over" && !isWithin(allKnow ? togetherMs : keptMs, stateSince, now);
+  return state === "over" && !isWithin(allKnow ? groupingMs : keptMs, stateSince, now);
 }

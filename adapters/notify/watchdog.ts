@@ -1,14 +1,14 @@
 import { explain, LightsoutError, patienceMs, type Stop, stableId, startPolling } from "#events";
 import type { Secret } from "../values.ts";
 import type { Audience } from "./audience.ts";
+import type { NotifierContext } from "./context.ts";
 import { requestMs } from "./delivery.ts";
-import type { NotifySite } from "./site.ts";
 import { plainMessage } from "./wording.ts";
 
 /** Uptime Kuma expects a call each minute by default. */
 const everyMs = 45_000;
 /** A paused process could not ask the store. So time alone is not enough: this many looks must also have found no update. */
-const leastLooks = 4;
+const minRounds = 4;
 
 /** What the watchdog knows of the notifier. */
 export interface UpdateStatus {
@@ -23,20 +23,20 @@ export interface UpdateStatus {
  * If the store stays away, people are also told directly, because the attention list is in that store.
  */
 export function startWatchdog(
-  site: NotifySite,
+  context: NotifierContext,
   audience: Audience,
   status: UpdateStatus,
   onHeartbeat: (why: string | undefined) => void,
 ): Stop {
-  const { clock, log, store } = site.runtime;
-  const recipients = audience.recipients.filter(({ person }) => site.policy.urgent.includes(person));
+  const { clock, log, store } = context.runtime;
+  const recipients = audience.recipients.filter(({ person }) => context.policy.urgent.includes(person));
   const told = new Map<string, { readonly id: string; readonly reference: string }>();
 
   const tell = async ({ chat, name, person }: (typeof recipients)[number], isStalled: boolean, signal: AbortSignal) => {
     const before = told.get(name);
-    const text = `Lightsout of ${site.operator.site} cannot see what needs a person: ${status.why ?? "its store does not answer"}`;
+    const text = `Lightsout of ${context.operator.site} cannot see what needs a person: ${status.why ?? "its store does not answer"}`;
     if (!before) {
-      const id = stableId(site.runtime.worker(), status.updatedAt, name);
+      const id = stableId(context.runtime.worker(), status.updatedAt, name);
       if (isStalled) told.set(name, { id, reference: await chat.send(person, plainMessage(id, "urgent", text), signal) });
     } else if (!isStalled) {
       await chat.edit(person, before.reference, { ...plainMessage(before.id, "urgent", "Lightsout works again."), over: true }, signal);
@@ -51,18 +51,18 @@ export function startWatchdog(
       ),
     );
 
-  let last = { updatedAt: status.updatedAt, looks: 0 };
-  const look = async (stop: AbortSignal) => {
-    last = { updatedAt: status.updatedAt, looks: last.updatedAt === status.updatedAt ? last.looks + 1 : 0 };
-    const isStalled = clock.mono() - status.updatedAt >= patienceMs && last.looks >= leastLooks;
-    if (!isStalled && told.size === 0 && !site.heartbeat) return;
+  let last = { updatedAt: status.updatedAt, rounds: 0 };
+  const round = async (stop: AbortSignal) => {
+    last = { updatedAt: status.updatedAt, rounds: last.updatedAt === status.updatedAt ? last.rounds + 1 : 0 };
+    const isStalled = clock.mono() - status.updatedAt >= patienceMs && last.rounds >= minRounds;
+    if (!isStalled && told.size === 0 && !context.heartbeat) return;
     const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMs)]);
     const telling = tellAll(isStalled, signal);
     const canTell = !isStalled && (recipients.length === 0 || !recipients.every(audience.isUnreachable));
-    if (canTell) onHeartbeat(await site.heartbeat?.(signal).then(() => undefined, explain));
+    if (canTell) onHeartbeat(await context.heartbeat?.(signal).then(() => undefined, explain));
     await telling;
   };
-  const stop = startPolling(clock, look, (tookMs) => Math.max(1000, everyMs - tookMs));
+  const stop = startPolling(clock, round, (tookMs) => Math.max(1000, everyMs - tookMs));
   return async () => {
     await stop();
     // Another worker often leads when the store is back, and that one does not know these messages.

@@ -2,27 +2,27 @@ import { harmless, listed } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
 import { cut } from "../cut.ts";
 import type { MachineRow } from "../operator/port.ts";
+import type { NotifyPolicy } from "./context.ts";
 import type { Item } from "./grouping.ts";
 import type { Action, Matter } from "./matter.ts";
-import type { NotifyPolicy } from "./site.ts";
 
 /** Questions are approved from a message only if it shows each of them whole. Together they may be this long. */
 const longestAsk = 800;
-const mostShown = 5;
+const maxShown = 5;
 
 /** What a message says about its items, and whether that is enough to approve their questions. */
 export function describe(items: readonly Item[], policy: NotifyPolicy): Pick<Matter, "text" | "lines"> & { readonly canApprove: boolean } {
   const questions = items.flatMap(({ question }) => question ?? []);
   const wipes = questions.some((question) => question.wipes);
-  const fits = questions.length <= mostShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
+  const fits = questions.length <= maxShown && questions.map(({ ask }) => ask).join("\n").length <= longestAsk;
   const sorted = items.toSorted((one, other) => Number(!one.question) - Number(!other.question));
   // Questions must not hide what makes the phone ring, such as the storm that has caused them.
-  const hides = questions.length > mostShown || !items.some(({ question, severity }) => question && severity === "urgent");
+  const hides = questions.length > maxShown || !items.some(({ question, severity }) => question && severity === "urgent");
   const lead = questions.length > 0 && hides ? items.find(({ question, severity }) => !question && severity === "urgent") : undefined;
   // A locked phone shows only the first line above its buttons.
   const canApprove = questions.length > 0 && fits && !wipes && !lead;
 
-  const shown = sorted.filter((item) => item !== lead).slice(0, mostShown);
+  const shown = sorted.filter((item) => item !== lead).slice(0, maxShown);
   const texts = [...(lead ? [cut(lead.what, 250)] : []), ...shown.map(({ what }) => cut(what, longestAsk))];
   if (items.length > texts.length) texts.push(`and ${items.length - texts.length} more`);
   const isOne = items.length === 1 || questions.length === 1 || new Set(items.flatMap(({ machines }) => machines)).size === 1;
@@ -56,7 +56,7 @@ export function messageOf(
   const buttons = offers.map(({ action, nonce }): Button => ({ label: labelOf(action), does: action.does, nonce }));
   if (url && matter.asked.length > 0 && !buttons.some(({ does }) => does === "approve"))
     buttons.unshift({ label: "Open the plan", does: "open", url });
-  const [text = "", ...lines] = fitted([matter.text, ...matter.lines, ...matter.notes.slice(-3)]);
+  const [text = "", ...lines] = truncateLines([matter.text, ...matter.lines, ...matter.notes.slice(-3)]);
   return { id: to.id, severity: to.severity, over: matter.state === "over", text, lines, machines: matter.machines, buttons, url };
 }
 
@@ -96,4 +96,4 @@ export const statesOf = (rows: readonly MachineRow[]): string[] =>
 export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? "is" : "are"}`;
 
 /** As much of these lines as a message holds. */
-export const fitted = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");
+export const truncateLines = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");

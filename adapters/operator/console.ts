@@ -5,12 +5,12 @@ export interface ConsoleApi {
   /** The newest entries of the BMC's event log, the newest last. */
   eventLog(machine: string, limit: number): Promise<readonly LogEntry[]>;
   /** Opens the serial console, and notes that in the audit log. With `write`, throws LO_REFUSED unless the machine is held. */
-  openConsole(asked: ConsoleAsked, listener: ConsoleListener): Promise<{ readonly id: string; close(): Promise<void> }>;
+  openConsole(asked: ConsoleRequest, listener: ConsoleListener): Promise<{ readonly id: string; close(): Promise<void> }>;
   /** Types on a console that the same person has opened with `write`. Throws LO_CONSOLE_UNKNOWN, and LO_REFUSED once the hold has ended. */
   typeOnConsole(on: { readonly machine: string; readonly id: string; readonly by: string }, keys: Uint8Array): Promise<void>;
 }
 
-export interface ConsoleAsked {
+export interface ConsoleRequest {
   readonly machine: string;
   readonly by: string;
   /** The person's address. */

@@ -4,9 +4,8 @@ import type { CapacityView, SleepShadow, WhyPod } from "./capacity.ts";
 import type { ConsoleApi } from "./console.ts";
 import type { Figures, Summary } from "./figures.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
-import type { InventoryEntry, MachineFilter, MachineList, Outage, Why } from "./machines.ts";
+import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
-import type { Way } from "./way.ts";
 
 export type * from "./audit.ts";
 export type * from "./capacity.ts";
@@ -16,7 +15,6 @@ export type * from "./gpus.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";
-export type { Way } from "./way.ts";
 
 /** What the HTTP API, and the CLI on top of it, can read and request. The composition root builds it from the worker and the ports. */
 export interface OperatorApi extends ConsoleApi {

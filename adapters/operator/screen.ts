@@ -10,9 +10,9 @@ export interface ScreenApi {
   /** The same object while nothing is known to have changed. Rejects if the store cannot be read. */
   board(): Promise<Board>;
   /** Throws LO_UNKNOWN_MACHINE. */
-  machine(name: string): Promise<MachineStory>;
+  machine(name: string): Promise<MachineDetails>;
   /** Throws LO_UNKNOWN_RUN. */
-  run(id: string): Promise<RunStory>;
+  run(id: string): Promise<RunDetails>;
   /** Finished runs, the newest first, whose id, function, machine or result contains every word. Looks at the last 2,000. */
   findRuns(words: string): Promise<readonly RunLine[]>;
 }
@@ -141,9 +141,9 @@ export interface SiteHistory {
 }
 
 export type MachineHistory = Readonly<Record<"powered" | "ready" | "watts", Series>>;
-export type MachineStory = MachineHistory & { readonly runs: readonly RunLine[]; readonly gpus: readonly GpuRow[] };
+export type MachineDetails = MachineHistory & { readonly runs: readonly RunLine[]; readonly gpus: readonly GpuRow[] };
 
-export interface RunStory extends RunLine {
+export interface RunDetails extends RunLine {
   readonly event: string;
   readonly orderedBy?: string | undefined;
   /** The run that started this one. */

@@ -14,7 +14,7 @@ interface Server extends HttpLogin {
 
 const timeoutMs = 20_000;
 /** The list includes the expired silences of several days. */
-const mostBytes = 64 * 2 ** 20;
+const maxBytes = 64 * 2 ** 20;
 
 const anySilences = z.array(z.looseObject({ createdBy: z.string(), status: z.object({ state: z.string() }) }));
 const ownSilences = z.array(
@@ -33,7 +33,7 @@ const hints: Readonly<Record<number, string>> = { 400: "Its log says why; it may
 /** A client for the silences of Alertmanager 0.22 and later. It follows no redirect. */
 export function createSilences(server: Server, site: string, clock: Pick<Clock, "now">): Silences & { close: Stop } {
   const createdBy = `lightsout/${site}`;
-  const dispatcher = new Agent({ connect: server.connect, maxResponseSize: mostBytes });
+  const dispatcher = new Agent({ connect: server.connect, maxResponseSize: maxBytes });
   const headers = { "content-type": "application/json", ...authorizationOf(server) };
   /** How far Alertmanager's clock is ahead of ours. Silences end by its clock. */
   let aheadMs = 0;

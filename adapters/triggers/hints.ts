@@ -19,7 +19,7 @@ export type SendHint = (hint: Hint) => Promise<Handled>;
 export const ignored = (why: string): Handled => ({ result: "ignored", why });
 
 /** Hints are `external` events without an actor, whoever has delivered them. So every guard judges their runs. */
-export function createHints(options: { worker: Worker; inventory: Inventory; readinessOf: ReadinessOf; ingress: string }): SendHint {
+export function createHintSender(options: { worker: Worker; inventory: Inventory; readinessOf: ReadinessOf; ingress: string }): SendHint {
   const { ingress, inventory, readinessOf, worker } = options;
   const { claims, clock, incidents, ledger, settings } = worker.runtime;
 

@@ -5,8 +5,8 @@ type Unusable = readonly { readonly id: string; readonly problem: string; readon
 
 const key = "alerts.unusable";
 /** A wrong label can affect every alert of a hall, and a few of them show what is wrong. */
-const mostKept = 50;
-const mostShown = 3;
+const maxKept = 50;
+const maxShown = 3;
 /** A sender may never say that an alert is resolved. It repeats one that still fires, by default every four hours. */
 const keptMs = 24 * 3_600_000;
 
@@ -18,7 +18,7 @@ export async function noteUnusable(
   const at = clock.now();
   const fresh = [...problems].flatMap(([id, problem]) => (problem ? [{ id, problem: harmless(problem).slice(0, 300), at }] : []));
   await createRecords<Unusable>(store.kv, "seen").change(key, (before = []) => {
-    const next = [...fresh, ...before.filter(({ id }) => !problems.has(id))].slice(0, mostKept);
+    const next = [...fresh, ...before.filter(({ id }) => !problems.has(id))].slice(0, maxKept);
     return isSameJson(before, next) ? undefined : next;
   });
 }
@@ -28,8 +28,8 @@ export async function findUnusable({ clock, picture }: Pick<RuntimeContext, "clo
   const kept = (await picture.records<Unusable>("seen")).get(key)?.value ?? [];
   const problems = kept.flatMap(({ at, problem }) => (clock.now() - at < keptMs ? problem : [])).toSorted();
   if (problems.length === 0) return [];
-  const count = problems.length === 1 ? "an alert" : `${problems.length}${problems.length === mostKept ? " or more" : ""} alerts`;
+  const count = problems.length === 1 ? "an alert" : `${problems.length}${problems.length === maxKept ? " or more" : ""} alerts`;
   const what = `Lightsout cannot use ${count}: compare the labels with the machines and with alertmanager in lightsout.yaml`;
-  const why = problems.slice(0, mostShown).join("; ");
+  const why = problems.slice(0, maxShown).join("; ");
   return [{ id: "alerts", severity: "normal", what, why, machines: [], commands: ["lightsout machines", "lightsout doctor"] }];
 }

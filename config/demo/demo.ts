@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import type { DemoAsked } from "#adapters/cli/mod.ts";
+import type { DemoOptions } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
 import { type Lab, startLab } from "../lab.ts";
 import { printAddress, stopSignal } from "../serve.ts";
@@ -66,7 +66,7 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
  * `lightsout demo`: starts the lab, runs one story and prints the result. Unless asked to run once, the lab then stays up until it is
  * stopped, and commands reach it as they reach a Lightsout that serves. Returns the exit code.
  */
-export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: string) => void; listen?: string | undefined }) {
+export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line: string) => void; listen?: string | undefined }) {
   const { fault, json, listen = "127.0.0.1:7480", log, once, out, store, story } = options;
   const say = (line: string) => {
     if (!json) out(line);
@@ -118,7 +118,7 @@ export async function demo(options: DemoAsked & { log: RuntimeLog; out: (line: s
 }
 
 /** What to type next. After a start with npm there may be no `lightsout` on the path, but npx finds it in the same folder. */
-function next(story: DemoAsked["story"]): string[] {
+function next(story: DemoOptions["story"]): string[] {
   const [where, command] = process.env.npm_command
     ? ["another terminal in this folder", "npx lightsout"]
     : ["another terminal", "lightsout"];

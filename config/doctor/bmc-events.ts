@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
-import { isLoopback } from "#adapters/http/loopback.ts";
 import type { Power } from "#adapters/power/port.ts";
-import { undeliverable } from "#adapters/triggers/bmc/keeper.ts";
+import { undeliverable } from "#adapters/triggers/bmc/subscriptions.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { UnsupportedError } from "#events";
 import { destinationsOf, prepareReceiver, receiverUrl } from "../bmc-events.ts";
 import type { Config } from "../schema.ts";

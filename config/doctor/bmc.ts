@@ -1,4 +1,4 @@
-import { wayText } from "#adapters/operator/way.ts";
+import { wayText } from "#adapters/operator/machines.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { BmcAbout, BmcIdentity, Capability } from "#adapters/power/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";

@@ -1,4 +1,4 @@
-import { wayText } from "#adapters/operator/way.ts";
+import { wayText } from "#adapters/operator/machines.ts";
 import { outletName } from "#adapters/power/mains/drivers.ts";
 import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import type { OutletAbout } from "#adapters/power/mains/port.ts";

@@ -1,6 +1,5 @@
-import { isLoopback } from "#adapters/http/loopback.ts";
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
-import { hostOf } from "#adapters/url-host.ts";
+import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import type { Config } from "../schema.ts";
 import { type Finding, ok, warning } from "./check.ts";
 

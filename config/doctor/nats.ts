@@ -1,4 +1,4 @@
-import { askRights, inspectNats, type NatsFound, type NatsRights } from "#adapters/nats/mod.ts";
+import { askRights, inspectNats, type NatsInspection, type NatsRights } from "#adapters/nats/mod.ts";
 import type { RuntimeLog } from "#events";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { StoreConfig } from "../schema.ts";
@@ -29,7 +29,7 @@ type NatsStore = Extract<StoreConfig, { kind: "nats" }>;
 export async function checkNats(store: NatsStore, { machines, now, signal, site }: StoreQuery): Promise<StoreSeen> {
   try {
     const keys = machines.map(pinKey);
-    const found = await inspectNats({ ...natsAddress(store), site, replicas: store.replicas, keys, signal, patienceMs: 5000 });
+    const found = await inspectNats({ ...natsAddress(store), site, replicas: store.replicas, keys, signal, timeoutMs: 5000 });
     const clock = found.clock === undefined ? [] : [judgeClock("the NATS server", found.clock, now())];
     return {
       findings: [
@@ -49,7 +49,7 @@ export async function checkNats(store: NatsStore, { machines, now, signal, site 
   }
 }
 
-function versionOf({ servers, tooOld, version, where }: NatsFound): Finding[] {
+function versionOf({ servers, tooOld, version, where }: NatsInspection): Finding[] {
   if (tooOld !== undefined) return [broken("server", tooOld)];
   return [ok("server", `${where}: nats-server ${version}, JetStream is on, ${servers} server${servers === 1 ? "" : "s"} in the cluster`)];
 }
@@ -57,7 +57,7 @@ function versionOf({ servers, tooOld, version, where }: NatsFound): Finding[] {
 const isLocal = ({ servers }: NatsStore): boolean =>
   servers.every((server) => ["127.0.0.1", "localhost", "[::1]"].includes(new URL(server).hostname));
 
-function encryptionOf({ encrypted }: NatsFound, store: NatsStore): Finding {
+function encryptionOf({ encrypted }: NatsInspection, store: NatsStore): Finding {
   const { auth } = store;
   if (encrypted) return ok("encryption", "the server requires TLS");
   if (isLocal(store)) return ok("encryption", "none, on loopback");
@@ -85,14 +85,14 @@ export async function warnOfRights(store: NatsStore, site: string, log: Pick<Run
   if (result !== "ok") log.note("warn", `NATS: ${seen}. ${todo}`);
 }
 
-function signedOf({ foreignKey, signed }: NatsFound): Finding {
+function signedOf({ foreignKey, signed }: NatsInspection): Finding {
   if (foreignKey !== undefined) return broken("events", foreignKey);
   if (signed) return ok("events", "they are signed: only events from workers of this site count");
   const seen = "they are not signed: any program that may write into the stream can approve in a person's name";
   return warning("events", seen, `${users}; or write store.nats.eventKeys`);
 }
 
-function streamsOf({ missing, present, servers, unsafe }: NatsFound, { replicas }: NatsStore): Finding[] {
+function streamsOf({ missing, present, servers, unsafe }: NatsInspection, { replicas }: NatsStore): Finding[] {
   const copies = `${replicas} replica${replicas === 1 ? "" : "s"}`;
   const few =
     servers < replicas
@@ -112,14 +112,14 @@ function streamsOf({ missing, present, servers, unsafe }: NatsFound, { replicas 
   return [...few, ok("streams", `${made}; ${copies}`)];
 }
 
-function limitsOf({ limitBytes, usedBytes }: NatsFound): Finding {
+function limitsOf({ limitBytes, usedBytes }: NatsInspection): Finding {
   if (limitBytes === undefined) return ok("limits", "none: the account may fill the servers' disks");
   const left = limitBytes - usedBytes;
   const seen = `${formatBytes(usedBytes)} of ${formatBytes(limitBytes)} of the account's limit are used`;
   return left < 64 * MiB ? failure("limits", seen, "Raise max_file of the account") : ok("limits", seen);
 }
 
-function syncOf({ sync }: NatsFound, { replicas }: NatsStore): Finding {
+function syncOf({ sync }: NatsInspection, { replicas }: NatsStore): Finding {
   if (sync === "always") return ok("sync", "the server syncs its disk before every answer (sync_interval: always)");
   const often =
     sync === undefined

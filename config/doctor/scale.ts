@@ -1,5 +1,5 @@
-import { isLoopback } from "#adapters/http/loopback.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { listed } from "#events";
 import { neverSleeps } from "#functions/scaling/fleet.ts";
 import { hasTls } from "../api-certificate.ts";

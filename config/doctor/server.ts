@@ -1,10 +1,9 @@
 import { createServer } from "node:net";
 import { inspectStore } from "#adapters/embedded/mod.ts";
 import { fingerprintOf } from "#adapters/http/certificate.ts";
-import { isLoopback } from "#adapters/http/loopback.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
 import type { CapacityRow, MachineRow } from "#adapters/operator/port.ts";
-import { hostInUrl } from "#adapters/url-host.ts";
+import { hostInUrl, isLoopback } from "#adapters/url-host.ts";
 import { hasTls, readCertificate } from "../api-certificate.ts";
 import { type Listen, listen } from "../schema/address.ts";
 import type { ApiTls } from "../schema/http.ts";

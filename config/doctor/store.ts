@@ -1,4 +1,4 @@
-import { inspectStore, inspectStoreFolder, type StorePlace } from "#adapters/embedded/mod.ts";
+import { inspectStore, inspectStoreFolder, type StoreFolder } from "#adapters/embedded/mod.ts";
 import { pinKey, pinsIn } from "../pins.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
@@ -28,7 +28,7 @@ async function checkEmbedded(path: string, asked: StoreQuery): Promise<StoreSeen
   return { findings: [checkPlace(path, place), checkDiskSpace(place), ...findings], pinned };
 }
 
-function checkPlace(path: string, { folder, forgetful, shared, writable }: StorePlace): Finding {
+function checkPlace(path: string, { folder, volatile, shared, writable }: StoreFolder): Finding {
   if (!writable)
     return failure(
       "place",
@@ -39,10 +39,10 @@ function checkPlace(path: string, { folder, forgetful, shared, writable }: Store
     const todo = "Name a file on a local disk of this host (ext4, xfs, zfs, btrfs)";
     return failure("place", `${path} is on ${shared}, where file locks and syncs are not reliable`, todo);
   }
-  if (forgetful === undefined) return ok("place", `${path}, on a local file system, writable by this user`);
+  if (volatile === undefined) return ok("place", `${path}, on a local file system, writable by this user`);
   return warning(
     "place",
-    `${path} is on ${forgetful}: Lightsout loses everything that it knows when this host restarts`,
+    `${path} is on ${volatile}: Lightsout loses everything that it knows when this host restarts`,
     "Name a file on a disk",
   );
 }
@@ -50,7 +50,7 @@ function checkPlace(path: string, { folder, forgetful, shared, writable }: Store
 // New events are refused below 64 MiB. The reserve of 16 MiB is only created if twice its size is free on top of that.
 const least = 96 * MiB;
 
-function checkDiskSpace({ folder, freeBytes }: StorePlace): Finding {
+function checkDiskSpace({ folder, freeBytes }: StoreFolder): Finding {
   const seen = `${formatBytes(freeBytes)} free`;
   const todo = `Free space on ${folder}: below 64 MiB Lightsout refuses events`;
   if (freeBytes < least) return failure("disk space", seen, todo);

@@ -1,4 +1,4 @@
-import { Failure, type InitAsked } from "#adapters/cli/mod.ts";
+import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
 import type { Misfit } from "#adapters/power/driver.ts";
 import type { Clock } from "#events";
 import type { MachineConfig } from "../schema.ts";
@@ -8,7 +8,7 @@ import { type Answer, driverOf, isPlain } from "./probe.ts";
 
 /** What the steps of one `init` share. */
 export interface Task {
-  readonly asked: InitAsked;
+  readonly asked: InitOptions;
   readonly draft: Draft;
   readonly clock: Clock;
 }

@@ -1,4 +1,4 @@
-import { Failure, type InitAsked, type InitLeft } from "#adapters/cli/mod.ts";
+import { Failure, type InitOptions, type SkippedDevice } from "#adapters/cli/mod.ts";
 import { normaliseHost } from "#adapters/inventory/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { bmcKinds, drivers, kindCalled, portOf, unitOf } from "#adapters/power/drivers.ts";
@@ -25,12 +25,12 @@ export interface Found {
 interface Search {
   readonly found: readonly Found[];
   /** Devices that a person has named, and that do not answer. */
-  readonly silent?: readonly InitLeft[];
+  readonly silent?: readonly SkippedDevice[];
   /** The file is written only if all can be entered. */
   readonly together?: boolean;
 }
 
-function kindsOf({ kind: given }: InitAsked): readonly Kind[] {
+function kindsOf({ kind: given }: InitOptions): readonly Kind[] {
   if (given === undefined) return allKinds;
   const kind = kindCalled(given) ?? allKinds.find((one) => one === given);
   if (kind !== undefined) return [kind];
@@ -46,7 +46,7 @@ function readAddress(given: string): string {
 }
 
 /** Of the protocols at one address, chooses the one that the file uses, or else the first. */
-function choose(answers: readonly Answer[], asked: InitAsked, draft: Draft, isAccepted: boolean): Found | undefined {
+function choose(answers: readonly Answer[], asked: InitOptions, draft: Draft, isAccepted: boolean): Found | undefined {
   for (const device of answers) {
     const machine = machinesIn(draft).find((one) => one.bmc && isAt(one.bmc, device) && unitOf(one.bmc, one) === asked.system);
     if (machine) return { device, isAccepted, machine };
@@ -65,7 +65,7 @@ function silence(address: string, kinds: readonly Kind[]): LightsoutError {
   });
 }
 
-const leftSilent = (address: string, kinds: readonly Kind[]): InitLeft => {
+const leftSilent = (address: string, kinds: readonly Kind[]): SkippedDevice => {
   const { hint = "", message } = silence(address, kinds);
   return { address, kind: kinds.length === 1 ? kinds.join() : "unknown", error: message, todo: hint };
 };
@@ -138,7 +138,7 @@ export async function findIncomplete({ asked, clock, draft }: Task): Promise<Sea
       : machine.address,
   );
   if (open.length === 0) return undefined;
-  const silent: InitLeft[] = [];
+  const silent: SkippedDevice[] = [];
   const look = async (machine: MachineConfig, signal: AbortSignal): Promise<readonly Found[]> => {
     const { address = "", bmc } = machine;
     if (!bmc) {

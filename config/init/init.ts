@@ -1,4 +1,4 @@
-import type { InitAsked, InitLeft, InitMachine, InitMade } from "#adapters/cli/mod.ts";
+import type { InitMachine, InitOptions, InitResult, SkippedDevice } from "#adapters/cli/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, LightsoutError, systemClock } from "#events";
 import { present } from "../schema/store.ts";
@@ -15,7 +15,7 @@ import { readSubnet } from "./scan.ts";
 import { completeThroughTalos } from "./talos.ts";
 import { demandTrust } from "./trust.ts";
 
-type Entered = Pick<InitMade, "machines" | "left">;
+type Entered = Pick<InitResult, "machines" | "left">;
 
 /**
  * Finds out the protocol and identity of BMCs, VMs and outlets, and writes them to a configuration. A new one only observes. Changes nothing
@@ -24,10 +24,10 @@ type Entered = Pick<InitMade, "machines" | "left">;
  * @param options.osAddress where the Talos of a machine listens, if not at its address
  */
 export async function init(
-  asked: InitAsked,
+  asked: InitOptions,
   env: Environment,
   { clock = systemClock, osAddress }: { clock?: Clock; osAddress?: (machine: string) => ProbeAddress | undefined } = {},
-): Promise<InitMade> {
+): Promise<InitResult> {
   const subnet = asked.scan === undefined ? undefined : readSubnet(asked.scan);
   const draft = await openDraft(asked.out, asked.add, env);
   const task = { asked, draft, clock };
@@ -88,7 +88,7 @@ async function enterAll(setup: Setup, found: readonly Found[]): Promise<Entered>
 async function enterEach(setup: Setup, found: readonly Found[]): Promise<Entered> {
   const { asked, draft } = setup;
   const machines: InitMachine[] = [];
-  const left: InitLeft[] = [];
+  const left: SkippedDevice[] = [];
   for (const one of found) {
     const { address, certificate, kind } = one.device;
     const about = { address, kind, ...present({ fingerprint: certificate?.fingerprint }) };

@@ -1,4 +1,4 @@
-import { Failure, type InitAsked } from "#adapters/cli/mod.ts";
+import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
@@ -38,7 +38,7 @@ function usualOf({ kind, usualLogin }: Answer, user?: string): { key: string; va
 }
 
 /** @param named the devices that the command names */
-export function createLogins(asked: InitAsked, env: Environment, named: readonly Answer[]): Logins {
+export function createLogins(asked: InitOptions, env: Environment, named: readonly Answer[]): Logins {
   const { terminal } = asked;
   const chosen = new Map<string, Login>();
   const typed = new Map<string, string>();

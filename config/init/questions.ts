@@ -1,4 +1,4 @@
-import { Failure, type InitAsked, type Terminal } from "#adapters/cli/mod.ts";
+import { Failure, type InitOptions, type Terminal } from "#adapters/cli/mod.ts";
 import { writtenMachine } from "../schema/machine.ts";
 import { type Answer, speaks } from "./probe.ts";
 
@@ -27,7 +27,7 @@ export function described(device: Answer): string[] {
 const isName = (text: string): boolean => writtenMachine.shape.name.safeParse(text).success;
 
 /** Asks for the name of a machine until the answer can be one. */
-export async function askName(asked: InitAsked, usual: string, otherwise?: Error): Promise<string> {
+export async function askName(asked: InitOptions, usual: string, otherwise?: Error): Promise<string> {
   for (;;) {
     const name = await askFor(asked.terminal, "Name of the machine", usual, otherwise);
     if (isName(name)) return name;

@@ -1,4 +1,4 @@
-import type { InitLeft, InitMachine } from "#adapters/cli/mod.ts";
+import type { InitMachine, SkippedDevice } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { explain, isPlaceholderSerial, isPlaceholderUuid } from "#events";
@@ -15,8 +15,8 @@ import { scan } from "./scan.ts";
 export async function completeThroughTalos(
   { asked: { say }, clock, draft }: Task,
   osAddress: ((machine: string) => ProbeAddress | undefined) | undefined,
-): Promise<{ machines: InitMachine[]; left: InitLeft[] }> {
-  const done = { machines: [] as InitMachine[], left: [] as InitLeft[] };
+): Promise<{ machines: InitMachine[]; left: SkippedDevice[] }> {
+  const done = { machines: [] as InitMachine[], left: [] as SkippedDevice[] };
   const { config } = draft;
   const open = config?.machines.flatMap((one) => (isIdentified(one) || one.address === undefined ? [] : { ...one, address: one.address }));
   if (config?.talos?.talosconfig === undefined || !open?.length) return done;

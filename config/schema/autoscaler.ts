@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { isLoopback } from "#adapters/http/loopback.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { path, section, text } from "#adapters/values.ts";
 import { listen } from "./address.ts";
 import type { Finding } from "./problem.ts";

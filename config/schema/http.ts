@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { isLoopback } from "#adapters/http/loopback.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { baseUrl, choice, flag, like, path, Refused, section, text, value } from "#adapters/values.ts";
 import { listen } from "./address.ts";
 

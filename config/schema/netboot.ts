@@ -1,6 +1,5 @@
 import { z } from "zod";
-import { isLoopback } from "#adapters/http/loopback.ts";
-import { hostOf } from "#adapters/url-host.ts";
+import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { baseUrl, choice, flag, like, path, Refused, section, value } from "#adapters/values.ts";
 import { listen } from "./address.ts";
 import { present } from "./store.ts";

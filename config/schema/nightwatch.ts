@@ -1,5 +1,5 @@
 import type { z } from "zod";
-import { isLoopback } from "#adapters/http/loopback.ts";
+import { isLoopback } from "#adapters/url-host.ts";
 import { duration, flag, secret, section } from "#adapters/values.ts";
 import { listen } from "./address.ts";
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { wayText } from "#adapters/operator/way.ts";
+import { wayText } from "#adapters/operator/machines.ts";
 import { attestedPowers } from "#adapters/power/attested.ts";
 import type { Capability } from "#adapters/power/port.ts";
 import { loadFunctions } from "#config/functions.ts";

@@ -52,7 +52,7 @@ describe.skipIf(!program)("a nats-server accepts", () => {
     const { url } = await startServer(`tls { cert_file: "${file("cert.pem", cert)}", key_file: "${file("key.pem", key)}" }`);
     await opens({ servers: `tls://${url}`, site: "lab", tls: { ca: file("ca.pem", ca) } });
     const other = file("other.pem", createLabCertificate("somebody else").ca);
-    await expect(createNatsStore({ servers: `tls://${url}`, site: "lab", tls: { ca: other }, patienceMs: 500 })).rejects.toBeInstanceOf(
+    await expect(createNatsStore({ servers: `tls://${url}`, site: "lab", tls: { ca: other }, timeoutMs: 500 })).rejects.toBeInstanceOf(
       Error,
     );
   });
@@ -65,7 +65,7 @@ describe.skipIf(!program)("a nats-server accepts", () => {
 });
 
 test("invalid credentials are refused without being shown", async () => {
-  const opening = createNatsStore({ servers: "127.0.0.1:1", site: "lab", auth: { creds: "not-a-credential-9f3" }, patienceMs: 300 });
+  const opening = createNatsStore({ servers: "127.0.0.1:1", site: "lab", auth: { creds: "not-a-credential-9f3" }, timeoutMs: 300 });
   const error = await opening.catch((failure: unknown) => failure);
   expect(error).toBeInstanceOf(Error);
   expect(String(error)).not.toContain("not-a-credential-9f3");

@@ -10,11 +10,11 @@ import { peer } from "./peer.ts";
 
 const program = process.env.NATS_SERVER_NEW ?? peer("nats-server");
 
-async function serverAndStore(patienceMs?: number) {
+async function serverAndStore(timeoutMs?: number) {
   const server = await startNatsServer(program ?? "");
   onTestFinished(() => server.close());
   const open = async () => {
-    const store = await createNatsStore({ servers: server.url, site: "lab", ...(patienceMs === undefined ? {} : { patienceMs }) });
+    const store = await createNatsStore({ servers: server.url, site: "lab", ...(timeoutMs === undefined ? {} : { timeoutMs }) });
     onTestFinished(() => store.close());
     return store;
   };
@@ -58,7 +58,7 @@ describe.skipIf(!program)("a nats-server that is killed", () => {
     const unreachable = { code: "LO_STORE_UNREACHABLE", hint: expect.stringContaining("JetStream") };
     await expect(store.log.append("journal", "a", 1, { expect: 0 })).rejects.toMatchObject(unreachable);
     await expect(store.kv.get("claims", "a")).rejects.toMatchObject(unreachable);
-    await expect(createNatsStore({ servers: server.url, site: "lab", patienceMs: 300 })).rejects.toMatchObject({
+    await expect(createNatsStore({ servers: server.url, site: "lab", timeoutMs: 300 })).rejects.toMatchObject({
       code: "LO_STORE_UNREACHABLE",
       message: expect.stringContaining(server.url),
     });

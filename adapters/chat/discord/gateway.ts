@@ -32,17 +32,17 @@ export function gateway(
     if (!resumed) sequence = null;
     const url = resumed?.resume_gateway_url ?? (await prepare(api, signal));
     const socket = openSocket(`${url}?v=10&encoding=json`, frame, clock, signal);
-    const beat = () => socket.send({ op: op.heartbeat, d: sequence });
-    let beatMs = 0;
+    const sendHeartbeat = () => socket.send({ op: op.heartbeat, d: sequence });
+    let heartbeatMs = 0;
     for await (const { d: data, op: code, s, t: event } of socket.frames) {
       sequence = s ?? sequence;
       if (code === op.hello) {
-        beatMs = hello.parse(data).heartbeat_interval;
-        socket.repeat(beat, beatMs, beatMs * Math.random());
+        heartbeatMs = hello.parse(data).heartbeat_interval;
+        socket.repeat(sendHeartbeat, heartbeatMs, heartbeatMs * Math.random());
         socket.send(login(token, resumed, sequence));
       }
-      if (code === op.hello || code === op.heartbeatAck) expectWithin(2 * beatMs);
-      if (code === op.heartbeat) beat();
+      if (code === op.hello || code === op.heartbeatAck) expectWithin(2 * heartbeatMs);
+      if (code === op.heartbeat) sendHeartbeat();
       if (code === op.reconnect) return;
       if (code === op.invalidSession) {
         if (!data) session = undefined;

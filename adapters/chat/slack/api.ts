@@ -40,7 +40,7 @@ export function createApi({ api, app, bot }: SlackAccount, clock: Clock) {
   };
   const read = <Body>(answer: Answer, body: z.ZodType<Body>): Body => {
     const error = errorOf(answer);
-    if (error) throw client.refused(answer, hints.find(([said]) => said.test(error))?.[1]);
+    if (error) throw client.refused(answer, hints.find(([pattern]) => pattern.test(error))?.[1]);
     return client.read(answer, body);
   };
   return {

@@ -30,6 +30,6 @@ export function createApi({ api, ca, token }: TelegramAccount, clock: Clock) {
     call: (method: string, body: Readonly<Record<string, unknown>>, signal: AbortSignal, timeoutMs?: number) =>
       client.call({ url: `${api}/bot${token.reveal()}/${method}`, body, limit: String(body.chat_id ?? method), timeoutMs }, signal),
     read: <Result>(answer: Answer, result: z.ZodType<Result>): Result =>
-      client.read(answer, z.object({ ok: z.literal(true), result }), hints.find(([said]) => said.test(answer.text))?.[1]).result,
+      client.read(answer, z.object({ ok: z.literal(true), result }), hints.find(([pattern]) => pattern.test(answer.text))?.[1]).result,
   };
 }

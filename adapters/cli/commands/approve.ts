@@ -6,7 +6,7 @@ import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 import { jsonLines, paint, table } from "../text.ts";
 
-interface Given {
+interface Options {
   readonly refuse?: boolean;
   readonly note?: string;
   readonly yes?: boolean;
@@ -22,7 +22,7 @@ export function approveCommand(program: Command, shell: Shell): void {
     .option("--note <text>", "kept with the decision")
     .option("--yes", "approve without a prompt; needed if there is no terminal")
     .action(
-      shell.action(async (given: string, { refuse = false, note, yes = false }: Given) => {
+      shell.action(async (given: string, { refuse = false, note, yes = false }: Options) => {
         if (refuse && yes) throw new Failure("usage", "--yes and --refuse contradict each other", { hint: "Give one of them" });
         const question = await findQuestion(shell, given);
         shell.say(...questionLines(question));

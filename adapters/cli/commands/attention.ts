@@ -22,7 +22,7 @@ export function attentionCommand(program: Command, shell: Shell): void {
 }
 
 const colours = { urgent: "red", normal: "yellow", news: "dim" } as const;
-const mostNamed = 12;
+const maxNamed = 12;
 
 /** An entry as text: what the problem is and for how long, what was seen, and what to type. */
 export function attentionLines(
@@ -30,8 +30,8 @@ export function attentionLines(
   { columns, now }: { readonly columns: number; readonly now: number },
 ): string[] {
   const indent = 8;
-  const more = machines.length - mostNamed;
-  const named = more > 0 ? `${machines.slice(0, mostNamed).join(", ")} and ${more} more` : machines.join(", ");
+  const more = machines.length - maxNamed;
+  const named = more > 0 ? `${machines.slice(0, maxNamed).join(", ")} and ${more} more` : machines.join(", ");
   const beneath = (text: string) => wrapped(`${" ".repeat(indent)}${text}`, { columns, indent });
   const [first = "", ...rest] = beneath(`${what} (for ${humanDuration(Math.max(0, now - Date.parse(since)))})`);
   return [

@@ -6,7 +6,7 @@ import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
-interface Given {
+interface Options {
   readonly reason?: string;
   readonly for?: string;
 }
@@ -21,7 +21,7 @@ export function attestCommand(program: Command, shell: Shell): void {
     .option("--reason <text>", "what you saw (required); kept with your name")
     .option("--for <duration>", "how long your statement is valid, at most 24h (default 4h); any sign of life ends it at once")
     .action(
-      shell.action(async (machine: string, what: string, { reason, for: length }: Given) => {
+      shell.action(async (machine: string, what: string, { reason, for: length }: Options) => {
         if (reason === undefined)
           throw new Failure("usage", "--reason is missing", { hint: 'Say what you saw, such as "its cord is pulled"' });
         if (length !== undefined && !isDuration(length)) {

@@ -2,14 +2,14 @@ import type { Command } from "commander";
 import type { CapacityRow, CapacityView, Saving, UpsRow } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { segment } from "../client.ts";
-import { poll } from "../poll.ts";
 import type { Shell } from "../shell.ts";
 import { firstOf, paint, table } from "../text.ts";
+import { poll } from "../watch.ts";
 
-type Given = { readonly pool?: string; readonly all?: boolean; readonly watch?: boolean };
+type Options = { readonly pool?: string; readonly all?: boolean; readonly watch?: boolean };
 
 /** More machines than this are grouped, and longer tables are cut. */
-const mostRows = 30;
+const maxRows = 30;
 
 /** `capacity`: shows who sleeps, why, and what comes next. */
 export function capacityCommand(program: Command, shell: Shell): void {
@@ -17,12 +17,12 @@ export function capacityCommand(program: Command, shell: Shell): void {
     .command("capacity")
     .description("show who sleeps, why, and what comes next; with watts, savings and batteries")
     .option("--pool <pool>", "only this pool")
-    .option("--all", `a line for each machine and cause, also if there are more than ${mostRows}`)
+    .option("--all", `a line for each machine and cause, also if there are more than ${maxRows}`)
     .option("--watch", "keep running, and print it again when a machine, a cause or a UPS changes its state")
     .action(
-      shell.action(async ({ all, pool, watch }: Given) => {
+      shell.action(async ({ all, pool, watch }: Options) => {
         const read = () => shell.client.get<CapacityView>(`/v1/capacity${pool === undefined ? "" : `?pool=${segment(pool)}`}`);
-        const most = all ? Number.POSITIVE_INFINITY : mostRows;
+        const most = all ? Number.POSITIVE_INFINITY : maxRows;
         let shown = await read();
         shell.show(shown, () => linesOf(shown, most));
         for await (const view of watch ? poll(shell, read) : []) {

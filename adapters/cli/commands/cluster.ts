@@ -1,36 +1,36 @@
 import type { Command } from "commander";
-import { planAndWaitOptions, readVersion, type Sending, send, sendingOptions } from "../orders.ts";
+import { addPlanAndWait, addSendOptions, readVersion, type SendOptions, send } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
 /** Orders for the cluster as a whole: `bootstrap`, `cold-start`, `restore`, `kubernetes-upgrade` and `drift`. */
 export function clusterCommands(program: Command, shell: Shell): void {
-  sendingOptions(
+  addSendOptions(
     program.command("bootstrap").description("create a cluster from the machines: install them, start etcd once, wait until all are Ready"),
   ).action(
-    shell.action(async (given: Sending) => {
+    shell.action(async (given: SendOptions) => {
       const asks = "Before it changes a machine it asks you, and lists every disk that it would write to";
       return send(shell, "bootstrap", { type: "bootstrap-requested", data: {} }, { ...given, asks });
     }),
   );
 
-  sendingOptions(
+  addSendOptions(
     program.command("cold-start").description("bring everything back after a power failure: storage, then control planes, then workers"),
   ).action(
-    shell.action(async (given: Sending) => {
+    shell.action(async (given: SendOptions) => {
       const asks = "Before it switches a machine on it asks you, and shows the order";
       return send(shell, "cold start", { type: "cold-start-requested", data: {} }, { ...given, asks });
     }),
   );
 
-  sendingOptions(
+  addSendOptions(
     program
       .command("restore")
       .description("start etcd from a snapshot, on control planes that have no etcd data")
       .requiredOption("--machine <machine>", "the control plane that starts first")
       .requiredOption("--snapshot <name>", "as `lightsout snapshots` lists it"),
   ).action(
-    shell.action(async ({ machine: given, snapshot, ...rest }: Sending & { readonly machine: string; readonly snapshot: string }) => {
+    shell.action(async ({ machine: given, snapshot, ...rest }: SendOptions & { readonly machine: string; readonly snapshot: string }) => {
       const machine = readMachine(given);
       const asks = "Before it starts etcd it asks you, and shows the snapshot's age: everything written since then is lost";
       const event = { type: "etcd-restore-requested", data: { machine, snapshot } };
@@ -38,23 +38,23 @@ export function clusterCommands(program: Command, shell: Shell): void {
     }),
   );
 
-  sendingOptions(
+  addSendOptions(
     program
       .command("kubernetes-upgrade")
       .description("upgrade Kubernetes, component by component, to a patch or to the next minor version")
       .requiredOption("--to <version>", "such as v1.36.3")
       .option("--now", "do not wait for the end of quiet hours"),
   ).action(
-    shell.action(async ({ to, now, ...rest }: Sending & { readonly to: string; readonly now?: boolean }) => {
+    shell.action(async ({ to, now, ...rest }: SendOptions & { readonly to: string; readonly now?: boolean }) => {
       const version = readVersion(to, "v1.36.3");
       return send(shell, `Kubernetes to ${version}`, { type: "kubernetes-upgrade-requested", data: { version, now } }, rest);
     }),
   );
 
-  planAndWaitOptions(
+  addPlanAndWait(
     program.command("drift").description("compare what is declared with what runs, on one machine or on all").argument("[machine]"),
   ).action(
-    shell.action(async (machine: string | undefined, given: Sending) =>
+    shell.action(async (machine: string | undefined, given: SendOptions) =>
       send(shell, `drift check of ${machine ?? "all machines"}`, { type: "drift-check-requested", data: { machine } }, given),
     ),
   );

@@ -22,7 +22,7 @@ export function consoleCommands(program: Command, shell: Shell): void {
     .argument("<machine>")
     .option("--write", "also type on it; needs an admin, and a hold on the machine")
     .option("--take-over", "disconnect whoever has it open; needs an admin")
-    .action(shell.action((machine: string, given: Given) => attach(shell, readMachine(machine), given)));
+    .action(shell.action((machine: string, given: Options) => attach(shell, readMachine(machine), given)));
 }
 
 async function showLog(shell: Shell, machine: string, limit: string): Promise<"ok"> {
@@ -36,16 +36,16 @@ async function showLog(shell: Shell, machine: string, limit: string): Promise<"o
   return "ok";
 }
 
-interface Given {
+interface Options {
   readonly write?: boolean;
   readonly takeOver?: boolean;
 }
 
 const [ctrlC, ctrlBracket] = [0x03, 0x1d];
 /** The most bytes in one request, and in one line of output without a terminal. */
-const [mostKeys, longestLine] = [256, 4096];
+const [maxKeys, longestLine] = [256, 4096];
 
-async function attach(shell: Shell, machine: string, { takeOver = false, write = false }: Given): Promise<"ok"> {
+async function attach(shell: Shell, machine: string, { takeOver = false, write = false }: Options): Promise<"ok"> {
   const { client, hooks, terminal } = shell;
   if (shell.json) throw new Failure("usage", "A console is no JSON document", { hint: "Leave out --json" });
   if (write && !terminal?.raw) throw new Failure("usage", "--write needs a terminal", { hint: "Run it without a pipe, or only watch" });
@@ -58,8 +58,8 @@ async function attach(shell: Shell, machine: string, { takeOver = false, write =
   /** Keys are sent in order and never twice. Those typed during a request go into the next one. */
   const sendKeys = async (id: string) => {
     while (waiting.length > 0 && !over.signal.aborted) {
-      const data = waiting.toString("base64", 0, mostKeys);
-      waiting = waiting.subarray(mostKeys);
+      const data = waiting.toString("base64", 0, maxKeys);
+      waiting = waiting.subarray(maxKeys);
       await client.post(`${path}/keys`, { id, data });
     }
   };

@@ -3,7 +3,7 @@ import { type Accepted, showAccepted, showPlan } from "../accepted.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";
 
-interface Given {
+interface Options {
   readonly data?: string;
   readonly id?: string;
   readonly plan?: boolean;
@@ -22,7 +22,7 @@ export function emitCommand(program: Command, shell: Shell): void {
     .option("--plan", "show what would follow, and do nothing")
     .option("--wait", "follow its runs until they have finished or wait for a person")
     .action(
-      shell.action(async (type: string, pairs: string[], { data, id, plan, wait }: Given) => {
+      shell.action(async (type: string, pairs: string[], { data, id, plan, wait }: Options) => {
         const event = { type, data: readData(data, pairs), ...(id === undefined ? {} : { id }) };
         if (plan) return showPlan(shell, await shell.client.post("/v1/events?plan=true", event), type);
         return showAccepted(shell, type, await shell.client.post<Accepted>("/v1/events", event), { wait, type });

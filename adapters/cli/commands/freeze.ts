@@ -14,7 +14,7 @@ interface Frozen {
 type Answer = Accepted & { readonly frozen: Frozen | null; readonly before?: Frozen | null };
 
 /** Adds to a failed freeze's error that a STOP file works even if the API does not. */
-function orByFile(error: unknown): never {
+function suggestStopFile(error: unknown): never {
   if (!(error instanceof Failure) || error.exit === "unauthorised") throw error;
   const { code, exit, hint, message } = error;
   const file = "On its host a file stops Lightsout even if all else is down: touch STOP, in the folder of lightsout.yaml";
@@ -33,7 +33,7 @@ export function freezeCommands(program: Command, shell: Shell): void {
     .option("--reason <text>", "why", "no reason given")
     .action(
       shell.action(async ({ reason }: { reason: string }) => {
-        const answer = await shell.client.post<Answer>("/v1/freeze", { reason }).catch(orByFile);
+        const answer = await shell.client.post<Answer>("/v1/freeze", { reason }).catch(suggestStopFile);
         shell.show(answer, () => [
           "Frozen: Lightsout does nothing to any machine until `lightsout unfreeze`",
           ...(answer.before ? [paint("yellow", `It was already frozen ${whose(answer.before)}`)] : []),

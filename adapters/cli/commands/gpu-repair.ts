@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { gpuReleaseRequested, gpuRepairRequested } from "#events";
 import { segment } from "../client.ts";
-import { type Choosing, choosingOptions, type Sending, send, sendingOptions, sendToEach } from "../orders.ts";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
@@ -13,8 +13,8 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
     .description("repair faulty GPUs as far as gpuFaults allows, although a storm or a budget prevents it")
     .argument("[machines...]", "several are done one at a time, until one fails")
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
-  choosingOptions(sendingOptions(repair)).action(
-    shell.action((names: readonly string[], { confirm, ...given }: Sending & Choosing & { readonly confirm?: string }) =>
+  addSelectOptions(addSendOptions(repair)).action(
+    shell.action((names: readonly string[], { confirm, ...given }: SendOptions & SelectOptions & { readonly confirm?: string }) =>
       sendToEach(shell, names, { what: "repair the GPUs of", type: gpuRepairRequested.type, data: { confirm } }, given),
     ),
   );
@@ -43,8 +43,8 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
     .command("release")
     .description("let GPU pods go to a machine again whose GPU was set aside; nothing is restarted or checked")
     .argument("<machine>");
-  sendingOptions(release).action(
-    shell.action((machine: string, given: Sending) =>
+  addSendOptions(release).action(
+    shell.action((machine: string, given: SendOptions) =>
       send(shell, `release the GPUs of ${machine}`, { type: gpuReleaseRequested.type, data: { machine: readMachine(machine) } }, given),
     ),
   );

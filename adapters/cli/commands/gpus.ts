@@ -2,13 +2,13 @@ import type { Command } from "commander";
 import type { GpuFaultRow, GpuList, GpuRow } from "#adapters/operator/port.ts";
 import { gpuFaultsDismissed, humanDuration } from "#events";
 import { segment } from "../client.ts";
-import { type Sending, send, sendingOptions } from "../orders.ts";
+import { addSendOptions, type SendOptions, send } from "../orders.ts";
 import type { GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
 import { gpuRepairCommands } from "./gpu-repair.ts";
 
-type Given = GroupOptions & { readonly faults?: boolean; readonly wide?: boolean };
+type Options = GroupOptions & { readonly faults?: boolean; readonly wide?: boolean };
 
 const columnsHelp = `
 Columns:
@@ -30,7 +30,7 @@ export function gpusCommand(program: Command, shell: Shell): void {
     .option("--wide", "with uuids and drivers")
     .addHelpText("after", columnsHelp)
     .action(
-      shell.action(async (names: readonly string[], { wide = false, ...only }: Given) => {
+      shell.action(async (names: readonly string[], { wide = false, ...only }: Options) => {
         const filters = Object.entries({ ...only, ...(names.length > 0 && { name: names.join(",") }) });
         const list = await shell.client.get<GpuList>(
           `/v1/gpus?${filters.map(([name, value]) => `${name}=${segment(String(value))}`).join("&")}`,
@@ -44,10 +44,10 @@ export function gpusCommand(program: Command, shell: Shell): void {
         return "ok";
       }),
     );
-  sendingOptions(gpus.command("dismiss").description("end the open faults of a machine's GPUs; a new sign opens a new one"))
+  addSendOptions(gpus.command("dismiss").description("end the open faults of a machine's GPUs; a new sign opens a new one"))
     .argument("<machine>", "its name")
     .action(
-      shell.action((machine: string, given: Sending) =>
+      shell.action((machine: string, given: SendOptions) =>
         send(shell, `gpus dismiss ${machine}`, { type: gpuFaultsDismissed.type, data: { machine } }, given),
       ),
     );

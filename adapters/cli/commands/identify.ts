@@ -5,7 +5,7 @@ import { Failure } from "../failure.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
-interface Given {
+interface Options {
   readonly for?: string;
   readonly off?: boolean;
 }
@@ -19,7 +19,7 @@ export function identifyCommand(program: Command, shell: Shell): void {
     .option("--for <duration>", "how long, such as 2m, at most 4m (default 30s)")
     .option("--off", "switch the light off")
     .action(
-      shell.action(async (given: string, { for: length, off }: Given) => {
+      shell.action(async (given: string, { for: length, off }: Options) => {
         const machine = readMachine(given);
         if (length !== undefined && !isDuration(length)) {
           throw new Failure("usage", `"${length}" is not a duration`, { hint: "Write it like 30s or 2m" });

@@ -44,7 +44,7 @@ export function importCommand(program: Command, shell: Shell): void {
 }
 
 /** The largest file that is read; the same limit as for `lightsout.yaml`. */
-const mostBytes = 1024 * 1024;
+const maxBytes = 1024 * 1024;
 
 function read(file: string, what: string): string {
   const refused = (why: string) => new Failure("failed", `${file} cannot be read (${why})`, { hint: `Name ${what}` });
@@ -54,6 +54,6 @@ function read(file: string, what: string): string {
   } catch (error) {
     throw refused((error as NodeJS.ErrnoException).code ?? "no reason given");
   }
-  if (text.length > mostBytes) throw refused(`${text.length} bytes; the limit is ${mostBytes}`);
+  if (text.length > maxBytes) throw refused(`${text.length} bytes; the limit is ${maxBytes}`);
   return text.toString("utf8");
 }

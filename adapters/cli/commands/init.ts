@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { Failure } from "../failure.ts";
-import type { InitAsked, InitLeft, InitMachine, InitMade, Shell } from "../shell.ts";
+import type { InitMachine, InitOptions, InitResult, Shell, SkippedDevice } from "../shell.ts";
 import { paint } from "../text.ts";
 
-type Flags = Omit<InitAsked, "addresses" | "port" | "add" | "legacy" | "terminal" | "say"> & {
+type Flags = Omit<InitOptions, "addresses" | "port" | "add" | "legacy" | "terminal" | "say"> & {
   readonly port?: string;
   readonly add?: boolean;
   readonly legacy?: boolean;
@@ -85,10 +85,10 @@ function machineLines({ completed, mains, manufacturer, model, name, notes, powe
   ];
 }
 
-const leftLines = ({ address, error, kind, todo }: InitLeft): string[] =>
+const leftLines = ({ address, error, kind, todo }: SkippedDevice): string[] =>
   error === undefined ? [`${address} (${kind}) is not added: ${todo}`] : [`${paint("red", "✘")} ${error}`, `  ${todo}`];
 
-function lastLines({ csv, file, machines, observes, variables }: InitMade): string[] {
+function lastLines({ csv, file, machines, observes, variables }: InitResult): string[] {
   if (machines.every(({ completed }) => completed?.length === 0)) return ["Nothing was written"];
   const trust = observes ? ", with trust observe: Lightsout shows what it would do, and does nothing" : "";
   return [

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { Command } from "commander";
-import { isLoopback } from "#adapters/http/loopback.ts";
-import { hostOf } from "#adapters/url-host.ts";
+import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { type Client, checkUrl, createClient, unreachable } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { findSite, type Login, type Logins, readLogins, targetOf, writeLogins } from "../logins.ts";
@@ -9,7 +8,7 @@ import type { Shell } from "../shell.ts";
 import { table } from "../text.ts";
 import { ownLink, printLink } from "./sessions.ts";
 
-interface Given {
+interface Options {
   readonly tokenFile?: string;
   readonly fingerprint?: string;
   readonly name?: string;
@@ -39,7 +38,7 @@ export function loginCommands(program: Command, shell: Shell): void {
     .option("--as <person>", "with --browser: for somebody in people; only for root and Lightsout's user, on its host")
     .option("--config <file>", "with --as: the configuration", "lightsout.yaml")
     .action(
-      shell.action(async (wanted: string | undefined, given: Given) => {
+      shell.action(async (wanted: string | undefined, given: Options) => {
         if (given.as !== undefined) return logInPerson(shell, given.as, given, wanted);
         if (given.browser && (wanted ?? given.tokenFile) === undefined) return printLink(shell, await ownLink(shell.client));
         const logins = readLogins(env);
@@ -100,7 +99,7 @@ export function loginCommands(program: Command, shell: Shell): void {
     );
 }
 
-async function logInPerson(shell: Shell, person: string, { browser, config }: Given, url: string | undefined): Promise<"ok"> {
+async function logInPerson(shell: Shell, person: string, { browser, config }: Options, url: string | undefined): Promise<"ok"> {
   const { globals, hooks } = shell;
   if (browser && hooks.personLink && (url ?? globals.url ?? globals.site) === undefined)
     return printLink(shell, await hooks.personLink({ config, person }));

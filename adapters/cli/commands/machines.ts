@@ -2,15 +2,15 @@ import type { Command } from "commander";
 import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/port.ts";
 import { type AttentionEntry, humanDuration } from "#events";
 import { segment } from "../client.ts";
-import { poll } from "../poll.ts";
-import { rackLines } from "../rack-table.ts";
+import { machineTable } from "../machine-table.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
+import { poll } from "../watch.ts";
 import { attentionHead } from "./attention.ts";
 
 type Frozen = Awaited<ReturnType<OperatorApi["frozen"]>> | null;
 
-interface Given {
+interface Options {
   readonly wide?: boolean;
   readonly live?: boolean;
   readonly watch?: boolean;
@@ -43,7 +43,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
     .option("--wide", "with pools, racks, Node names, addresses, measured times and GPUs")
     .addHelpText("after", columnsHelp)
     .action(
-      shell.action(async (names: readonly string[], { watch = false, wide = false, ...only }: Given) => {
+      shell.action(async (names: readonly string[], { watch = false, wide = false, ...only }: Options) => {
         const filters = { ...only, ...(names.length > 0 && { name: names.join(",") }) };
         const query = Object.entries(filters).map(([name, value]) => `${name}=${segment(String(value))}`);
         const read = () => shell.client.get<MachineList>(`/v1/machines?${query.join("&")}`);
@@ -58,7 +58,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
           ...ageLines(list),
           ...(list.machines.length === 0 && query.length > 0
             ? ["No machine matches"]
-            : rackLines(list.machines, { wide, columns: shell.columns })),
+            : machineTable(list.machines, { wide, columns: shell.columns })),
         ]);
         if (watch) await printChanges(shell, list.machines, async () => (await read()).machines, wide);
         return "ok";
@@ -79,12 +79,12 @@ async function printChanges(
   read: () => Promise<readonly MachineRow[]>,
   wide: boolean,
 ): Promise<void> {
-  const textOf = (machine: MachineRow) => JSON.stringify(shell.json ? machine : rackLines([machine], { wide }));
+  const textOf = (machine: MachineRow) => JSON.stringify(shell.json ? machine : machineTable([machine], { wide }));
   const shown = new Map(machines.map((machine) => [machine.name, textOf(machine)]));
   for await (const now of poll(shell, read)) {
     const changed = now.filter((machine) => shown.get(machine.name) !== textOf(machine));
     for (const machine of changed) shown.set(machine.name, textOf(machine));
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));
-    else if (changed.length > 0) shell.say("", ...rackLines(changed, { wide, columns: shell.columns }));
+    else if (changed.length > 0) shell.say("", ...machineTable(changed, { wide, columns: shell.columns }));
   }
 }

@@ -1,14 +1,14 @@
 import type { Command } from "commander";
-import { type Choosing, choosingOptions, type Sending, sendingOptions, sendToEach } from "../orders.ts";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
-type Given = Sending & Choosing & { readonly confirm?: string };
+type Options = SendOptions & SelectOptions & { readonly confirm?: string };
 
 /** Orders that take a machine out of service, for one machine or several: `rebuild`, `install`, `drill`, `revive` and `retire`. */
 export function maintenanceCommands(program: Command, shell: Shell): void {
   const command = (name: string, description: string, needsConfirm: string) =>
-    choosingOptions(
-      sendingOptions(
+    addSelectOptions(
+      addSendOptions(
         program
           .command(name)
           .description(description)
@@ -22,14 +22,14 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "wipe a machine and install it again with its declared configuration",
     "runs Lightsout or is the only control plane",
   ).action(
-    shell.action(async (names: readonly string[], { confirm, ...given }: Given) => {
+    shell.action(async (names: readonly string[], { confirm, ...given }: Options) => {
       const asks = "Before it wipes a disk it asks you, and shows the disk's serial, unless the machine is declared disposable";
       return sendToEach(shell, names, { what: "rebuild", type: "rebuild-requested", data: { confirm }, asks }, given);
     }),
   );
 
   command("install", "install a machine that is off or in maintenance mode, and that is not part of the cluster", "runs Lightsout").action(
-    shell.action(async (names: readonly string[], { confirm, ...given }: Given) => {
+    shell.action(async (names: readonly string[], { confirm, ...given }: Options) => {
       const asks = "Before it writes to the disk it asks you, unless the machine is declared disposable";
       return sendToEach(shell, names, { what: "install", type: "install-requested", data: { confirm }, asks }, given);
     }),
@@ -42,7 +42,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
   )
     .option("--now", "do not wait for the end of quiet hours")
     .action(
-      shell.action(async (names: readonly string[], { confirm, now, ...given }: Given & { readonly now?: boolean }) =>
+      shell.action(async (names: readonly string[], { confirm, now, ...given }: Options & { readonly now?: boolean }) =>
         sendToEach(shell, names, { what: "drill", type: "drill-requested", data: { confirm, now } }, given),
       ),
     );
@@ -50,7 +50,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
   command("revive", "revive a silent BMC: cut the machine's mains once; one that runs is shut down first; asks first", "runs Lightsout")
     .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
     .action(
-      shell.action(async (names: readonly string[], { confirm, hard, ...given }: Given & { readonly hard?: boolean }) =>
+      shell.action(async (names: readonly string[], { confirm, hard, ...given }: Options & { readonly hard?: boolean }) =>
         sendToEach(shell, names, { what: "revive", type: "revive-requested", data: { confirm, hard } }, given),
       ),
     );
@@ -60,7 +60,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
     "take a machine out of service as it is: Lightsout neither switches nor recovers it until `power on`, `install` or `rebuild`",
     "would be left half installed",
   ).action(
-    shell.action(async (names: readonly string[], { confirm, reason, ...given }: Given) => {
+    shell.action(async (names: readonly string[], { confirm, reason, ...given }: Options) => {
       const data = { confirm, reason: reason === undefined ? "retired" : `retired: ${reason}` };
       return sendToEach(shell, names, { what: "retire", type: "node-retired", data }, given);
     }),

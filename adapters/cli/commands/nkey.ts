@@ -12,7 +12,7 @@ export function nkeyCommand(program: Command, shell: Shell): void {
     .action(
       shell.action(async (file: string) => {
         // The NATS client is loaded only here, so that other commands do not wait for it.
-        const { createNkey } = await import("#adapters/nats/nkey.ts");
+        const { createNkey } = await import("#adapters/nats/dial.ts");
         const { publicKey, seed } = createNkey();
         await writeFile(file, `${seed}\n`, { mode: 0o600, flag: "wx" }).catch(({ code, message }: NodeJS.ErrnoException) => {
           throw code === "EEXIST"

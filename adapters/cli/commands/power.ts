@@ -1,12 +1,12 @@
 import { Argument, type Command } from "commander";
 import { powerCycle, powerOffRequested, powerOnRequested } from "#events";
 import { Failure } from "../failure.ts";
-import { type Choosing, choosingOptions, type Sending, sendingOptions, sendToEach } from "../orders.ts";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
 const types = { on: powerOnRequested.type, off: powerOffRequested.type, cycle: powerCycle.type } as const;
 
-type Given = Sending & Choosing & { readonly hard?: boolean; readonly confirm?: string };
+type Options = SendOptions & SelectOptions & { readonly hard?: boolean; readonly confirm?: string };
 
 /** `power`: switches machines on or off, or off and on again. All guards apply. */
 export function powerCommand(program: Command, shell: Shell): void {
@@ -20,8 +20,8 @@ export function powerCommand(program: Command, shell: Shell): void {
       "--confirm <machine>",
       "the machine's name again; needed if it runs Lightsout, would be left half installed, etcd may need it, or it has old etcd data",
     );
-  choosingOptions(sendingOptions(command)).action(
-    shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, ...given }: Given) => {
+  addSelectOptions(addSendOptions(command)).action(
+    shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, ...given }: Options) => {
       if (action === "on" && hard) throw new Failure("usage", "--hard is for `off` and `cycle`", { hint: "Leave it out" });
       return sendToEach(shell, names, { what: `power ${action}`, type: types[action], data: { confirm, hard } }, given);
     }),

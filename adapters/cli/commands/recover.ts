@@ -3,12 +3,12 @@ import type { Outage } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { type Accepted, showAccepted, showPlan } from "../accepted.ts";
 import { Failure } from "../failure.ts";
-import { type Sending, sendingOptions } from "../orders.ts";
+import { addSendOptions, type SendOptions } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
 
-interface Given extends Sending {
+interface Options extends SendOptions {
   readonly all?: boolean;
   readonly confirm?: string;
 }
@@ -21,8 +21,8 @@ export function recoverCommand(program: Command, shell: Shell): void {
     .argument("[machines...]", "one at a time, in this order, until one fails")
     .option("--all", "all machines that are lost now")
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
-  sendingOptions(command).action(
-    shell.action(async (given: string[], { all = false, plan, wait, ...rest }: Given) => {
+  addSendOptions(command).action(
+    shell.action(async (given: string[], { all = false, plan, wait, ...rest }: Options) => {
       if (all && given.length > 0) throw new Failure("usage", "--all and names contradict each other", { hint: "Give one of them" });
       const machines = all ? await lostNow(shell) : given.map(readMachine);
       if (machines.length === 0) {

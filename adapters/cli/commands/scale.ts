@@ -1,18 +1,18 @@
 import type { Command } from "commander";
 import { scaleUpRequested, sleepRequested, wakeRequested } from "#events";
 import { Failure } from "../failure.ts";
-import { type Choosing, choosingOptions, type Sending, send, sendingOptions, sendToEach } from "../orders.ts";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 
-type Given = Sending & Choosing & { readonly for?: string; readonly drain?: boolean };
+type Options = SendOptions & SelectOptions & { readonly for?: string; readonly drain?: boolean };
 
 /** `wake`, `sleep` and `scale`: orders for the pools that scale. */
 export function scaleCommands(program: Command, shell: Shell): void {
   const order = (what: string, type: string, description: string) =>
-    choosingOptions(sendingOptions(program.command(what).description(description)))
+    addSelectOptions(addSendOptions(program.command(what).description(description)))
       .argument("[machines...]", "several are done one at a time, until one fails")
       .action(
-        shell.action((names: readonly string[], { drain, for: lasts, ...given }: Given) =>
+        shell.action((names: readonly string[], { drain, for: lasts, ...given }: Options) =>
           sendToEach(shell, names, { what, type, data: { drain, for: lasts } }, given),
         ),
       );
@@ -23,18 +23,18 @@ export function scaleCommands(program: Command, shell: Shell): void {
 
   const { type } = scaleUpRequested;
   const scale = program.command("scale").description("ask for awake machines, and let Lightsout choose them");
-  sendingOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
+  addSendOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
     .argument("<pool>", "a pool with scale: in lightsout.yaml")
     .argument("<count>", "+2: two more than now; 3: at least three, or all if it has fewer; 0: end your request")
     .option("--for <duration>", "how long the request lasts, at most 7d (default 1h)")
     .action(
-      shell.action(async (pool: string, count: string, { for: lasts, ...given }: Given) =>
+      shell.action(async (pool: string, count: string, { for: lasts, ...given }: Options) =>
         send(shell, `scale pool ${pool} ${count}`, { type, data: { pool, ...readCount(count, pool), for: lasts } }, given),
       ),
     );
-  sendingOptions(scale.command("retry").description("let a cause that was stopped wake machines again"))
+  addSendOptions(scale.command("retry").description("let a cause that was stopped wake machines again"))
     .argument("<cause>", "as `lightsout capacity` lists it")
-    .action(shell.action((cause: string, given: Sending) => send(shell, `scale retry ${cause}`, { type, data: { cause } }, given)));
+    .action(shell.action((cause: string, given: SendOptions) => send(shell, `scale retry ${cause}`, { type, data: { cause } }, given)));
 }
 
 function readCount(count: string, pool: string): { add: number } | { to: number } {

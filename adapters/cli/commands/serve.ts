@@ -1,6 +1,6 @@
 import { Argument, type Command, Option } from "commander";
 import { Failure } from "../failure.ts";
-import type { DemoAsked, Shell } from "../shell.ts";
+import type { DemoOptions, Shell } from "../shell.ts";
 
 /** `serve`: runs Lightsout. */
 export function serveCommand(program: Command, shell: Shell): void {
@@ -20,7 +20,7 @@ export function serveCommand(program: Command, shell: Shell): void {
     );
 }
 
-type Flags = Pick<DemoAsked, "fault" | "store"> & { readonly once?: boolean };
+type Flags = Pick<DemoOptions, "fault" | "store"> & { readonly once?: boolean };
 
 const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "closet" } as const;
 
@@ -49,7 +49,7 @@ export function demoCommand(program: Command, shell: Shell): void {
       ).choices(Object.keys(storyOf)),
     )
     .action(
-      shell.action((story: DemoAsked["story"], { fault, once, store }: Flags) => {
+      shell.action((story: DemoOptions["story"], { fault, once, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
           throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,

@@ -1,8 +1,7 @@
 import type { Command } from "commander";
-import { isLoopback } from "#adapters/http/loopback.ts";
 import type { Link } from "#adapters/http/routes/session.ts";
 import type { SessionRow } from "#adapters/http/sessions.ts";
-import { hostOf } from "#adapters/url-host.ts";
+import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { type Client, segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import type { Shell } from "../shell.ts";

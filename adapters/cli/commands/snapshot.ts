@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import type { Snapshot } from "#adapters/operator/port.ts";
-import { type Sending, send, sendingOptions } from "../orders.ts";
+import { addSendOptions, type SendOptions, send } from "../orders.ts";
 import type { Shell } from "../shell.ts";
 import { table } from "../text.ts";
 
 /** `snapshot` takes a snapshot of etcd; `snapshots` lists those that are kept. */
 export function snapshotCommands(program: Command, shell: Shell): void {
-  sendingOptions(program.command("snapshot").description("take a snapshot of etcd and keep it")).action(
-    shell.action(async (given: Sending) => send(shell, "snapshot of etcd", { type: "etcd-snapshot-requested", data: {} }, given)),
+  addSendOptions(program.command("snapshot").description("take a snapshot of etcd and keep it")).action(
+    shell.action(async (given: SendOptions) => send(shell, "snapshot of etcd", { type: "etcd-snapshot-requested", data: {} }, given)),
   );
   program
     .command("snapshots")

@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { Failure } from "../failure.ts";
-import { readVersion, type Sending, send, sendingOptions, sendToEach } from "../orders.ts";
+import { addSendOptions, readVersion, type SendOptions, send, sendToEach } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
-interface Given extends Sending {
+interface Options extends SendOptions {
   readonly pool?: string;
   readonly all?: boolean;
   readonly to?: string;
@@ -25,8 +25,8 @@ export function upgradeCommand(program: Command, shell: Shell): void {
     .option("--cold", "for named machines: restart them through the firmware, which proves that they start from cold")
     .option("--now", "do not wait for the end of quiet hours")
     .option("--confirm <machine>", "for one machine: its name again; needed if it runs Lightsout or is the only control plane");
-  sendingOptions(command).action(
-    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, ...rest }: Given) => {
+  addSendOptions(command).action(
+    shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, ...rest }: Options) => {
       const [machine] = names;
       if ([machine, pool, all].filter((one) => one !== undefined).length !== 1) {
         throw new Failure("usage", "It is not clear what to upgrade", { hint: "Give one of these: a machine, --pool <pool> or --all" });

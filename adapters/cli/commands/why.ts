@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import { wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, Why, WhyPod, WhyRun } from "#adapters/operator/port.ts";
-import { wayText } from "#adapters/operator/way.ts";
 import { humanDuration, listed } from "#events";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";

@@ -1,6 +1,6 @@
 import { batch, computed, signal } from "@preact/signals";
 import type { Board } from "../../operator/port.ts";
-import type { FirstLook, ListChange, Message } from "../message.ts";
+import type { InitialState, ListChange, Message } from "../message.ts";
 import { call, findSession, me, problemIn } from "./api.ts";
 
 /** What the server last said; `undefined` before its first event. */
@@ -14,7 +14,7 @@ export const people = signal<readonly string[]>([]);
 /** For how long the server has been silent, once a new connection has failed too. */
 export const silentMs = signal<number>();
 /** Changes about every ten seconds, and after a new connection. Details that the stream does not carry are read again then. */
-export const beat = signal(0);
+export const refreshCount = signal(0);
 /** Why the server has refused the stream, if it has. */
 export const refusal = signal<string>();
 const connected = signal(false);
@@ -27,12 +27,12 @@ export const mayAct = computed(() => me.value?.role === "operator" || me.value?.
 export const tiles = computed(() => new Map(board.value?.machines.map((tile) => [tile.id, tile])));
 
 /** The server sends an event at least every ten seconds. */
-const patienceMs = 15_000;
-let heardAt = Date.now();
+const timeoutMs = 15_000;
+let receivedAt = Date.now();
 
 /** Shows the board that `index.html` has asked for, unless the stream was faster. If this fails, the stream says why. */
-export async function takeFirstLook(): Promise<void> {
-  const first = await call<FirstLook>(["GET", "screen/first"]).catch(() => undefined);
+export async function loadInitialState(): Promise<void> {
+  const first = await call<InitialState>(["GET", "screen/first"]).catch(() => undefined);
   if (!first || board.value) return;
   me.value = first.me;
   apply({ ...first, people: [] }, false);
@@ -42,15 +42,15 @@ export async function takeFirstLook(): Promise<void> {
 export function follow(): () => void {
   const stop = new AbortController();
   // A phone that is taken up again must not show the board of last night as current.
-  if (board.peek() && Date.now() - heardAt > patienceMs) silentMs.value = Date.now() - heardAt;
+  if (board.peek() && Date.now() - receivedAt > timeoutMs) silentMs.value = Date.now() - receivedAt;
   const keepFollowing = async () => {
     for (let failures = 0; !stop.signal.aborted; ) {
-      const before = heardAt;
+      const before = receivedAt;
       await listen(stop.signal).catch(() => undefined);
       if (stop.signal.aborted) return;
       connected.value = false;
-      failures = heardAt === before ? failures + 1 : 0;
-      if (failures > 0 || Date.now() - heardAt >= patienceMs) silentMs.value = Date.now() - heardAt;
+      failures = receivedAt === before ? failures + 1 : 0;
+      if (failures > 0 || Date.now() - receivedAt >= timeoutMs) silentMs.value = Date.now() - receivedAt;
       await new Promise((resolve) => setTimeout(resolve, Math.min(250 * 2 ** failures, 3000)));
     }
   };
@@ -65,7 +65,7 @@ export function follow(): () => void {
 async function listen(stop: AbortSignal): Promise<void> {
   const over = new AbortController();
   const began = Date.now();
-  const watch = setInterval(() => Date.now() - Math.max(began, heardAt) > patienceMs && over.abort(), 1000);
+  const watch = setInterval(() => Date.now() - Math.max(began, receivedAt) > timeoutMs && over.abort(), 1000);
   try {
     const signal = AbortSignal.any([stop, over.signal]);
     // A new configuration ends the stream, and may have changed the person's role.
@@ -76,7 +76,7 @@ async function listen(stop: AbortSignal): Promise<void> {
     let count = 0;
     for await (const message of messagesOf(response.body)) {
       signal.throwIfAborted();
-      heardAt = Date.now();
+      receivedAt = Date.now();
       batch(() => apply(message, count % 10 === 0));
       count += 1;
     }
@@ -92,8 +92,8 @@ async function* messagesOf(body: NonNullable<Response["body"]>): AsyncGenerator<
     const events = (rest + read.value).split("\n\n");
     rest = events.pop() ?? "";
     for (const event of events) {
-      const [, packed, data] = /^(event: gzip\n)?data: (.*)/s.exec(event) ?? [];
-      if (data) yield packed ? await unpack(data) : JSON.parse(data);
+      const [, gzipped, data] = /^(event: gzip\n)?data: (.*)/s.exec(event) ?? [];
+      if (data) yield gzipped ? await unpack(data) : JSON.parse(data);
     }
   }
 }
@@ -103,7 +103,7 @@ function unpack(base64: string): Promise<Message> {
   return new Response(new Response(bytes).body?.pipeThrough(new DecompressionStream("gzip"))).json();
 }
 
-function apply(message: Message, beats: boolean): void {
+function apply(message: Message, isRefreshDue: boolean): void {
   const { lists, parts } = message;
   const before = board.value;
   if (message.board) board.value = message.board;
@@ -117,7 +117,7 @@ function apply(message: Message, beats: boolean): void {
     };
   }
   if (message.board || message.stale === undefined) now.value = message.now;
-  if (beats) beat.value += 1;
+  if (isRefreshDue) refreshCount.value += 1;
   stale.value = message.stale;
   people.value = message.people;
   connected.value = true;

@@ -4,7 +4,7 @@ import { useErrorBoundary } from "preact/hooks";
 import type { Board } from "../../operator/port.ts";
 import { me, messageOf } from "./api.ts";
 import { onKey } from "./keys.ts";
-import { board, follow, takeFirstLook } from "./live.ts";
+import { board, follow, loadInitialState } from "./live.ts";
 import { closeDialog, dialog } from "./parts/dialog.ts";
 import { html, say, type View } from "./parts/marks.ts";
 import { route } from "./route.ts";
@@ -48,7 +48,7 @@ addEventListener("hashchange", closeDialog);
 
 // The first look was asked for before a login by link, so it is not that person's. A slow one must not leave the page empty.
 if (location.hash.startsWith("#login=")) await logInByLink();
-else await Promise.race([takeFirstLook(), new Promise((resolve) => setTimeout(resolve, 500))]);
+else await Promise.race([loadInitialState(), new Promise((resolve) => setTimeout(resolve, 500))]);
 effect(() => {
   if (me.value === null) [board.value, dialog.value] = [undefined, undefined];
 });

@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import type { RunStory } from "../../operator/port.ts";
+import type { RunDetails } from "../../operator/port.ts";
 import { type Call, call, messageOf, path } from "./api.ts";
 import { count, joined, progress, some } from "./words.ts";
 
@@ -61,14 +61,14 @@ export async function sendToEach(label: string, machines: readonly string[], req
 }
 
 async function untilOk(id: string, began: number, signal: AbortSignal): Promise<void> {
-  for (let heardAt = began; ; ) {
+  for (let receivedAt = began; ; ) {
     await new Promise((resolve) => setTimeout(resolve, 1000));
     signal.throwIfAborted();
-    const run = await call<RunStory>(["GET", path`screen/runs/${id}`]).catch(() => undefined);
+    const run = await call<RunDetails>(["GET", path`screen/runs/${id}`]).catch(() => undefined);
     // A laptop that is opened the next day must not go on switching machines.
-    if (Date.now() - heardAt > 3 * 60_000) throw new Error("this page had no word of its run for 3 minutes");
+    if (Date.now() - receivedAt > 3 * 60_000) throw new Error("this page had no word of its run for 3 minutes");
     if (run?.status === "ok") return;
     if (run && !run.open) throw new Error(progress(run));
-    if (run) heardAt = Date.now();
+    if (run) receivedAt = Date.now();
   }
 }

@@ -26,7 +26,7 @@ export function inlineSchema(schema: z.core.$ZodType): JsonSchema {
 export function createSchemas(): Schemas {
   const registries = { input: z.registry<{ id: string }>(), output: z.registry<{ id: string }>() };
   for (const [id, schema] of components) registries.output.add(schema, { id });
-  const ask =
+  const request =
     (io: Io): Schemas[Io] =>
     (schema, name) => {
       const id = registries[io].get(schema)?.id ?? name;
@@ -34,8 +34,8 @@ export function createSchemas(): Schemas {
       return { $ref: place(id) };
     };
   return {
-    input: ask("input"),
-    output: ask("output"),
+    input: request("input"),
+    output: request("output"),
     components: () => ({ ...convert(registries.output, "output"), ...convert(registries.input, "input") }),
   };
 }

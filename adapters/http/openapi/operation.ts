@@ -2,8 +2,8 @@ import { STATUS_CODES } from "node:http";
 import { z } from "zod";
 import type { EventDefinition } from "#events";
 import type { RouteSpec } from "../route.ts";
+import { type Codes, codesOf, errorGroups } from "./errors.ts";
 import { inlineSchema, type Schemas } from "./json-schema.ts";
-import { type Codes, codesOf, troubles } from "./troubles.ts";
 
 /** The body of an error response (RFC 9457), with a stable code and what to do next. */
 const problem = z
@@ -19,18 +19,18 @@ const problem = z
 
 /** One operation of the document: its request and every possible response. */
 export function operationOf(spec: RouteSpec, events: readonly EventDefinition[], schemas: Schemas): object {
-  const { answers, id, needs, notes, stream, summary, tag } = spec;
+  const { responses, id, needs, notes, stream, summary, tag } = spec;
   const name = id.charAt(0).toUpperCase() + id.slice(1);
-  const several = Object.keys(answers).length > 1;
-  const good = Object.entries(answers).map(([status, schema]) => {
+  const several = Object.keys(responses).length > 1;
+  const good = Object.entries(responses).map(([status, schema]) => {
     const shape = schemas.output(schema, `${name}Answer${several ? status : ""}`);
     const content = stream
       ? { "text/event-stream": { schema: eventOf(shape) } }
       : { [spec.media ?? "application/json"]: { schema: shape } };
     return [status, { description: meaning(status), content }] as const;
   });
-  const bad = Object.entries(codesOf([always, ...needed(spec), ...(spec.troubles ?? []).map((trouble) => troubles[trouble])]))
-    .filter(([status]) => !(Number(status) in answers))
+  const bad = Object.entries(codesOf([always, ...needed(spec), ...(spec.errors ?? []).map((group) => errorGroups[group])]))
+    .filter(([status]) => !(Number(status) in responses))
     .map(([status, codes]) => [status, problemOf(status, codes, schemas)] as const);
   return {
     operationId: id,

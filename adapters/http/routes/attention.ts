@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { approvalDecided } from "#events";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, attentionEntry, question } from "../schema/fleet.ts";
-import { moment } from "../schema/run.ts";
-import { accepted, sent, submit } from "../submit.ts";
+import { timestamp } from "../schema/run.ts";
+import { accepted, sendsEvent, submit } from "../submit.ts";
 
 /** What needs a person. */
 export const attentionRoutes: readonly Route[] = [
@@ -15,8 +15,8 @@ export const attentionRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "everything that needs a person, with the commands to type",
     notes: "Urgent entries come first, and of these the oldest. An entry ends by itself when its cause does.",
-    answers: { 200: z.strictObject({ now: moment.describe("by the server's clock"), attention: z.array(attentionEntry) }) },
-    handle: async ({ operator, now }) => answer({ now: new Date(now()).toISOString(), attention: await operator.attention() }),
+    responses: { 200: z.strictObject({ now: timestamp.describe("by the server's clock"), attention: z.array(attentionEntry) }) },
+    handle: async ({ operator, now }) => json({ now: new Date(now()).toISOString(), attention: await operator.attention() }),
   }),
 ];
 
@@ -37,16 +37,17 @@ export const questionRoutes: readonly Route[] = [
     path: "/v1/questions",
     needs: "viewer",
     summary: "the open questions of runs",
-    answers: { 200: z.strictObject({ questions: z.array(question) }) },
-    handle: async ({ operator }) => answer({ questions: await operator.questions() }),
+    responses: { 200: z.strictObject({ questions: z.array(question) }) },
+    handle: async ({ operator }) => json({ questions: await operator.questions() }),
   }),
   route({
-    ...sent("decide", "runs", "unfinished", "run"),
+    ...sendsEvent("decide", "runs", "unfinished", "run"),
     method: "POST",
     path: "/v1/runs/:id/decide",
     summary: "answers a question; step, nonce and digest must be those of the question",
     body: decision,
-    answers: { 202: acceptedSchema },
-    handle: async (ask) => accepted(await submit(ask, { type: approvalDecided.type, data: { run: ask.param("id"), ...ask.body } })),
+    responses: { 202: acceptedSchema },
+    handle: async (request) =>
+      accepted(await submit(request, { type: approvalDecided.type, data: { run: request.param("id"), ...request.body } })),
   }),
 ];

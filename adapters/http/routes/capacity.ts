@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { ProblemError } from "../problem.ts";
-import { answer, answerList, type Route, route } from "../route.ts";
+import { json, jsonList, type Route, route } from "../route.ts";
 import { capacityView, whyPod } from "../schema/capacity.ts";
 
 const name = z.string().regex(/^[a-z0-9][a-z0-9.-]{0,252}$/);
@@ -16,11 +16,11 @@ export const capacityRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "who sleeps, why, and what comes next; causes, watts, savings and batteries",
     query: z.strictObject({ pool: z.string().optional() }),
-    answers: { 200: capacityView },
-    troubles: ["pool"],
+    responses: { 200: capacityView },
+    errors: ["pool"],
     async handle({ operator, query }) {
       const { machines, ...rest } = await operator.capacity(query.pool);
-      return answerList("machines", machines, rest);
+      return jsonList("machines", machines, rest);
     },
   }),
   route({
@@ -31,12 +31,12 @@ export const capacityRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "why a machine does or does not wake for it",
     params: podPath,
-    answers: { 200: whyPod },
-    troubles: ["pod", "cluster"],
+    responses: { 200: whyPod },
+    errors: ["pod", "cluster"],
     async handle({ operator, param }) {
       const [namespace, pod] = [param("namespace"), param("pod")];
       // Both become parts of a path of the cluster's API.
-      if (podPath.safeParse({ namespace, pod }).success) return answer(await operator.whyPod(`${namespace}/${pod}`));
+      if (podPath.safeParse({ namespace, pod }).success) return json(await operator.whyPod(`${namespace}/${pod}`));
       throw new ProblemError(404, "LO_UNKNOWN_POD", `"${namespace}/${pod}" is not the name of a pod`, { hint: "kubectl get pods -A" });
     },
   }),

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { inventoryAccepted } from "#events";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, machineProblems } from "../schema/fleet.ts";
-import { accepted, sent, submit } from "../submit.ts";
+import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const machine = z.string();
 
@@ -19,28 +19,28 @@ export const configRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the problems in the machine configuration of every machine, or of one, and in a newer lightsout.yaml",
     query: z.strictObject({ machine: machine.min(1).optional() }),
-    answers: {
+    responses: {
       200: z.strictObject({
         refused: z.string().optional().describe("Why the newest lightsout.yaml is not in use."),
         machines: z.array(machineProblems),
       }),
     },
-    troubles: ["machine", "declared"],
+    errors: ["machine", "declared"],
     handle: async ({ operator, query }) => {
       const refused = operator.configs.refused();
-      return answer({ ...(refused !== undefined && { refused }), machines: await operator.configs.problems(query.machine) });
+      return json({ ...(refused !== undefined && { refused }), machines: await operator.configs.problems(query.machine) });
     },
   }),
   route({
-    ...sent("acceptInventory", "machines", "inventory"),
+    ...sendsEvent("acceptInventory", "machines", "inventory"),
     method: "POST",
     path: "/v1/config/accept",
     needs: "admin",
     summary: "uses a new file of machines although many known machines are missing from it",
     notes: "`GET /v1/config/check` shows which machines, and the id of the file. This accepts only that file, not a later one.",
     body: inventoryAccepted.schema,
-    answers: { 202: acceptedSchema },
-    handle: async (ask) => accepted(await submit(ask, { type: inventoryAccepted.type, data: ask.body })),
+    responses: { 202: acceptedSchema },
+    handle: async (request) => accepted(await submit(request, { type: inventoryAccepted.type, data: request.body })),
   }),
   route({
     id: "showConfig",
@@ -50,9 +50,9 @@ export const configRoutes: readonly Route[] = [
     needs: "operator",
     summary: "the machine's declared configuration, without secrets",
     notes: "`(hidden)` replaces each secret.",
-    answers: { 200: z.strictObject({ machine, text: z.string().describe("YAML") }) },
-    troubles: ["machine", "declared"],
-    handle: async ({ operator, param }) => answer({ machine: param("name"), text: await operator.configs.show(param("name")) }),
+    responses: { 200: z.strictObject({ machine, text: z.string().describe("YAML") }) },
+    errors: ["machine", "declared"],
+    handle: async ({ operator, param }) => json({ machine: param("name"), text: await operator.configs.show(param("name")) }),
   }),
   route({
     id: "diffConfig",
@@ -61,8 +61,8 @@ export const configRoutes: readonly Route[] = [
     path: "/v1/machines/:name/config/diff",
     needs: "operator",
     summary: "the differences between its running and its declared configuration, one per line; asks the machine",
-    answers: { 200: z.strictObject({ machine, differences: z.array(z.string()) }) },
-    troubles: ["machine", "declared", "talos"],
-    handle: async ({ operator, param }) => answer({ machine: param("name"), differences: await operator.configs.diff(param("name")) }),
+    responses: { 200: z.strictObject({ machine, differences: z.array(z.string()) }) },
+    errors: ["machine", "declared", "talos"],
+    handle: async ({ operator, param }) => json({ machine: param("name"), differences: await operator.configs.diff(param("name")) }),
   }),
 ];

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { ProblemError } from "../problem.ts";
-import { type Ask, answer, type Route, route } from "../route.ts";
+import { json, type Route, type RouteRequest, route } from "../route.ts";
 
 const logEntry = z.strictObject({
   at: z.string().exactOptional().describe("by the BMC's clock; absent if that was not set"),
@@ -34,10 +34,10 @@ export const consoleRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the event log of its BMC, the newest entry last",
     query: z.strictObject({ limit: z.int().min(1).max(1000).optional().describe("default 32") }),
-    answers: { 200: z.strictObject({ machine: z.string(), entries: z.array(logEntry) }) },
-    troubles: ["machine", "bmc"],
+    responses: { 200: z.strictObject({ machine: z.string(), entries: z.array(logEntry) }) },
+    errors: ["machine", "bmc"],
     handle: async ({ operator, param, query }) =>
-      answer({ machine: param("name"), entries: await operator.eventLog(param("name"), query.limit ?? 32) }),
+      json({ machine: param("name"), entries: await operator.eventLog(param("name"), query.limit ?? 32) }),
   }),
   route({
     id: "openConsole",
@@ -48,9 +48,9 @@ export const consoleRoutes: readonly Route[] = [
     summary: "its serial console as server-sent events",
     notes: "The console closes with the connection.",
     body: opening,
-    answers: { 200: consoleEvent },
+    responses: { 200: consoleEvent },
     stream: true,
-    troubles: ["machine", "bmc", "console", "stream"],
+    errors: ["machine", "bmc", "console", "stream"],
     handle: openConsole,
   }),
   route({
@@ -62,18 +62,26 @@ export const consoleRoutes: readonly Route[] = [
     summary: "types on a console that is open with `write`",
     notes: "Send it to the worker that serves the stream, and never twice.",
     body: z.strictObject({ id: z.string().describe("of the event `open`"), data: z.base64().max(2048) }),
-    answers: { 200: z.strictObject({ typed: z.int() }) },
-    troubles: ["machine", "bmc", "console"],
+    responses: { 200: z.strictObject({ typed: z.int() }) },
+    errors: ["machine", "bmc", "console"],
     unlogged: true,
     async handle({ body, operator, param, who }) {
       const keys = Buffer.from(body.data, "base64");
       await operator.typeOnConsole({ machine: param("name"), id: body.id, by: who.name }, keys);
-      return answer({ typed: keys.length });
+      return json({ typed: keys.length });
     },
   }),
 ];
 
-async function openConsole({ body, from, note, operator, param, streams, who }: Ask<unknown, z.output<typeof opening>>): Promise<Response> {
+async function openConsole({
+  body,
+  from,
+  note,
+  operator,
+  param,
+  streams,
+  who,
+}: RouteRequest<unknown, z.output<typeof opening>>): Promise<Response> {
   const { takeOver = false, write = false } = body;
   const machine = param("name");
   if ((write || takeOver) && who.role !== "admin") {

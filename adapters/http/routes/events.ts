@@ -1,23 +1,23 @@
 import { z } from "zod";
 import { eventBodies, readMessage } from "../cloudevent.ts";
 import { ProblemError } from "../problem.ts";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, deadLetter } from "../schema/fleet.ts";
-import { accepted, planOr, sent, submit, submitOrPlan } from "../submit.ts";
+import { accepted, plannable, sendsEvent, submit, submitOrPlan } from "../submit.ts";
 
 /** Accepts events. */
 export const eventRoutes: readonly Route[] = [
   route({
-    ...sent("sendEvent", "events", "unfinished", "run", "inventory"),
+    ...sendsEvent("sendEvent", "events", "unfinished", "run", "inventory"),
     method: "POST",
     path: "/v1/events",
     summary: "sends an event",
     notes:
       "As `{type, data, id?}`, or as a CloudEvent: structured (`application/cloudevents+json`), or binary, with `ce-specversion`, " +
       "`ce-id`, `ce-source`, `ce-type` and `ce-time` as headers and only the data as the body.",
-    ...planOr(z.unknown()),
+    ...plannable(z.unknown()),
     bodies: eventBodies,
-    handle: async (ask) => submitOrPlan(ask, readMessage(ask.headers, ask.body)),
+    handle: async (request) => submitOrPlan(request, readMessage(request.headers, request.body)),
   }),
 ];
 
@@ -37,22 +37,22 @@ export const deadRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "dead letters, the newest first",
     query: page,
-    answers: { 200: z.strictObject({ dead: z.array(deadLetter), older: z.boolean().describe("whether there are older ones") }) },
-    handle: async ({ operator, query }) => answer(await operator.dead(query)),
+    responses: { 200: z.strictObject({ dead: z.array(deadLetter), older: z.boolean().describe("whether there are older ones") }) },
+    handle: async ({ operator, query }) => json(await operator.dead(query)),
   }),
   route({
-    ...sent("replayDeadLetter", "events", "letter", "unfinished", "run"),
+    ...sendsEvent("replayDeadLetter", "events", "letter", "unfinished", "run"),
     method: "POST",
     path: "/v1/dead/:seq/replay",
     summary: "sends a dead letter's event again, as a new one",
     params: z.strictObject({ seq }),
     body: z.strictObject({}),
-    answers: { 202: acceptedSchema },
-    async handle(ask) {
-      const given = seq.safeParse(ask.param("seq"));
+    responses: { 202: acceptedSchema },
+    async handle(request) {
+      const given = seq.safeParse(request.param("seq"));
       if (given.success)
-        return accepted(await submit(ask, { ...(await ask.operator.deadEvent(Number(given.data))), source: "lightsout/replay" }));
-      throw new ProblemError(404, "LO_DEAD_UNKNOWN", `"${ask.param("seq")}" is not the number of a dead letter`, {
+        return accepted(await submit(request, { ...(await request.operator.deadEvent(Number(given.data))), source: "lightsout/replay" }));
+      throw new ProblemError(404, "LO_DEAD_UNKNOWN", `"${request.param("seq")}" is not the number of a dead letter`, {
         hint: "GET /v1/dead lists them",
       });
     },

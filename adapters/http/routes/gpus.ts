@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { gpuRemedies, gpuStates } from "../../operator/gpus.ts";
 import type { GpuList } from "../../operator/port.ts";
-import { answerList, type Route, route } from "../route.ts";
+import { jsonList, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
-import { moment } from "../schema/run.ts";
+import { timestamp } from "../schema/run.ts";
 
 const text = z.string().exactOptional();
 const rows = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.strictObject(shape));
@@ -14,24 +14,24 @@ const faults = rows({
   remedy: z.enum(gpuRemedies),
   why: z.string(),
   fatalToAll: z.boolean().describe("jobs on the other GPUs of the machine cannot be relied on either"),
-  openedAt: moment,
+  openedAt: timestamp,
   driver: text,
   signs: rows({
     source: z.enum(["kernel", "nvsentinel", "dra", "bmc", "count", "hint"]),
     text: z.string(),
     count: z.int(),
-    firstAt: moment,
-    lastAt: moment,
+    firstAt: timestamp,
+    lastAt: timestamp,
   }),
-  repairs: rows({ how: z.enum(["reboot", "cold-cycle", "mains"]), run: z.string(), at: moment }),
-  ended: z.strictObject({ how: z.enum(["repaired", "gone", "given-up", "dismissed"]), why: z.string(), at: moment }).exactOptional(),
+  repairs: rows({ how: z.enum(["reboot", "cold-cycle", "mains"]), run: z.string(), at: timestamp }),
+  ended: z.strictObject({ how: z.enum(["repaired", "gone", "given-up", "dismissed"]), why: z.string(), at: timestamp }).exactOptional(),
 }).describe("the open ones, and those of the last 90 days; the newest first");
 
 const gpuList = component<GpuList>()(
   "Gpus",
   z
     .strictObject({
-      now: moment,
+      now: timestamp,
       table: z.strictObject({ url: z.string(), read: z.string() }).describe("where the verdicts are from, and when that was read"),
       gpus: rows({
         machine: z.string(),
@@ -64,11 +64,11 @@ export const gpuRoutes: readonly Route[] = [
       rack: z.string().optional(),
       faults: z.boolean().optional().describe("only those that are not healthy"),
     }),
-    answers: { 200: gpuList },
-    troubles: ["machine"],
+    responses: { 200: gpuList },
+    errors: ["machine"],
     async handle({ operator, query: { name, ...filter } }) {
       const { gpus, ...rest } = await operator.gpus({ ...filter, names: name?.split(",") });
-      return answerList("gpus", gpus, rest);
+      return jsonList("gpus", gpus, rest);
     },
   }),
 ];

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { Health, OperatorApi } from "../../operator/port.ts";
 import { nobody } from "../auth.ts";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { briefHealth, health, unknownHealth } from "../schema/fleet.ts";
 
 const ready = z.strictObject({ ready: z.boolean() });
@@ -15,11 +15,11 @@ export const healthRoutes: readonly Route[] = [
     path: "/healthz",
     needs: "nobody",
     summary: "200 if Lightsout is healthy, else 503; with a token also the details",
-    answers: { 200: z.union([health, briefHealth]), 503: z.union([health, unknownHealth, briefHealth]) },
+    responses: { 200: z.union([health, briefHealth]), 503: z.union([health, unknownHealth, briefHealth]) },
     async handle({ operator, who }) {
-      const found = await look(operator);
+      const found = await checkHealth(operator);
       const told = who === nobody ? { ok: found.ok } : { ...found, site: operator.site, version: operator.version };
-      return answer(told, found.ok ? 200 : 503);
+      return json(told, found.ok ? 200 : 503);
     },
   }),
   route({
@@ -29,28 +29,28 @@ export const healthRoutes: readonly Route[] = [
     path: "/readyz",
     needs: "nobody",
     summary: "200 if the store accepts events, else 503",
-    answers: { 200: ready, 503: ready },
+    responses: { 200: ready, 503: ready },
     async handle({ operator }) {
-      const found = await look(operator);
+      const found = await checkHealth(operator);
       const takes = "store" in found && found.store.ok;
-      return answer({ ready: takes }, takes ? 200 : 503);
+      return json({ ready: takes }, takes ? 200 : 503);
     },
   }),
 ];
 
-type Found = Health | { readonly ok: false; readonly detail: string };
+type HealthResult = Health | { readonly ok: false; readonly detail: string };
 
-const looking = new WeakMap<OperatorApi, Promise<Found>>();
+const checking = new WeakMap<OperatorApi, Promise<HealthResult>>();
 
 /** Concurrent requests share one health check, because anybody may send any number of them. A check that fails is a result too. */
-function look(operator: OperatorApi): Promise<Found> {
+function checkHealth(operator: OperatorApi): Promise<HealthResult> {
   const found =
-    looking.get(operator) ??
+    checking.get(operator) ??
     operator
       .health()
       .catch(() => ({ ok: false, detail: "Its health could not be read; the log of the server says why" }) as const)
-      .finally(() => looking.delete(operator));
-  looking.set(operator, found);
+      .finally(() => checking.delete(operator));
+  checking.set(operator, found);
   return found;
 }
 
@@ -66,7 +66,7 @@ export const openapiRoutes: readonly Route[] = [
     path: "/openapi.json",
     needs: "viewer",
     summary: "this API as an OpenAPI 3.1 document",
-    answers: { 200: z.looseObject({ openapi: z.literal("3.1.0") }) },
-    handle: async ({ document }) => answer(document()),
+    responses: { 200: z.looseObject({ openapi: z.literal("3.1.0") }) },
+    handle: async ({ document }) => json(document()),
   }),
 ];

@@ -1,14 +1,14 @@
 import { z } from "zod";
 import { milliseconds } from "#events";
-import { length } from "../length.ts";
 import { ProblemError } from "../problem.ts";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
+import { duration } from "../time.ts";
 
 /** IPMI counts the seconds of Chassis Identify in one byte (IPMI 2.0, 28.5). */
 const longest = "4m";
 const identify = z
   .strictObject({
-    for: length
+    for: duration
       .meta({ examples: ["30s", "2m"] })
       .optional()
       .describe("at most 4m; default 30s"),
@@ -28,8 +28,8 @@ export const identifyRoutes: readonly Route[] = [
     summary: "blinks its locator light",
     notes: "No guard applies, because nothing changes.",
     body: identify,
-    answers: { 200: z.strictObject({ machine: z.string(), seconds: z.int() }) },
-    troubles: ["machine", "bmc"],
+    responses: { 200: z.strictObject({ machine: z.string(), seconds: z.int() }) },
+    errors: ["machine", "bmc"],
     async handle({ body, operator, param, who }) {
       const { for: lasting = "30s", off = false } = body;
       if (milliseconds(lasting) > milliseconds(longest)) {
@@ -39,7 +39,7 @@ export const identifyRoutes: readonly Route[] = [
       const machine = param("name");
       const seconds = off ? 0 : Math.max(1, Math.round(milliseconds(lasting) / 1000));
       await operator.identify(machine, seconds, who.name);
-      return answer({ machine, seconds });
+      return json({ machine, seconds });
     },
   }),
 ];

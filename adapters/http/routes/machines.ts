@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { powerCycle, powerOffRequested, powerOnRequested } from "#events";
-import { answer, answerList, type Route, route } from "../route.ts";
+import { json, jsonList, type Route, route } from "../route.ts";
 import { inventoryEntry, machineRow, why } from "../schema/machine.ts";
-import { moment } from "../schema/run.ts";
-import { planOr, sent, submitOrPlan } from "../submit.ts";
+import { timestamp } from "../schema/run.ts";
+import { plannable, sendsEvent, submitOrPlan } from "../submit.ts";
 
 const power = z
   .strictObject({
@@ -41,18 +41,18 @@ export const machineRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the machines as last seen: power, node, identity, drill, trust, holds, and the reasons not to act on them",
     query: filter,
-    answers: {
+    responses: {
       200: z.strictObject({
         machines: z.array(machineRow),
         more: z.boolean().describe("whether there are others after these"),
-        now: moment.describe("when this was read, by the server's clock"),
-        readAt: moment.exactOptional().describe("every BMC has been asked since then; absent until all have been asked once"),
+        now: timestamp.describe("when this was read, by the server's clock"),
+        readAt: timestamp.exactOptional().describe("every BMC has been asked since then; absent until all have been asked once"),
       }),
     },
-    troubles: ["machine"],
+    errors: ["machine"],
     async handle({ operator, query: { name, ...wanted } }) {
       const { machines, ...rest } = await operator.machines({ ...wanted, ...(name !== undefined && { names: name.split(",") }) });
-      return answerList("machines", machines, rest);
+      return jsonList("machines", machines, rest);
     },
   }),
   route({
@@ -62,8 +62,8 @@ export const machineRoutes: readonly Route[] = [
     path: "/v1/inventory",
     needs: "viewer",
     summary: "the names of all machines, and where they are",
-    answers: { 200: z.strictObject({ machines: z.array(inventoryEntry) }) },
-    handle: async ({ operator }) => answer({ machines: operator.inventory() }),
+    responses: { 200: z.strictObject({ machines: z.array(inventoryEntry) }) },
+    handle: async ({ operator }) => json({ machines: operator.inventory() }),
   }),
   route({
     id: "explainMachine",
@@ -72,9 +72,9 @@ export const machineRoutes: readonly Route[] = [
     path: "/v1/machines/:name/why",
     needs: "viewer",
     summary: "why Lightsout did or did not act on it",
-    answers: { 200: why },
-    troubles: ["machine"],
-    handle: async ({ operator, param }) => answer(await operator.why(param("name"))),
+    responses: { 200: why },
+    errors: ["machine"],
+    handle: async ({ operator, param }) => json(await operator.why(param("name"))),
   }),
   route({
     id: "listGpuReports",
@@ -84,21 +84,21 @@ export const machineRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "its reports for the vendor of a GPU, the newest first; if none is kept, one from what is known now",
     query: z.strictObject({ now: z.boolean().default(false).describe("write one from what is known now") }),
-    answers: {
-      200: z.strictObject({ reports: z.array(z.strictObject({ at: moment, run: z.string().exactOptional(), text: z.string() })) }),
+    responses: {
+      200: z.strictObject({ reports: z.array(z.strictObject({ at: timestamp, run: z.string().exactOptional(), text: z.string() })) }),
     },
-    troubles: ["machine"],
-    handle: async ({ operator, param, query }) => answer({ reports: await operator.vendorReports(param("name"), query.now) }),
+    errors: ["machine"],
+    handle: async ({ operator, param, query }) => json({ reports: await operator.vendorReports(param("name"), query.now) }),
   }),
   route({
-    ...sent("switchPower", "machines"),
+    ...sendsEvent("switchPower", "machines"),
     method: "POST",
     path: "/v1/machines/:name/power",
     summary: "switches it on or off, or off and on",
-    ...planOr(power),
-    async handle(ask) {
-      const { action, ...rest } = ask.body;
-      return submitOrPlan(ask, { type: types[action], data: { machine: ask.param("name"), ...rest } });
+    ...plannable(power),
+    async handle(request) {
+      const { action, ...rest } = request.body;
+      return submitOrPlan(request, { type: types[action], data: { machine: request.param("name"), ...rest } });
     },
   }),
 ];

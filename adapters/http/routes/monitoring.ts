@@ -1,9 +1,9 @@
 import { z } from "zod";
 import { type AuditEntry, auditKinds } from "../../operator/audit.ts";
 import { summaryNumbers } from "../../operator/figures.ts";
-import { answer, answerList, type Route, route } from "../route.ts";
+import { json, jsonList, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
-import { moment } from "../schema/run.ts";
+import { timestamp } from "../schema/run.ts";
 
 const media = "text/plain; version=0.0.4; charset=utf-8";
 const name = z.string().min(1).optional();
@@ -14,7 +14,7 @@ const auditEntry = component<AuditEntry>()(
   z
     .strictObject({
       seq: z.int(),
-      at: moment,
+      at: timestamp,
       kind: z.enum(auditKinds),
       who: z.string(),
       door: z.string().optional(),
@@ -35,7 +35,7 @@ export const monitoringRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "metrics for Prometheus; it answers while the store is away",
     media,
-    answers: { 200: z.string() },
+    responses: { 200: z.string() },
     async handle({ operator }) {
       const { exposition } = await import("../metrics.ts");
       return new Response(ReadableStream.from(exposition(await operator.figures(), operator)), { headers: { "content-type": media } });
@@ -48,13 +48,13 @@ export const monitoringRoutes: readonly Route[] = [
     path: "/v1/summary",
     needs: "viewer",
     summary: "the site in one flat object, for a widget; what is unknown is absent",
-    answers: {
+    responses: {
       200: z.strictObject({
         ...{ site: z.string(), status: z.string(), ok: z.boolean(), machines: z.int(), frozen: z.boolean().optional() },
         ...Object.fromEntries(summaryNumbers.map((key) => [key, z.number().optional()])),
       }),
     },
-    handle: async ({ operator }) => answer(await operator.summary()),
+    handle: async ({ operator }) => json(await operator.summary()),
   }),
   route({
     id: "readAudit",
@@ -70,10 +70,10 @@ export const monitoringRoutes: readonly Route[] = [
       before: z.int().min(1).optional().describe("only those with a lower `seq`"),
       after: z.int().min(0).optional().describe("only those with a higher `seq`"),
     }),
-    answers: { 200: z.strictObject({ entries: z.array(auditEntry), next: z.int().optional().describe("`before` of the next page") }) },
+    responses: { 200: z.strictObject({ entries: z.array(auditEntry), next: z.int().optional().describe("`before` of the next page") }) },
     async handle({ operator, query }) {
       const { entries, next } = await operator.audit(query);
-      return answerList("entries", entries, { next });
+      return jsonList("entries", entries, { next });
     },
   }),
 ];

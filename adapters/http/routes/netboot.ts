@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { armRow } from "../schema/fleet.ts";
 
 /** What machines may load from the network. Only runs create arms; a person can revoke one. */
@@ -11,8 +11,8 @@ export const netbootRoutes: readonly Route[] = [
     path: "/v1/arms",
     needs: "viewer",
     summary: "each machine's last permission to boot from the network, and how it was used",
-    answers: { 200: z.strictObject({ arms: z.array(armRow) }) },
-    handle: async ({ operator }) => answer({ arms: await operator.netboot.arms() }),
+    responses: { 200: z.strictObject({ arms: z.array(armRow) }) },
+    handle: async ({ operator }) => json({ arms: await operator.netboot.arms() }),
   }),
   route({
     id: "disarm",
@@ -23,13 +23,13 @@ export const netbootRoutes: readonly Route[] = [
     summary: "revokes that permission",
     notes: "The machine then boots from disk.",
     body: z.strictObject({ reason: z.string().optional() }),
-    answers: { 200: z.strictObject({ arm: armRow.nullable() }) },
-    troubles: ["machine"],
+    responses: { 200: z.strictObject({ arm: armRow.nullable() }) },
+    errors: ["machine"],
     async handle({ body, note, operator, param, who }) {
       const { reason = "no reason given" } = body;
       const arm = await operator.netboot.disarm(param("name"), `${who.name}: ${reason}`);
       if (arm) note({ by: who.name, what: "disarm", machine: arm.machine, detail: reason });
-      return answer({ arm: arm ?? null });
+      return json({ arm: arm ?? null });
     },
   }),
   route({
@@ -39,8 +39,8 @@ export const netbootRoutes: readonly Route[] = [
     path: "/v1/dnsmasq",
     needs: "viewer",
     summary: "the dnsmasq configuration for the inventory",
-    answers: { 200: z.strictObject({ text: z.string() }) },
-    troubles: ["declared"],
-    handle: async ({ operator }) => answer({ text: operator.netboot.dnsmasq() }),
+    responses: { 200: z.strictObject({ text: z.string() }) },
+    errors: ["declared"],
+    handle: async ({ operator }) => json({ text: operator.netboot.dnsmasq() }),
   }),
 ];

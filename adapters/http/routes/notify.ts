@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 
 const result = z.strictObject({
   person: z.string(),
@@ -20,8 +20,8 @@ export const notifyRoutes: readonly Route[] = [
       person: z.string().min(1).optional().describe("only to this person"),
       urgent: z.boolean().default(false).describe("rings as an urgent message does"),
     }),
-    answers: { 200: z.strictObject({ sent: z.array(result) }) },
-    troubles: ["person"],
-    handle: async ({ body, operator, who }) => answer({ sent: await operator.testMessages({ ...body, by: who.name }) }),
+    responses: { 200: z.strictObject({ sent: z.array(result) }) },
+    errors: ["person"],
+    handle: async ({ body, operator, who }) => json({ sent: await operator.testMessages({ ...body, by: who.name }) }),
   }),
 ];

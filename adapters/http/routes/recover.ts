@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { recoveriesRequested, recoveryRequested } from "#events";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { outage } from "../schema/fleet.ts";
-import { planOr, sent, submitOrPlan } from "../submit.ts";
+import { plannable, sendsEvent, submitOrPlan } from "../submit.ts";
 
 const recover = z
   .strictObject({
@@ -25,22 +25,22 @@ export const recoverRoutes: readonly Route[] = [
     path: "/v1/outage",
     needs: "viewer",
     summary: "which machines are lost now, what they have in common, and what is being done about each",
-    answers: { 200: outage },
-    troubles: ["cluster"],
-    handle: async ({ operator }) => answer(await operator.outage()),
+    responses: { 200: outage },
+    errors: ["cluster"],
+    handle: async ({ operator }) => json(await operator.outage()),
   }),
   route({
-    ...sent("recover", "machines"),
+    ...sendsEvent("recover", "machines"),
     method: "POST",
     path: "/v1/recover",
     summary: "recovers lost machines, one at a time, until one fails",
     notes: "A storm, a burst or a used-up budget does not stop it. All other guards apply.",
-    ...planOr(recover),
-    async handle(ask) {
-      const { machines, ...rest } = ask.body;
+    ...plannable(recover),
+    async handle(request) {
+      const { machines, ...rest } = request.body;
       const [machine] = machines;
-      if (machines.length === 1) return submitOrPlan(ask, { type: recoveryRequested.type, data: { machine, ...rest } });
-      return submitOrPlan(ask, { type: recoveriesRequested.type, data: { machines, ...rest } });
+      if (machines.length === 1) return submitOrPlan(request, { type: recoveryRequested.type, data: { machine, ...rest } });
+      return submitOrPlan(request, { type: recoveriesRequested.type, data: { machines, ...rest } });
     },
   }),
 ];

@@ -2,11 +2,11 @@ import { z } from "zod";
 import { type Entry, lastAct, type RunSummary, runCancelRequested, runResumeRequested, switchesOff, switchesOn } from "#events";
 import { findParked, findRun } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
-import { type Ask, answer, type Route, route } from "../route.ts";
+import { json, type Route, type RouteRequest, route } from "../route.ts";
 import { accepted as acceptedSchema } from "../schema/fleet.ts";
 import { entry } from "../schema/journal.ts";
 import { runSummary } from "../schema/run.ts";
-import { accepted, sent, submit } from "../submit.ts";
+import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const filters = z.strictObject({
   status: runSummary.shape.status.optional(),
@@ -36,8 +36,8 @@ export const runRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "runs, the newest first",
     query: filters,
-    answers: { 200: z.strictObject({ runs: z.array(runSummary), more: z.boolean().describe("whether there are others") }) },
-    troubles: ["machine"],
+    responses: { 200: z.strictObject({ runs: z.array(runSummary), more: z.boolean().describe("whether there are others") }) },
+    errors: ["machine"],
     handle: list,
   }),
   route({
@@ -47,9 +47,9 @@ export const runRoutes: readonly Route[] = [
     path: "/v1/runs/:id",
     needs: "viewer",
     summary: "a run and its journal",
-    answers: { 200: z.strictObject({ summary: runSummary, journal: z.array(entry) }) },
-    troubles: ["run"],
-    handle: async ({ operator, param }) => answer(await findRun(operator, param("id"))),
+    responses: { 200: z.strictObject({ summary: runSummary, journal: z.array(entry) }) },
+    errors: ["run"],
+    handle: async ({ operator, param }) => json(await findRun(operator, param("id"))),
   }),
   route({
     id: "followRun",
@@ -62,38 +62,38 @@ export const runRoutes: readonly Route[] = [
       "From the first entry, or from after the `Last-Event-ID` that is sent, then live; the stream ends after `finished`. " +
       "`event` is what the entry is, `data` a JournalEntry as JSON; comment lines keep a quiet stream alive.",
     headers: z.strictObject({ "Last-Event-ID": lastId.optional() }),
-    answers: { 200: entry },
+    responses: { 200: entry },
     stream: true,
-    troubles: ["run", "stream"],
+    errors: ["run", "stream"],
     handle: follow,
   }),
   route({
-    ...sent("cancelRun", "runs", "unfinished", "run"),
+    ...sendsEvent("cancelRun", "runs", "unfinished", "run"),
     method: "POST",
     path: "/v1/runs/:id/cancel",
     summary: "ends the run at its next step",
     body: cancel,
-    answers: { 202: acceptedSchema.extend({ off: z.string().exactOptional().describe("the machine that the run leaves switched off") }) },
-    async handle(ask) {
-      const run = ask.param("id");
-      const event = await submit(ask, { type: runCancelRequested.type, data: { run, ...ask.body } });
-      const off = leftOff((await ask.operator.run(run))?.journal ?? []);
+    responses: { 202: acceptedSchema.extend({ off: z.string().exactOptional().describe("the machine that the run leaves switched off") }) },
+    async handle(request) {
+      const run = request.param("id");
+      const event = await submit(request, { type: runCancelRequested.type, data: { run, ...request.body } });
+      const off = leftOff((await request.operator.run(run))?.journal ?? []);
       return accepted(event, off === undefined ? {} : { off });
     },
   }),
   route({
-    ...sent("resumeRun", "runs", "unfinished", "run"),
+    ...sendsEvent("resumeRun", "runs", "unfinished", "run"),
     method: "POST",
     path: "/v1/runs/:id/resume",
     summary: "tells a parked run whether its act happened",
     body: resume,
-    answers: { 202: acceptedSchema },
-    async handle(ask) {
-      const run = ask.param("id");
-      const { confirm, step, word } = ask.body;
-      const parked = await findParked(ask.operator, run, step);
+    responses: { 202: acceptedSchema },
+    async handle(request) {
+      const run = request.param("id");
+      const { confirm, step, word } = request.body;
+      const parked = await findParked(request.operator, run, step);
       return accepted(
-        await submit(ask, {
+        await submit(request, {
           type: runResumeRequested.type,
           data: { run, step: parked.step, word, ...(confirm !== undefined && { confirm }) },
         }),
@@ -109,7 +109,7 @@ function leftOff(journal: readonly Entry[]): string | undefined {
 }
 
 /** Lists runs, newest first; `prefix` finds runs by the beginning of their id. */
-async function list({ operator, query: want }: Ask<z.output<typeof filters>>): Promise<Response> {
+async function list({ operator, query: want }: RouteRequest<z.output<typeof filters>>): Promise<Response> {
   const runs: RunSummary[] = [];
   let known = false;
   for await (const run of operator.runs(want.machine)) {
@@ -122,10 +122,10 @@ async function list({ operator, query: want }: Ask<z.output<typeof filters>>): P
   // A machine that was removed from the inventory keeps its runs. A name with neither runs nor a machine is a mistake, and `held` throws
   // the error for it.
   if (want.machine !== undefined && !known) await operator.held(want.machine);
-  return answer({ runs: runs.slice(0, want.limit), more: runs.length > want.limit });
+  return json({ runs: runs.slice(0, want.limit), more: runs.length > want.limit });
 }
 
-async function follow({ operator, headers, method, param, streams, who }: Ask): Promise<Response> {
+async function follow({ operator, headers, method, param, streams, who }: RouteRequest): Promise<Response> {
   const id = param("id");
   const last = headers.get("last-event-id") ?? "0";
   if (!lastId.safeParse(last).success) {

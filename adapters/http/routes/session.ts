@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { forEachConcurrently, harmless } from "#events";
-import { local, nobody, unauthorized, type Who } from "../auth.ts";
+import { type Caller, local, nobody, unauthorized } from "../auth.ts";
 import { ProblemError } from "../problem.ts";
-import { type Ask, answer, type Route, route } from "../route.ts";
+import { json, type Route, type RouteRequest, route } from "../route.ts";
 import { component } from "../schema/component.ts";
-import { moment } from "../schema/run.ts";
-import type { Holder, Opened, SessionRow } from "../sessions.ts";
+import { timestamp } from "../schema/run.ts";
+import type { Holder, NewSession, SessionRow } from "../sessions.ts";
 import { role } from "./tokens.ts";
 
 const text = z.string().min(1).max(1000);
@@ -14,12 +14,12 @@ const credentials = z.union([z.strictObject({ code: text }), z.strictObject({ to
 const link = caller.extend({
   code: z.string().describe("logs one browser in, at `<url>/#login=<code>`"),
   url: z.string().optional().describe("`http.url`, if it is configured"),
-  expires: moment,
+  expires: timestamp,
 });
 const sessionRow = component<SessionRow>()(
   "Session",
   caller
-    .extend({ id: z.string(), is: z.enum(["session", "link"]), since: moment, expires: moment, client: z.string() })
+    .extend({ id: z.string(), is: z.enum(["session", "link"]), since: timestamp, expires: timestamp, client: z.string() })
     .describe("a browser that is logged in, or a link that nobody has opened"),
 );
 const sessionList = z.strictObject({ sessions: z.array(sessionRow) });
@@ -37,13 +37,13 @@ export const sessionRoutes: readonly Route[] = [
     needs: "nobody",
     summary: "logs a browser in with the code of a link or with a token, and sets its cookie",
     body: credentials,
-    answers: { 200: caller },
-    troubles: ["login"],
-    async handle(ask) {
-      const { secret, who } = await logIn(ask);
-      ask.note({ by: who.name, what: "login", detail: `session ${who.session}, with a ${"code" in ask.body ? "link" : "token"}` });
-      if (ask.who.session !== undefined) await ask.access.sessions.revoke(ask.who.session);
-      return Response.json({ name: who.name, role: who.role }, { headers: { "set-cookie": ask.cookie.header(secret) } });
+    responses: { 200: caller },
+    errors: ["login"],
+    async handle(request) {
+      const { secret, who } = await logIn(request);
+      request.note({ by: who.name, what: "login", detail: `session ${who.session}, with a ${"code" in request.body ? "link" : "token"}` });
+      if (request.who.session !== undefined) await request.access.sessions.revoke(request.who.session);
+      return Response.json({ name: who.name, role: who.role }, { headers: { "set-cookie": request.cookie.header(secret) } });
     },
   }),
   route({
@@ -53,8 +53,8 @@ export const sessionRoutes: readonly Route[] = [
     path: "/v1/session",
     needs: "viewer",
     summary: "who is logged in",
-    answers: { 200: caller },
-    handle: async ({ who }) => answer({ name: who.name, role: who.role }),
+    responses: { 200: caller },
+    handle: async ({ who }) => json({ name: who.name, role: who.role }),
   }),
   route({
     id: "logOut",
@@ -63,7 +63,7 @@ export const sessionRoutes: readonly Route[] = [
     path: "/v1/session",
     needs: "nobody",
     summary: "ends the session of this browser, if it has one",
-    answers: { 200: z.strictObject({}) },
+    responses: { 200: z.strictObject({}) },
     async handle({ access: { sessions }, cookie, note }) {
       // Read again: while the store is away, the logout must fail.
       const who = cookie.secret === undefined ? undefined : await sessions.find(cookie.secret);
@@ -81,13 +81,13 @@ export const sessionRoutes: readonly Route[] = [
     path: "/v1/links",
     needs: "viewer",
     summary: "makes a one-time link that logs a browser in as the caller's token",
-    answers: { 200: link },
-    troubles: ["link"],
-    async handle(ask) {
-      const { who } = ask;
-      if (who.session === undefined && who.uid === undefined) return answerLink(ask, holderOf(who), who.name);
+    responses: { 200: link },
+    errors: ["link"],
+    async handle(request) {
+      const { who } = request;
+      if (who.session === undefined && who.uid === undefined) return respondWithLink(request, holderOf(who), who.name);
       // With a link, a stolen session could outlive its revocation.
-      ask.note({ by: who.name, what: "refused", detail: "a link without a token" });
+      request.note({ by: who.name, what: "refused", detail: "a link without a token" });
       throw new ProblemError(403, "LO_HTTP_FORBIDDEN", `${who.uid === undefined ? "A browser's session" : who.name} may not make links`, {
         hint: "Run `lightsout login --browser` with a token, or as root or the user that runs Lightsout",
       });
@@ -101,12 +101,12 @@ export const sessionRoutes: readonly Route[] = [
     needs: "nobody",
     summary: "makes a one-time link for a person, if the caller proves by a file that it is root or Lightsout's user",
     body: z.strictObject({ proof: text.describe("`lightsout login --browser --as` makes it") }),
-    answers: { 200: link },
-    troubles: ["link"],
-    async handle(ask) {
-      const name = ask.param("name");
-      if (await ask.access.isFromHost(name, ask.body.proof)) return answerLink(ask, { kind: "person", name }, local.name);
-      if (ask.who !== nobody) ask.note({ by: ask.who.name, what: "refused", detail: `a link for ${name}` });
+    responses: { 200: link },
+    errors: ["link"],
+    async handle(request) {
+      const name = request.param("name");
+      if (await request.access.isFromHost(name, request.body.proof)) return respondWithLink(request, { kind: "person", name }, local.name);
+      if (request.who !== nobody) request.note({ by: request.who.name, what: "refused", detail: `a link for ${name}` });
       throw new ProblemError(403, "LO_HTTP_FORBIDDEN", "Only root and the user that runs Lightsout may make a link in a person's name", {
         hint: "On its host, and with the service's STATE_DIRECTORY, run: lightsout login --browser --as <person>",
       });
@@ -119,8 +119,8 @@ export const sessionRoutes: readonly Route[] = [
     path: "/v1/sessions",
     needs: "viewer",
     summary: "the caller's sessions and unopened links; for an admin, everybody's",
-    answers: { 200: sessionList },
-    handle: async (ask) => answer({ sessions: await visible(ask) }),
+    responses: { 200: sessionList },
+    handle: async (request) => json({ sessions: await visible(request) }),
   }),
   route({
     id: "revokeSessions",
@@ -129,33 +129,33 @@ export const sessionRoutes: readonly Route[] = [
     path: "/v1/sessions/:which",
     needs: "viewer",
     summary: "ends one of those by its id, or all of a name, and returns what has ended",
-    answers: { 200: sessionList },
-    async handle(ask) {
-      const ended = (await visible(ask)).filter(({ id, name }) => [id, name].includes(ask.param("which")));
+    responses: { 200: sessionList },
+    async handle(request) {
+      const ended = (await visible(request)).filter(({ id, name }) => [id, name].includes(request.param("which")));
       await forEachConcurrently(ended, 10, async ({ id, is, name }) => {
-        await ask.access.sessions.revoke(id);
-        ask.note({ by: ask.who.name, what: "session-revoked", detail: `${is} ${id} of ${name}` });
+        await request.access.sessions.revoke(id);
+        request.note({ by: request.who.name, what: "session-revoked", detail: `${is} ${id} of ${name}` });
       });
-      return answer({ sessions: ended });
+      return json({ sessions: ended });
     },
   }),
 ];
 
-const holderOf = (who: Who): Holder => ({ kind: who === local ? "local" : "token", name: who.name });
+const holderOf = (who: Caller): Holder => ({ kind: who === local ? "local" : "token", name: who.name });
 
-const visible = async ({ access, who }: Ask) =>
+const visible = async ({ access, who }: RouteRequest) =>
   (await access.sessions.list()).filter(({ name }) => who.role === "admin" || name === who.name);
 
-async function logIn({ access, body, from, headers }: Ask<unknown, z.output<typeof credentials>>): Promise<Opened> {
+async function logIn({ access, body, from, headers }: RouteRequest<unknown, z.output<typeof credentials>>): Promise<NewSession> {
   const client = harmless(`${from} ${headers.get("user-agent") ?? ""}`.trim().slice(0, 200));
-  if ("token" in body) return access.sessions.open(holderOf(await access.whoHasToken(body.token)), client);
+  if ("token" in body) return access.sessions.open(holderOf(await access.callerOfToken(body.token)), client);
   const opened = await access.sessions.redeem(body.code, client);
   if (opened) return opened;
   throw unauthorized("This link has been used, or is too old", "", { hint: "Make a new one: lightsout login --browser" });
 }
 
-async function answerLink({ access: { sessions, url }, note }: Ask, holder: Holder, by: string): Promise<Response> {
+async function respondWithLink({ access: { sessions, url }, note }: RouteRequest, holder: Holder, by: string): Promise<Response> {
   const made = await sessions.link(holder);
   note({ by, what: "link-made", detail: `for ${holder.name}` });
-  return answer({ name: holder.name, ...made, url });
+  return json({ name: holder.name, ...made, url });
 }

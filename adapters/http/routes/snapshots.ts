@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { snapshot } from "../schema/fleet.ts";
 
 /** Lists the kept snapshots of etcd. Events take and restore them. */
@@ -11,8 +11,8 @@ export const snapshotRoutes: readonly Route[] = [
     path: "/v1/snapshots",
     needs: "viewer",
     summary: "the kept snapshots of etcd, the newest first",
-    answers: { 200: z.strictObject({ snapshots: z.array(snapshot) }) },
-    troubles: ["snapshots"],
-    handle: async ({ operator }) => answer({ snapshots: await operator.snapshots() }),
+    responses: { 200: z.strictObject({ snapshots: z.array(snapshot) }) },
+    errors: ["snapshots"],
+    handle: async ({ operator }) => json({ snapshots: await operator.snapshots() }),
   }),
 ];

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { TokenRow } from "../../operator/port.ts";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { component } from "../schema/component.ts";
-import { moment } from "../schema/run.ts";
+import { timestamp } from "../schema/run.ts";
 
 /** What a caller may do. */
 export const role = z.enum(["viewer", "operator", "admin"]);
@@ -13,9 +13,9 @@ const tokenRow = component<TokenRow>()(
     .strictObject({
       name: z.string(),
       role,
-      expires: moment.exactOptional(),
+      expires: timestamp.exactOptional(),
       lastUse: z
-        .strictObject({ at: moment, from: z.string().describe("an address; behind a proxy, the proxy's") })
+        .strictObject({ at: timestamp, from: z.string().describe("an address; behind a proxy, the proxy's") })
         .exactOptional()
         .describe("may be some minutes old if another worker was asked"),
     })
@@ -31,9 +31,9 @@ export const tokenRoutes: readonly Route[] = [
     path: "/v1/whoami",
     needs: "viewer",
     summary: "whose token this is, and for which site",
-    answers: { 200: z.strictObject({ name: z.string(), role, site: z.string(), expires: moment.exactOptional() }) },
+    responses: { 200: z.strictObject({ name: z.string(), role, site: z.string(), expires: timestamp.exactOptional() }) },
     async handle({ operator, who: { expires, name, role: mine } }) {
-      return answer({ name, role: mine, site: operator.site, ...(expires !== undefined && { expires: new Date(expires).toISOString() }) });
+      return json({ name, role: mine, site: operator.site, ...(expires !== undefined && { expires: new Date(expires).toISOString() }) });
     },
   }),
   route({
@@ -43,7 +43,7 @@ export const tokenRoutes: readonly Route[] = [
     path: "/v1/tokens",
     needs: "admin",
     summary: "who may use the API, until when, and when each last used it",
-    answers: { 200: z.strictObject({ tokens: z.array(tokenRow) }) },
-    handle: async ({ operator }) => answer({ tokens: await operator.tokens() }),
+    responses: { 200: z.strictObject({ tokens: z.array(tokenRow) }) },
+    handle: async ({ operator }) => json({ tokens: await operator.tokens() }),
   }),
 ];

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { LightsoutError } from "#events";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 
 const group = z.object({
   alerts: z.array(
@@ -35,11 +35,11 @@ export const triggerRoutes: readonly Route[] = [
     body: group,
     // Several thousand alerts with their annotations.
     bodyLimitBytes: 16 * 2 ** 20,
-    answers: { 200: z.strictObject({ alerts: z.array(handled) }) },
-    troubles: ["trigger"],
+    responses: { 200: z.strictObject({ alerts: z.array(handled) }) },
+    errors: ["trigger"],
     async handle({ body, triggers }) {
       if (!triggers.alerts) throw notConfigured("rules in alertmanager.alerts");
-      return answer({ alerts: await triggers.alerts(body) });
+      return json({ alerts: await triggers.alerts(body) });
     },
   }),
   route({
@@ -51,11 +51,11 @@ export const triggerRoutes: readonly Route[] = [
     summary: "takes a signed event from a sender in `webhooks`",
     notes:
       "The body is `{type, data}`. The headers `webhook-id`, `webhook-timestamp` and `webhook-signature` sign it, as in Standard Webhooks.",
-    answers: { 200: handled },
-    troubles: ["trigger", "signed", "event"],
+    responses: { 200: handled },
+    errors: ["trigger", "signed", "event"],
     async handle({ headers, param, text, triggers }) {
       if (!triggers.webhook) throw notConfigured("webhooks");
-      return answer(await triggers.webhook(param("sender"), { headers, body: await text() }));
+      return json(await triggers.webhook(param("sender"), { headers, body: await text() }));
     },
   }),
 ];

@@ -1,22 +1,22 @@
 import { z } from "zod";
 import { trustChanged } from "#events";
-import { answer, type Route, route } from "../route.ts";
+import { json, type Route, route } from "../route.ts";
 import { accepted as acceptedSchema, scorecard } from "../schema/fleet.ts";
-import { accepted, sent, submit } from "../submit.ts";
+import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const trust = z.strictObject({ scope: z.enum(["machine", "pool"]), name: z.string().min(1), trust: z.enum(["observe", "ask", "auto"]) });
 
 /** How much a machine or a pool lets Lightsout do. */
 export const trustRoutes: readonly Route[] = [
   route({
-    ...sent("setTrust", "fleet"),
+    ...sendsEvent("setTrust", "fleet"),
     method: "POST",
     path: "/v1/trust",
     needs: "admin",
     summary: "sets how much Lightsout may do to a machine or a pool",
     body: trust,
-    answers: { 202: acceptedSchema },
-    handle: async (ask) => accepted(await submit(ask, { type: trustChanged.type, data: ask.body })),
+    responses: { 202: acceptedSchema },
+    handle: async (request) => accepted(await submit(request, { type: trustChanged.type, data: request.body })),
   }),
 ];
 
@@ -30,7 +30,7 @@ export const shadowRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the scorecard: what Lightsout would have done in the last days where trust is observe, and what happened afterwards",
     query: z.strictObject({ days: z.int().min(1).max(90).default(14) }),
-    answers: { 200: scorecard },
-    handle: async ({ operator, query }) => answer(await operator.shadow(query.days)),
+    responses: { 200: scorecard },
+    handle: async ({ operator, query }) => json(await operator.shadow(query.days)),
   }),
 ];

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import type { CapacityView, Saving, SleepShadow, WhyPod } from "../../operator/port.ts";
 import { component } from "./component.ts";
-import { moment } from "./run.ts";
+import { timestamp } from "./run.ts";
 
 const text = z.string().exactOptional();
 const number = z.number().exactOptional();
-const time = moment.exactOptional();
+const time = timestamp.exactOptional();
 const rows = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.strictObject(shape));
 
 const saved = component<Saving>()(
@@ -17,7 +17,7 @@ export const capacityView = component<CapacityView>()(
   "Capacity",
   z
     .strictObject({
-      now: moment,
+      now: timestamp,
       halted: text.describe("why nothing wakes or sleeps by itself now"),
       pools: rows({ name: z.string(), by: z.string(), size: z.int(), awake: z.int().exactOptional(), asleep: z.int(), minimum: z.int() }),
       machines: rows({
@@ -33,7 +33,7 @@ export const capacityView = component<CapacityView>()(
       }),
       causes: rows({
         cause: z.string(),
-        since: moment,
+        since: timestamp,
         until: time,
         state: z.enum(["waking", "met", "waiting", "stopped"]),
         detail: z.string(),
@@ -91,7 +91,7 @@ export const sleepShadow = component<SleepShadow>()(
     .strictObject({
       saved,
       machines: rows({ machine: z.string(), sleeps: z.int(), asleepMs: z.number(), saved }),
-      waits: rows({ pod: z.string(), machine: z.string(), at: moment, waitMs: z.number() }).describe(
+      waits: rows({ pod: z.string(), machine: z.string(), at: timestamp, waitMs: z.number() }).describe(
         "pods that would have waited for a boot",
       ),
     })

@@ -3,7 +3,7 @@ import type { Accepted, AttentionEntry } from "#events";
 import type { ArmRow, DeadLetter, Health, Hold, MachineProblems, Outage, Question, Scorecard, Snapshot } from "../../operator/port.ts";
 import { sleepShadow } from "./capacity.ts";
 import { component } from "./component.ts";
-import { moment, verdict } from "./run.ts";
+import { timestamp, verdict } from "./run.ts";
 
 /** An accepted event. */
 export const accepted = component<Omit<Accepted, "position">>()(
@@ -33,7 +33,7 @@ export const question = component<Question>()(
       from: z.string().describe("who may answer"),
       except: z.string().exactOptional().describe("who may not approve, because they ordered it"),
       wipes: z.literal(true).exactOptional().describe("an approval lets disks be wiped"),
-      until: moment,
+      until: timestamp,
     })
     .describe("a run's question to a person"),
 );
@@ -49,7 +49,7 @@ export const attentionEntry = component<AttentionEntry>()(
       machines: z.array(z.string()),
       run: z.string().exactOptional().describe("the run that waits for an answer"),
       commands: z.array(z.string()).describe("what to type, the likeliest first"),
-      since: moment,
+      since: timestamp,
     })
     .describe("something that needs a person; it ends with its cause"),
 );
@@ -69,8 +69,8 @@ export const hold = component<Hold>()(
       name: z.string(),
       reason: z.string(),
       by: z.string(),
-      since: moment,
-      until: moment.exactOptional().describe("absent: until somebody releases it"),
+      since: timestamp,
+      until: timestamp.exactOptional().describe("absent: until somebody releases it"),
     })
     .describe("an order not to act on something"),
 );
@@ -79,11 +79,11 @@ export const outage = component<Outage>()(
   "Outage",
   z
     .strictObject({
-      now: moment.describe("when this was seen, by the server's clock"),
+      now: timestamp.describe("when this was seen, by the server's clock"),
       lost: z.array(
         z.strictObject({
           machine: z.string(),
-          since: moment.exactOptional().describe("absent if the machine has no open incident"),
+          since: timestamp.exactOptional().describe("absent if the machine has no open incident"),
           state: z.string().describe("what is being done about it, or what prevents that"),
           run: z.string().exactOptional(),
         }),
@@ -102,7 +102,7 @@ export const deadLetter = component<DeadLetter>()(
   z
     .strictObject({
       seq: z.int(),
-      at: moment,
+      at: timestamp,
       reason: z.string(),
       function: z.string().exactOptional(),
       run: z.string().exactOptional(),
@@ -124,7 +124,7 @@ export const scorecard = component<Scorecard>()(
             run: z.string(),
             function: z.string(),
             machine: z.string(),
-            at: moment,
+            at: timestamp,
             would: z.string(),
             verdicts: z.array(verdict),
             heldBackBy: z.array(z.string()).describe("guards that would have stopped it at any trust level"),
@@ -184,7 +184,7 @@ export const machineProblems = component<MachineProblems>()(
   }),
 );
 
-export const refusedBoot = z.strictObject({ address: z.string(), at: moment, why: z.string() });
+export const refusedBoot = z.strictObject({ address: z.string(), at: timestamp, why: z.string() });
 
 export const armRow = component<ArmRow>()(
   "Arm",
@@ -194,8 +194,8 @@ export const armRow = component<ArmRow>()(
       run: z.string(),
       state: z.enum(["armed", "consumed", "disarmed"]),
       boots: z.string().describe("the kernel that it lets the machine load"),
-      expires: moment,
-      evidence: z.array(z.strictObject({ stage: z.string(), at: moment, detail: z.string() })).describe("what was seen, oldest first"),
+      expires: timestamp,
+      evidence: z.array(z.strictObject({ stage: z.string(), at: timestamp, detail: z.string() })).describe("what was seen, oldest first"),
       refused: z.array(refusedBoot).describe("who else asked to boot as this machine, and was refused"),
     })
     .describe("a machine's last permission to boot from the network"),
@@ -204,6 +204,6 @@ export const armRow = component<ArmRow>()(
 export const snapshot = component<Snapshot>()(
   "Snapshot",
   z
-    .strictObject({ name: z.string(), bytes: z.int(), sha256: z.string(), at: moment, where: z.string() })
+    .strictObject({ name: z.string(), bytes: z.int(), sha256: z.string(), at: timestamp, where: z.string() })
     .describe("a kept snapshot of etcd"),
 );

@@ -33,20 +33,25 @@ const storedEvent = component<CloudEvent>()(
 /** The fields of every entry. */
 const written = { v: z.int(), id: z.string(), by: z.string(), at: z.number().describe("milliseconds since 1970, on its writer's clock") };
 
-const fact = <const Is extends string, Shape extends z.ZodRawShape>(is: Is, shape: Shape) =>
+const entryOf = <const Is extends string, Shape extends z.ZodRawShape>(is: Is, shape: Shape) =>
   z.strictObject({ is: z.literal(is), ...shape, ...written });
 
 export const entry = component<Entry>()(
   "JournalEntry",
   z
     .discriminatedUnion("is", [
-      fact("started", { function: z.string(), key: z.string(), event: storedEvent, position }),
-      fact("fenced", { victim: z.string() }),
-      fact("released", {}),
-      fact("inherited", { from: z.string(), obligations: z.array(obligation) }),
-      fact("done", { step, result: json.exactOptional(), position: position.exactOptional(), timedOut: z.literal(true).exactOptional() }),
-      fact("failed", { step, attempt, error: z.string(), refused: z.string().exactOptional() }),
-      fact("waiting", {
+      entryOf("started", { function: z.string(), key: z.string(), event: storedEvent, position }),
+      entryOf("fenced", { victim: z.string() }),
+      entryOf("released", {}),
+      entryOf("inherited", { from: z.string(), obligations: z.array(obligation) }),
+      entryOf("done", {
+        step,
+        result: json.exactOptional(),
+        position: position.exactOptional(),
+        timedOut: z.literal(true).exactOptional(),
+      }),
+      entryOf("failed", { step, attempt, error: z.string(), refused: z.string().exactOptional() }),
+      entryOf("waiting", {
         step,
         reason,
         guard: z.string().exactOptional().describe("the guard that holds the run back"),
@@ -55,9 +60,9 @@ export const entry = component<Entry>()(
         paused: z.boolean().exactOptional(),
         outage: z.literal(true).exactOptional().describe("it waits for the cluster's API"),
       }),
-      fact("obliged", { obligation }),
-      fact("cleared", { kind: obligation.shape.kind }),
-      fact("intent", {
+      entryOf("obliged", { obligation }),
+      entryOf("cleared", { kind: obligation.shape.kind }),
+      entryOf("intent", {
         step,
         attempt,
         machine: z.string(),
@@ -66,8 +71,8 @@ export const entry = component<Entry>()(
         before: z.string(),
         verdicts: z.array(verdict),
       }),
-      fact("resumed", { step, attempt }),
-      fact("outcome", {
+      entryOf("resumed", { step, attempt }),
+      entryOf("outcome", {
         step,
         attempt,
         result: z.enum(["done", "already", "not-done", "cannot-tell"]),
@@ -75,8 +80,8 @@ export const entry = component<Entry>()(
         position,
         sent: z.literal(false).exactOptional().describe("nothing was sent: it does not count as an attempt"),
       }),
-      fact("judged", { step, verdicts: z.array(verdict) }),
-      fact("asked", {
+      entryOf("judged", { step, verdicts: z.array(verdict) }),
+      entryOf("asked", {
         step,
         nonce: z.string(),
         digest: z.string(),
@@ -88,10 +93,10 @@ export const entry = component<Entry>()(
         until: z.number(),
         position,
       }),
-      fact("decided", { step, digest: z.string(), approved: z.boolean(), who: z.string(), door, note: z.string().exactOptional() }),
-      fact("parked", { step, reason, undo: z.array(z.string()), position }),
-      fact("word", { step, word: z.enum(["happened", "did-not-happen", "abandon"]), who: z.string(), door }),
-      fact("finished", {
+      entryOf("decided", { step, digest: z.string(), approved: z.boolean(), who: z.string(), door, note: z.string().exactOptional() }),
+      entryOf("parked", { step, reason, undo: z.array(z.string()), position }),
+      entryOf("word", { step, word: z.enum(["happened", "did-not-happen", "abandon"]), who: z.string(), door }),
+      entryOf("finished", {
         status: runStatus,
         reason: z.string().exactOptional(),
         position: position.exactOptional(),

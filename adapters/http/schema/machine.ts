@@ -1,10 +1,10 @@
 import { z } from "zod";
-import type { Way } from "#adapters/operator/way.ts";
+import type { Way } from "#adapters/operator/machines.ts";
 import type { Incident, LedgerEntry } from "#events";
 import type { DrillRow, InventoryEntry, MachineRow, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
-import { moment, obligation, runStatus, runSummary, verb, verdict } from "./run.ts";
+import { obligation, runStatus, runSummary, timestamp, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
 
@@ -19,7 +19,7 @@ const drill = component<DrillRow>()(
   "Drill",
   z
     .strictObject({
-      at: moment,
+      at: timestamp,
       run: z.string(),
       offMs: z.number(),
       bootMs: z.number(),
@@ -183,7 +183,7 @@ export const why = component<Why>()(
   z
     .strictObject({
       machine: z.string(),
-      now: moment.describe("when this was seen, by the server's clock"),
+      now: timestamp.describe("when this was seen, by the server's clock"),
       attention: z.array(attentionEntry).describe("what needs a person on this machine"),
       ledger: ledgerEntry,
       ways: z.array(way),
@@ -201,7 +201,7 @@ export const why = component<Why>()(
           z.strictObject({
             summary: runSummary,
             verdicts: z.array(verdict),
-            act: z.strictObject({ step: z.string(), verb: verb.exactOptional(), at: moment }).exactOptional(),
+            act: z.strictObject({ step: z.string(), verb: verb.exactOptional(), at: timestamp }).exactOptional(),
             ended: text,
           }),
         )

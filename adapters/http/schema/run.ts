@@ -3,7 +3,7 @@ import type { ActVerb, Obligation, RunSummary, Verdict } from "#events";
 import { component } from "./component.ts";
 
 /** A time as in every response: ISO 8601, in UTC. */
-export const moment = z.iso.datetime();
+export const timestamp = z.iso.datetime();
 
 /** What can be done to a machine. */
 export const verb = component<ActVerb>()(
@@ -74,9 +74,9 @@ export const runSummary = component<RunSummary>()(
       guard: z.string().exactOptional().describe("the guard that stops it"),
       behind: z.string().exactOptional().describe("the run whose end it waits for"),
       step: z.string().exactOptional(),
-      nextWake: moment.exactOptional().describe("when it checks again, at the latest"),
-      startedAt: moment,
-      updatedAt: moment,
+      nextWake: timestamp.exactOptional().describe("when it checks again, at the latest"),
+      startedAt: timestamp,
+      updatedAt: timestamp,
       obligations: z.array(obligation),
       entries: z.int().exactOptional(),
     })

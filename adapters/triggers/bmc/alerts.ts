@@ -1,22 +1,22 @@
 import { alertsKey, bmcAlerted, createRecords, harmless, type RuntimeContext, stableId } from "#events";
 import type { BmcEvent } from "../../power/port.ts";
 import { withoutTokens } from "./destinations.ts";
-import type { Alert, Alerts } from "./records.ts";
+import type { BmcAlert, BmcAlerts } from "./records.ts";
 
 const hourMs = 3_600_000;
 /** Per machine, severity and hour. So warnings cannot keep a critical event out. */
 const most = 5;
 
 /** Returns a function that publishes the warnings and critical events of a BMC, each once an hour at most. Rejects if the store does. */
-export function createAlerts({ bus, clock, log, picture, site, store }: RuntimeContext) {
-  const records = createRecords<Alerts>(store.kv, "seen");
+export function createAlertPublisher({ bus, clock, log, picture, site, store }: RuntimeContext) {
+  const records = createRecords<BmcAlerts>(store.kv, "seen");
   /** One machine's requests are handled in turn, so that simultaneous ones keep the limit too. */
   const turns = new Map<string, Promise<unknown>>();
 
-  const publish = async (machine: string, sent: readonly Alert[]) => {
+  const publish = async (machine: string, sent: readonly BmcAlert[]) => {
     const key = alertsKey(machine);
     // A flood ends here, without a request to the store.
-    if (newOf(sent, (await picture.records<Alerts>("seen")).get(key)?.value).length === 0) return;
+    if (newOf(sent, (await picture.records<BmcAlerts>("seen")).get(key)?.value).length === 0) return;
     for (const alert of newOf(sent, (await records.get(key))?.value)) {
       const { at, ...data } = alert;
       // Published before it is recorded: after a crash in between, the BMC sends it again, and it gets the same id.
@@ -36,15 +36,15 @@ export function createAlerts({ bus, clock, log, picture, site, store }: RuntimeC
   };
 }
 
-function alertOf({ code, message, power, severity }: BmcEvent, at: number): Alert | undefined {
+function alertOf({ code, message, power, severity }: BmcEvent, at: number): BmcAlert | undefined {
   // Some BMCs warn of every sleep. The power watcher knows whether a change was ordered, and reports it if not.
   const isSwitch = power === "turned-off" || power === "turned-on";
   if (severity !== "critical" && (severity !== "warning" || isSwitch)) return undefined;
   return { severity, message: harmless(withoutTokens(message)), ...(code !== undefined && { code: harmless(code) }), at };
 }
 
-function newOf(sent: readonly Alert[], known: Alerts | undefined): Alert[] {
-  const fresh: Alert[] = [];
+function newOf(sent: readonly BmcAlert[], known: BmcAlerts | undefined): BmcAlert[] {
+  const fresh: BmcAlert[] = [];
   for (const alert of sent) {
     const lately = [...(known?.alerts ?? []), ...fresh].filter(({ at, severity }) => severity === alert.severity && alert.at - at < hourMs);
     if (lately.length < most && lately.every(({ message }) => message !== alert.message)) fresh.push(alert);
@@ -52,5 +52,5 @@ function newOf(sent: readonly Alert[], known: Alerts | undefined): Alert[] {
   return fresh;
 }
 
-const newest = (alerts: readonly Alert[]) =>
+const newest = (alerts: readonly BmcAlert[]) =>
   [...Map.groupBy(alerts, ({ severity }) => severity).values()].flatMap((same) => same.slice(-most));

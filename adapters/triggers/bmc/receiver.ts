@@ -1,6 +1,6 @@
 import { type RuntimeContext, readAll, TooLongError } from "#events";
 import type { Powers } from "../../power/port.ts";
-import { createAlerts } from "./alerts.ts";
+import { createAlertPublisher } from "./alerts.ts";
 import type { Destinations } from "./destinations.ts";
 
 const largestBody = 256 * 1024;
@@ -13,7 +13,7 @@ export function createReceiver(options: {
   hint(machine: string): void;
 }): (request: Request) => Promise<Response> {
   const { destinations, hint, power, runtime } = options;
-  const alert = createAlerts(runtime);
+  const alert = createAlertPublisher(runtime);
   const statusOf = async (request: Request): Promise<number> => {
     const machine = request.method === "POST" ? destinations.senderOf(new URL(request.url).pathname) : undefined;
     const events = machine && power.of(machine).events;

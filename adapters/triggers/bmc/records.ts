@@ -10,12 +10,12 @@ export interface Subscribed {
 }
 
 /** The newest alerts of a machine, oldest first. Kept in the bucket `seen`. */
-export interface Alerts {
+export interface BmcAlerts {
   readonly machine: string;
-  readonly alerts: readonly Alert[];
+  readonly alerts: readonly BmcAlert[];
 }
 
-export interface Alert {
+export interface BmcAlert {
   readonly severity: "warning" | "critical";
   readonly message: string;
   readonly code?: string | undefined;
@@ -41,9 +41,9 @@ export const findInBmcEvents =
   (runtime: Pick<RuntimeContext, "clock" | "picture">, placeOf: (machine: string) => Place | undefined): Source =>
   async () => {
     const subscribed = (await allSubscribed(runtime)).filter(({ machine }) => placeOf(machine));
-    const seen = await runtime.picture.records<Alerts>("seen");
-    const ofSeverity = (severity: Alert["severity"]): Found[] => {
-      const counts = (alert: Alert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
+    const seen = await runtime.picture.records<BmcAlerts>("seen");
+    const ofSeverity = (severity: BmcAlert["severity"]): Found[] => {
+      const counts = (alert: BmcAlert) => alert.severity === severity && runtime.clock.now() - alert.at < listedMs;
       const found = subscribed.flatMap(({ machine }) => {
         const alerts = seen.get(alertsKey(machine))?.value.alerts.filter(counts) ?? [];
         return alerts.length === 0 ? [] : { machine, messages: [...new Set(alerts.map(({ message }) => message).toReversed())] };

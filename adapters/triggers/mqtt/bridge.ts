@@ -23,7 +23,7 @@ export interface BridgeOptions extends Pick<RuntimeContext, "attention" | "log">
 /** The pause between two looks at the fleet, and before a new connection. */
 const everyMs = 5000;
 /** A person is told when nothing was published for this long. */
-const patienceMs = 2 * 60_000;
+const reportAfterMs = 2 * 60_000;
 /** Messages in flight. Each listens for the end of the connection, and Node warns of more than ten listeners. */
 const atOnce = 8;
 
@@ -149,7 +149,7 @@ function createReport({ attention, broker, clock, log }: BridgeOptions) {
       const why = explain(error);
       if (why !== trouble) log.note("warn", `cannot publish to Home Assistant: ${why}`);
       trouble = why;
-      if (clock.mono() - workedAt < patienceMs) return;
+      if (clock.mono() - workedAt < reportAfterMs) return;
       const what = "Home Assistant gets no states from Lightsout, and its buttons may not work";
       const entry = { id: "mqtt", severity: "normal", what, why, machines: [], commands: ["lightsout doctor"] } as const;
       // The next failure tries again what the store did not accept.

@@ -1,4 +1,4 @@
-import type { RunLine, RunStory, StepLine, StepNote } from "#adapters/operator/port.ts";
+import type { RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
 import { type Entry, humanDuration, openObligations, type RunStatus, type RunSummary, runOfSource, waitsFor } from "#events";
 import { isFulfilled } from "../../fragments/restarted.ts";
 import { unneeded } from "../../fragments/waking.ts";
@@ -19,7 +19,7 @@ export function lineOf({ function: name, guard, key, nextWake, reason, run, star
 const mostSteps = 300;
 
 /** A run's journal, step by step. */
-export function storyOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunStory, "toCome"> {
+export function storyOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunDetails, "toCome"> {
   const [started] = journal;
   const waits = waitsFor(journal);
   const steps = stepsOf(journal);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Check, InitAsked, InitMade } from "#adapters/cli/mod.ts";
+import type { Check, InitOptions, InitResult } from "#adapters/cli/mod.ts";
 import { createRig } from "./rig.ts";
 
 const checks: readonly Check[] = [
@@ -40,7 +40,7 @@ test("doctor ends with 0 if there are only warnings, and prints one document wit
   expect(exit).toBe(0);
 });
 
-const made: InitMade = {
+const made: InitResult = {
   file: "rack.yaml",
   machines: [
     {
@@ -61,8 +61,8 @@ const made: InitMade = {
 
 /** What `init` was asked for, and what it printed. */
 async function initWith(argv: readonly string[], answers?: readonly string[]) {
-  const asked: InitAsked[] = [];
-  const init = async (one: InitAsked) => {
+  const asked: InitOptions[] = [];
+  const init = async (one: InitOptions) => {
     asked.push(one);
     one.say("10.0.0.11 speaks Redfish");
     return made;

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { Commits } from "#adapters/embedded/commit.ts";
 import { createConsumers } from "#adapters/embedded/consumers.ts";
-import { createRecords } from "#adapters/embedded/records.ts";
 import { openDatabase } from "#adapters/embedded/schema.ts";
+import { prepareStatements } from "#adapters/embedded/stream-table.ts";
 import { systemClock } from "#events";
 import { eventually, gate, range } from "#test/contracts/store/opened.ts";
 import { newPlace } from "./place.ts";
@@ -26,7 +26,7 @@ test("settling a record leaves nothing behind if its commit is repeated", async 
     failure: () => undefined,
     stop: () => undefined,
   };
-  const records = createRecords(db, "events");
+  const records = prepareStatements(db, "events");
   for (const index of range(3)) records.insert("a", 0, `${index}`);
   const consumers = createConsumers({ db, commits, clock: systemClock, closing: new AbortController().signal });
   const gates = range(3).map(gate);

@@ -63,7 +63,7 @@ test("looks again for a created stream that the servers do not know yet after an
     closing: new AbortController().signal,
     nc: { info: { version: "2.15.2" } },
     jsm: { streams: { info, add } },
-    ask: (_what: string, call: () => Promise<unknown>) => call(),
+    request: (_what: string, call: () => Promise<unknown>) => call(),
   };
   await ensureStreams(link as unknown as Link, "lab", 3);
   expect([...known.values()].map(({ asked }) => asked)).toEqual([2, 2, 2, 2]);

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { recipientsOf } from "#adapters/notify/audience.ts";
-import type { NotifySite } from "#adapters/notify/site.ts";
+import type { NotifierContext } from "#adapters/notify/context.ts";
 import { createTestMessages } from "#adapters/notify/test-messages.ts";
 import { createHeartbeat, startWatchdog } from "#adapters/notify/watchdog.ts";
 import { Secret } from "#adapters/values.ts";
@@ -60,7 +60,7 @@ test("the heartbeat stops while the store is away or nobody can be reached", asy
     operator: {},
     policy: { urgent: ["sam"] },
     heartbeat,
-  } as unknown as NotifySite;
+  } as unknown as NotifierContext;
   const recipients = recipientsOf([createPhones(clock, { kind: "chat", people: ["sam"] }).chat]);
   onTestFinished(
     startWatchdog(site, { ...site, recipients, isUnreachable: () => unreachable }, { updatedAt: clock.mono() }, () => undefined),

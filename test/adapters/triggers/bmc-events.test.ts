@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { createAlerts } from "#adapters/triggers/bmc/alerts.ts";
-import { createHints } from "#adapters/triggers/bmc/hints.ts";
+import { createAlertPublisher } from "#adapters/triggers/bmc/alerts.ts";
 import { findInBmcEvents, subscribedKey } from "#adapters/triggers/bmc/records.ts";
+import { createRereads } from "#adapters/triggers/bmc/rereads.ts";
 import { bmcAlerted, type Clock, createMemoryStore, createSettings, createWorker, machineFoundOff } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";
@@ -38,7 +38,7 @@ test("only a machine's own BMC reaches functions and people, makes Lightsout rea
 
   const fan = { MessageId: "IDRAC.2.8.FAN0001", MessageSeverity: "Critical", Message: "Fan 1\nhas failed" };
   expect(await bmc.events.send(fan, fan, { Severity: "OK", Message: "A user logged in" })).toEqual([200]);
-  await post(url, JSON.stringify({ Alerts: [{ MessageId: "Drive.Worn", MessageArgs: ["2"], Severity: "Warning" }] }));
+  await post(url, JSON.stringify({ BmcAlerts: [{ MessageId: "Drive.Worn", MessageArgs: ["2"], Severity: "Warning" }] }));
   const told = async () => (await site.attention()).map(({ severity, what }) => `${severity}: ${what}`);
   await eventually(async () => expect(await told()).toContain("normal: The BMC of w1 reports (critical): Fan 1 has failed"));
 
@@ -94,7 +94,7 @@ test("a flood of warnings makes five events an hour, hides no critical one, and 
   const runtime = inFakeTime();
   const { bus, clock, store } = runtime;
   await store.kv.put("seen", subscribedKey("w1"), { machine: "w1" }, 0);
-  const flood = (alert = createAlerts(runtime)) =>
+  const flood = (alert = createAlertPublisher(runtime)) =>
     Promise.all(
       Array.from({ length: 1000 }, (_, at) => alert("w1", [{ severity: at === 999 ? "critical" : "warning", message: `${at}` }])),
     );
@@ -115,7 +115,7 @@ test("a flood of warnings makes five events an hour, hides no critical one, and 
 test("a flood reads one BMC every ten seconds, and a hall a hundred BMCs in a second", async () => {
   const { clock } = inFakeTime();
   const reads: number[] = [];
-  const { hint, stop } = createHints(clock, async () => void reads.push(clock.mono()));
+  const { hint, stop } = createRereads(clock, async () => void reads.push(clock.mono()));
   for (; clock.mono() < 15_000; await clock.sleep(50)) hint("w1");
   await clock.sleep(100_000);
   expect(reads.splice(0)).toEqual([0, 10_000, 20_000, 30_000]);
@@ -130,7 +130,7 @@ test("an event changes no power state by itself, and one that comes before the c
   const { bus, clock } = runtime;
   const world = createFakeWorld(clock, { machines: ["w1"] });
   const { readNow } = watchPower({ power: world.ports.power, machines: () => [], runtime: { ...runtime, worker: () => "me" } });
-  createHints(clock, readNow).hint("w1");
+  createRereads(clock, readNow).hint("w1");
   await clock.sleep(1000);
   expect(await bus.since(machineFoundOff, "w1", 0)).toEqual([]);
   world.machine("w1").press("off");

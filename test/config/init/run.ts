@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import type { InitAsked } from "#adapters/cli/mod.ts";
+import type { InitOptions } from "#adapters/cli/mod.ts";
 import { init } from "#config/init/init.ts";
 
 export const login = { user: "lightsout", password: "c0rrect-horse" };
@@ -20,7 +20,7 @@ export function newFile(text?: string): string {
 export function run(
   file: string,
   port: number | undefined,
-  more: Partial<InitAsked> & {
+  more: Partial<InitOptions> & {
     answers?: (string | Error)[];
     env?: Readonly<Record<string, string>>;
     around?: Parameters<typeof init>[2];

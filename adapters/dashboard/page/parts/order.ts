@@ -20,8 +20,8 @@ export function openOrder(order: Order, targets: readonly string[] = [""]): void
 }
 
 /** A button that opens an order's dialog; nothing for a viewer. */
-export const orderButton = (order: Order, targets: readonly string[], look = "btn-text", label = order.label): View =>
-  mayAct.value && html`<button class=${look} disabled=${!isLive.value} onClick=${() => openOrder(order, targets)}>${label}</button>`;
+export const orderButton = (order: Order, targets: readonly string[], style = "btn-text", label = order.label): View =>
+  mayAct.value && html`<button class=${style} disabled=${!isLive.value} onClick=${() => openOrder(order, targets)}>${label}</button>`;
 
 function input({ choices, hint, label, name, required, type }: Field, index: number): View {
   if (type === "checkbox") return html`<label class="row"><input type="checkbox" name=${name} />${label}</label>`;

@@ -8,7 +8,7 @@ import { html, type Mark, mark, type View } from "./marks.ts";
 type Judged = { readonly says: string; readonly guard: string; readonly reason: string };
 
 /** What would happen to an order now. */
-export interface Outlook {
+export interface Preview {
   readonly is: Mark;
   readonly text: string;
   readonly steps?: PlannedRun["steps"];
@@ -23,7 +23,7 @@ const objections = [
 ] as const;
 
 /** The strongest objection among these verdicts. */
-export function objectionIn(verdicts: readonly Judged[]): Outlook | undefined {
+export function objectionIn(verdicts: readonly Judged[]): Preview | undefined {
   return objections.flatMap(([kind, is, words]) =>
     verdicts.filter(({ says }) => says === kind).map(({ reason }) => ({ is, text: `${words}: ${reason}` })),
   )[0];
@@ -41,24 +41,24 @@ export function verdictList(verdicts: readonly Judged[]): View {
 
 const verdictsOf = (steps: PlannedRun["steps"]): Verdict[] => steps.flatMap((step) => step.verdicts ?? []);
 
-async function plan([method, address, body = {}]: Call): Promise<Outlook> {
+async function plan([method, address, body = {}]: Call): Promise<Preview> {
   const { plan: runs } = await call<{ plan: PlannedRun[] }>([method, `${address}?plan=true`, body]);
   const steps = runs.flatMap((run) => run.steps);
   const stops = runs.find((run) => run.stops)?.stops;
-  const otherwise: Outlook = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard objects." };
+  const otherwise: Preview = stops ? { is: "refuse", text: `Would stop: ${stops}` } : { is: "check", text: "No guard objects." };
   return { ...(objectionIn(verdictsOf(steps)) ?? otherwise), steps };
 }
 
 /** Plans an order for each target, a few at a time, and again when `version` changes. */
-export function usePlans(targets: readonly string[], requestOf: (target: string) => Call, version: string): ReadonlyMap<string, Outlook> {
-  const [known, setKnown] = useState<{ version: string; plans: Map<string, Outlook> }>();
+export function usePlans(targets: readonly string[], requestOf: (target: string) => Call, version: string): ReadonlyMap<string, Preview> {
+  const [known, setKnown] = useState<{ version: string; plans: Map<string, Preview> }>();
   useEffect(() => {
-    const plans = new Map<string, Outlook>();
+    const plans = new Map<string, Preview>();
     const waiting = [...targets];
     let wanted = true;
     const work = async () => {
       for (let target = waiting.shift(); wanted && target !== undefined; target = waiting.shift()) {
-        plans.set(target, await plan(requestOf(target)).catch((error): Outlook => ({ is: "refuse", text: messageOf(error) })));
+        plans.set(target, await plan(requestOf(target)).catch((error): Preview => ({ is: "refuse", text: messageOf(error) })));
         if (wanted) setKnown({ version, plans });
       }
     };
@@ -72,7 +72,7 @@ export function usePlans(targets: readonly string[], requestOf: (target: string)
 }
 
 /** What the guards say, with the machines grouped that get the same answer. */
-export function preview(targets: readonly string[], plans: ReadonlyMap<string, Outlook>): View {
+export function preview(targets: readonly string[], plans: ReadonlyMap<string, Preview>): View {
   if (plans.size < targets.length)
     return html`<p class="quiet">Asking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;
   const [first] = plans.values();

@@ -1,8 +1,8 @@
 import { h } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import type { Evidence, QuestionCard, RunStory } from "../../../operator/port.ts";
+import type { Evidence, QuestionCard, RunDetails } from "../../../operator/port.ts";
 import { call, me, messageOf, path, useRead } from "../api.ts";
-import { beat, isLive, mayAct } from "../live.ts";
+import { isLive, mayAct, refreshCount } from "../live.ts";
 import { orders } from "../orders.ts";
 import { toRun } from "../route.ts";
 import { age, capital, clock, span, when } from "../words.ts";
@@ -122,7 +122,7 @@ function textField(label: string, onText: (text: string) => void): View {
 }
 
 function Answered({ card, next, others }: Shown): View {
-  const { data } = useRead<RunStory>(path`screen/runs/${card.run}`, `${beat.value}`);
+  const { data } = useRead<RunDetails>(path`screen/runs/${card.run}`, `${refreshCount.value}`);
   const { approved, at = 0, who } = data?.decisions.find((one) => one.digest === card.digest && one.at >= card.at) ?? {};
   const [, lapsed] = /^nobody: (.*)/.exec(who ?? "nobody: this question is closed") ?? [];
   const text = lapsed

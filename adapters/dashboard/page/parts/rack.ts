@@ -5,7 +5,7 @@ import { age, joined, watts } from "../words.ts";
 import { gpus, html, lamps, mark, paths, type View } from "./marks.ts";
 
 /** A larger fleet is shown as a map. */
-export const mostBlocks = 24;
+export const maxBlocks = 24;
 
 /** The states, the worst first. */
 export const stateNames: Readonly<Record<Tile["state"], string>> = {
@@ -37,7 +37,7 @@ export const rack = (machines: readonly Tile[]): View =>
   [...Map.groupBy(machines, placeOf).values()].map((tiles) => html`<div class="shelf">${tiles.map(block)}</div>`);
 
 const pitch = 12;
-const mostInBlock = 60;
+const maxInBlock = 60;
 /** These states are drawn as one path for many machines. The others get a mark each. */
 const plain: Readonly<Record<string, string>> = {
   ready: "h10v10h-10z",
@@ -51,7 +51,7 @@ const plain: Readonly<Record<string, string>> = {
 export function FleetMap({ machines, shown }: { machines: readonly Tile[]; shown?: ReadonlySet<Tile> }): View {
   return useMemo(() => {
     const places = [...Map.groupBy(machines, placeOf)].map(([place, tiles]) => {
-      const blocks = Map.groupBy(tiles, (_, at) => Math.floor(at / mostInBlock));
+      const blocks = Map.groupBy(tiles, (_, at) => Math.floor(at / maxInBlock));
       return html`<div key=${place}>
         <a class="small faint" href="#/machines?${new URLSearchParams({ q: place })}">${place.replace(/^\w+:/, "")}</a>
         <div>${[...blocks.values()].map((part) => cells(part, tiles.length > 48 ? 5 : 4, shown))}</div>

@@ -1,8 +1,8 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
-import type { Board, CapacityRow, CauseRow, MachineStory, PendingWork, SiteHistory, UpsRow, WhyPod } from "../../../operator/port.ts";
+import type { Board, CapacityRow, CauseRow, MachineDetails, PendingWork, SiteHistory, UpsRow, WhyPod } from "../../../operator/port.ts";
 import { path, useRead } from "../api.ts";
-import { beat, tiles } from "../live.ts";
+import { refreshCount, tiles } from "../live.ts";
 import { type Order, orders, poolOrders, retry } from "../orders.ts";
 import { type Axis, axisOver, curve, lane, tickLabels, timesOf } from "../parts/charts.ts";
 import { type Line, lines } from "../parts/lines.ts";
@@ -33,7 +33,7 @@ export function Capacity({ board }: { board: Board }): View {
     <div class="cols">
       <div>
         ${lines("Pods that wait for a machine", waiting)}
-        ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([beat.value, causes]) })}
+        ${work && h(Candidates, { pod: work.pod, version: JSON.stringify([refreshCount.value, causes]) })}
         ${lines("What wakes machines", others.map(causeLine))}
         ${sleepers}
       </div>
@@ -107,7 +107,7 @@ const causeLine = ({ cause, detail, since, state, until }: CauseRow): Line => ({
   action: state === "stopped" && orderButton(retry, [cause]),
 });
 
-const looks: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order?]>> = {
+const stateViews: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order?]>> = {
   serving: ["ready", "serves", orders.sleep],
   waking: ["work", "is waking"],
   returning: ["work", "is coming back"],
@@ -118,7 +118,7 @@ const looks: Readonly<Record<CapacityRow["state"], readonly [Mark, string, Order
 };
 
 function machineLine({ name, next, since, sleepsAt, state, watts: drawn, why }: CapacityRow): Line {
-  const [is, does, usual] = looks[state];
+  const [is, does, usual] = stateViews[state];
   const order = sleepsAt ? orders.keep : usual;
   return {
     ...{ key: name, is, subject: name, to: toMachine(name) },
@@ -162,7 +162,7 @@ function awakeChart({ capacity: { halted, machines, pools }, history }: Board): 
 }
 
 function PoweredLane({ axis, name }: { name: string; axis: Axis }): View {
-  const { data } = useRead<MachineStory>(path`screen/machines/${name}`, tiles.value.get(name)?.lamps.join());
+  const { data } = useRead<MachineDetails>(path`screen/machines/${name}`, tiles.value.get(name)?.lamps.join());
   return html`<span>${name}</span>${lane(data?.powered ?? [], axis)}`;
 }
 

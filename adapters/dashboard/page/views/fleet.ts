@@ -2,16 +2,16 @@ import { h } from "preact";
 import { useMemo, useRef, useState } from "preact/hooks";
 import type { Board, MachineList, Tile } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
-import { beat, mayAct, tiles } from "../live.ts";
+import { mayAct, refreshCount, tiles } from "../live.ts";
 import { hold, orders, poolOrders } from "../orders.ts";
 import { clearFilter, filterBox, noMatch } from "../parts/lines.ts";
 import { gpus, html, lampLegend, lamps, mark, say, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { objectionIn } from "../parts/preview.ts";
-import { FleetMap, mostBlocks, stateNames, stateText } from "../parts/rack.ts";
+import { FleetMap, maxBlocks, stateNames, stateText } from "../parts/rack.ts";
 import { route, setQuery, toMachine } from "../route.ts";
 import { figure, joined, watts } from "../words.ts";
-import { census, noMachines, standing } from "./now.ts";
+import { fleetSummary, headline, noMachines } from "./now.ts";
 
 const states = Object.keys(stateNames) as Tile["state"][];
 const pageSize = 50;
@@ -39,11 +39,11 @@ export function Fleet({ board }: { board: Board }): View {
   if (machines.length === 0) return noMachines;
   const answer = questions.length > 0 && html`<a class="btn btn-lamp" href="#/">Go to the questions</a>`;
   return html`<div class="fleet">
-    ${say(...standing(board), census(board), answer)}
+    ${say(...headline(board), fleetSummary(board), answer)}
     <div class="bar">${filterBox("Filter machines", "Name, rack, pool, state, model, version")}${stateButtons(found, state)}</div>
     ${about && html`<p class="bar quiet">${entry?.what ?? "That is over."} ${clearFilter}</p>`}
     ${found.length > 0 && groupOrders(text)}
-    ${machines.length > mostBlocks && h(FleetMap, { machines, shown })}
+    ${machines.length > maxBlocks && h(FleetMap, { machines, shown })}
     ${h(Table, { rows, text })}
   </div>`;
 }
@@ -116,7 +116,10 @@ const row = (tile: Tile, isPicked: boolean, toggle: (event: MouseEvent) => void)
 function Selection({ clear, hidden, selected }: { selected: readonly string[]; hidden: number; clear: () => void }): View {
   const [all, setAll] = useState(false);
   // More names do not fit into an address. The dialog asks the guards about every machine.
-  const { data } = useRead<MachineList>(selected.length <= 100 ? path`v1/machines?name=${selected.join(",")}` : undefined, `${beat.value}`);
+  const { data } = useRead<MachineList>(
+    selected.length <= 100 ? path`v1/machines?name=${selected.join(",")}` : undefined,
+    `${refreshCount.value}`,
+  );
   const free = data?.machines.filter(({ objections }) => !objectionIn(objections.filter(({ against }) => against.includes("off"))));
   const { cycle, drill, identify, install, off, on, rebuild, recover, release, retire, sleep, trust, upgrade, wake } = orders;
   const areDown = selected.every((name) => tiles.value.get(name)?.lamps[2] === "bad");

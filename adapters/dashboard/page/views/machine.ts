@@ -1,7 +1,7 @@
 import { h } from "preact";
-import type { Board, GpuRow, MachineList, MachineRow, MachineStory, Tile, Why } from "../../../operator/port.ts";
+import type { Board, GpuRow, MachineDetails, MachineList, MachineRow, Tile, Why } from "../../../operator/port.ts";
 import { me, path, useRead } from "../api.ts";
-import { beat, mayAct, tiles } from "../live.ts";
+import { mayAct, refreshCount, tiles } from "../live.ts";
 import { type Order, orders } from "../orders.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
 import { openDialog } from "../parts/dialog.ts";
@@ -16,10 +16,10 @@ import { holdLine, nextLine } from "./now.ts";
 /** One machine: what is wrong, what a person may do, and what has happened. */
 export function Machine({ board, name }: { board: Board; name: string }): View {
   const tile = tiles.value.get(name);
-  const version = JSON.stringify([beat.value, tile, board.frozen, board.runs.filter(({ key }) => key === name)]);
+  const version = JSON.stringify([refreshCount.value, tile, board.frozen, board.runs.filter(({ key }) => key === name)]);
   const list = useRead<MachineList>(tile && path`v1/machines?name=${name}`, version);
   const why = useRead<Why>(tile && path`v1/machines/${name}/why`, version).data;
-  const { data: story, error } = useRead<MachineStory>(tile && path`screen/machines/${name}`, version);
+  const { data: story, error } = useRead<MachineDetails>(tile && path`screen/machines/${name}`, version);
   const shown = useQuestion(board.questions.filter(({ machine }) => machine === name));
   const all = html`<a class="to" href="#/machines">Machines</a>`;
   if (!tile) return say("unknown", `No machine is called “${name}”.`, html`It may have left lightsout.yaml. See all ${all}.`);
@@ -55,7 +55,7 @@ function sentence({ id, run, says, state }: Tile, { runs }: Board): string {
   return `${id} is ${says === "Ready" ? says : says.charAt(0).toLowerCase() + says.slice(1)}`;
 }
 
-function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineStory | undefined): View {
+function fourLamps(tile: Tile, list: MachineList | undefined, story: MachineDetails | undefined): View {
   const since = (series: "powered" | "ready", lamp: string) => {
     const [at, value] = story?.[series].at(-1) ?? [];
     return at && lamp !== "unknown" && lamp !== "work" && value === Number(lamp === "on") && `seen since ${when(at)}`;
@@ -133,7 +133,7 @@ function guards({ objections }: MachineRow, why: Why | undefined): View {
   ];
 }
 
-function chart({ powered, ready, runs, watts: drawn }: MachineStory, tile: Tile): View {
+function chart({ powered, ready, runs, watts: drawn }: MachineDetails, tile: Tile): View {
   const times = [...timesOf(powered, ready, drawn), ...runs.map(({ startedAt }) => startedAt)];
   if (times.length === 0) return undefined;
   const axis = axisOver(times);
@@ -166,11 +166,11 @@ function facts({ id, system }: Tile, row: MachineRow, why: Why | undefined): Vie
   const link = (title: string, address: string) =>
     html`<button class="btn-text" onClick=${() => openDialog(`${title}: ${id}`, h(Declared, { address }))}>${title}</button>`;
   const links = [link("Declared configuration", path`v1/machines/${id}/config`), link("Differences", path`v1/machines/${id}/config/diff`)];
-  const ask = html`<button class="btn-text" onClick=${() => openDialog(`The BMC of ${id}`, h(Asked, { id }))}>Ask its BMC now</button>`;
+  const ask = html`<button class="btn-text" onClick=${() => openDialog(`The BMC of ${id}`, h(LiveReading, { id }))}>Ask its BMC now</button>`;
   return section("About it", html`${tree(known)}<p class="bar">${bmc !== "none" && ask}${mayAct.value && links}</p>`);
 }
 
-function Asked({ id }: { id: string }): View {
+function LiveReading({ id }: { id: string }): View {
   const { data, error } = useRead<MachineList>(path`v1/machines?name=${id}&live=true`);
   const row = data?.machines[0];
   return problem(error) ?? (row ? tree({ power: row.power, identity: row.identityDetail, witnesses: row.witnesses }) : "Asking…");

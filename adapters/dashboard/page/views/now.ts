@@ -9,7 +9,7 @@ import { attentionLine, type Line, lines, markOfEntry, runLine } from "../parts/
 import { html, lampLegend, type Mark, say, section, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
 import { questionBox, sayQuestion, useQuestion } from "../parts/question.ts";
-import { FleetMap, mostBlocks, rack, stateText } from "../parts/rack.ts";
+import { FleetMap, maxBlocks, rack, stateText } from "../parts/rack.ts";
 import { toMachine, toRun } from "../route.ts";
 import { clock, count, energy, figure, joined, predicate, some, watts, when } from "../words.ts";
 
@@ -19,7 +19,7 @@ export const noMachines = say("look", "No machines yet.", html`Add the first: <c
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
 /** How things stand, in one sentence. It says "All well" only about a fleet that was just seen to be so. */
-export function standing({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
+export function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
   if (isOld()) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
     const found = machines.filter(test);
@@ -45,7 +45,7 @@ export function standing({ attention, capacity, frozen, machines, questions, run
 }
 
 /** What the lost machines share, or else how many machines do what. */
-export function census({ common, machines }: Board): string {
+export function fleetSummary({ common, machines }: Board): string {
   if (isOld()) return "Everything below is from that time.";
   const shared = common.map(({ lost, of, what }) => `${lost} of the lost machines share ${what}, which has ${figure(of)}.`);
   const byState = Object.groupBy(machines, ({ state }) => state);
@@ -59,12 +59,12 @@ export function census({ common, machines }: Board): string {
   return shared.join(" ") || (joined(parts) && `${joined(parts)}.`);
 }
 
-function company(): string {
+function otherViewers(): string {
   const others = people.value.filter((name) => name !== me.value?.name);
   return others.length === 0 ? "" : `${some(others)} ${others.length === 1 ? "has" : "have"} this open too.`;
 }
 
-const mostLines = 8;
+const maxLines = 8;
 
 /** The first view: whether anything needs a person, what comes, and what was done. */
 export function Now({ board }: { board: Board }): View {
@@ -73,16 +73,16 @@ export function Now({ board }: { board: Board }): View {
   const { news = [], due = [] } = Object.groupBy(attention, ({ severity }) => (severity === "news" ? "news" : "due"));
   if (machines.length === 0 && !shown && due.length === 0) return noMachines;
   const needs = [...(shown?.others ?? []).map(questionLine), ...due.map(attentionLine)];
-  const [is, sentence] = standing(board);
+  const [is, sentence] = headline(board);
   const isCalm = is === "check" || is === "work" || (shown && is !== "unknown");
   const nothing = isCalm ? `Nothing ${shown ? "else " : ""}needs you.` : "";
-  const more = `${needs.length === 0 ? nothing : `${figure(needs.length)} ${shown ? "more " : ""}to see to below.`} ${company()}`;
+  const more = `${needs.length === 0 ? nothing : `${figure(needs.length)} ${shown ? "more " : ""}to see to below.`} ${otherViewers()}`;
   const working = runs.filter(({ open, status }) => open && status !== "asking" && status !== "parked");
   const allRuns = html`<a class="to" href="#/runs">All runs</a>`;
-  const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, mostLines);
+  const done = runs.filter((run) => !run.open && !(run.status === "ok" && run.function === "scale-up")).slice(0, maxLines);
   const named = new Set(due.flatMap((entry) => entry.machines));
   const faulty = machines.filter(({ id, state, trouble }) => (state === "fault" || trouble) && !named.has(id));
-  return html`${shown ? sayQuestion(shown, more) : say(is, sentence, `${census(board)} ${more}`)}
+  return html`${shown ? sayQuestion(shown, more) : say(is, sentence, `${fleetSummary(board)} ${more}`)}
     <div class="cols">
       <div>
         ${shown && questionBox(shown)}
@@ -103,13 +103,13 @@ export function Now({ board }: { board: Board }): View {
 
 /** The beginning of a list, with a link to the view that has all of it. */
 function firstLines<Item>(title: string, items: readonly Item[], lineOf: (item: Item) => Line, all: string): View {
-  const link = items.length > mostLines && html`<a class="to" href=${all}>${figure(items.length)} in all</a>`;
-  return lines(title, items.slice(0, mostLines).map(lineOf), link);
+  const link = items.length > maxLines && html`<a class="to" href=${all}>${figure(items.length)} in all</a>`;
+  return lines(title, items.slice(0, maxLines).map(lineOf), link);
 }
 
 function fleet(machines: readonly Tile[]): View {
   const title = count(machines.length, "machine");
-  return machines.length > mostBlocks ? section(title, h(FleetMap, { machines })) : section(title, rack(machines), lampLegend);
+  return machines.length > maxBlocks ? section(title, h(FleetMap, { machines })) : section(title, rack(machines), lampLegend);
 }
 
 const questionLine = ({ ask, at, id, run }: QuestionCard): Line => ({ key: id, at, is: "ask", what: ask, to: toRun(run) });

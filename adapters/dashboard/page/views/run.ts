@@ -1,8 +1,8 @@
 import { h } from "preact";
 import { useState } from "preact/hooks";
-import type { Board, RunStory, StepLine, StepNote, StepToCome } from "../../../operator/port.ts";
+import type { Board, RunDetails, StepLine, StepNote, StepToCome } from "../../../operator/port.ts";
 import { path, useRead } from "../api.ts";
-import { beat, mayAct, now, tiles } from "../live.ts";
+import { mayAct, now, refreshCount, tiles } from "../live.ts";
 import { resumptions, stop } from "../orders.ts";
 import { markOfRun } from "../parts/lines.ts";
 import { html, isEmpty, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
@@ -17,7 +17,7 @@ const allRuns = html`<a class="to" href="#/runs">Runs</a>`;
 /** One run: where it is, every step, and what it has still to take back. */
 export function Run({ board, id }: { board: Board; id: string }): View {
   const line = board.runs.find((one) => one.id.startsWith(id));
-  const { data: run, error } = useRead<RunStory>(path`screen/runs/${id}`, JSON.stringify([line, beat.value]));
+  const { data: run, error } = useRead<RunDetails>(path`screen/runs/${id}`, JSON.stringify([line, refreshCount.value]));
   const shown = useQuestion(board.questions.filter((question) => question.run === (run?.id ?? id)));
   const [chosen, choose] = useState<number>();
   if (!run) return error && say("unknown", "This run cannot be shown.", html`${error}. See all ${allRuns}.`);
@@ -42,7 +42,7 @@ export function Run({ board, id }: { board: Board; id: string }): View {
     </div>`;
 }
 
-function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }: RunStory): View {
+function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }: RunDetails): View {
   const subject = tiles.value.has(key) ? html`<a class="to" href=${toMachine(key)}>${key}</a>` : key;
   const cause = parent
     ? html`<a class="to" href=${toRun(parent)}>another run</a>`
@@ -50,13 +50,13 @@ function crumb({ event, function: name, id, key, orderedBy, parent, startedAt }:
   return html`<p class="crumb small faint">${allRuns} / ${name} ${id.slice(0, 8)} of ${subject}, begun ${when(startedAt)} by ${cause}</p>`;
 }
 
-function status(run: RunStory): string {
+function status(run: RunDetails): string {
   const { nextWake = 0, open, startedAt, updatedAt } = run;
   const looks = run.status === "waiting" && nextWake > now.value && `Looks again within ${span(nextWake - now.value)}`;
   return `${joined([progress(run), open ? looks : `It ended at ${when(updatedAt)}, after ${span(updatedAt - startedAt)}`], ". ")}.`;
 }
 
-function parkedBox({ id, key }: RunStory, { step, undo }: NonNullable<RunStory["parked"]>): View {
+function parkedBox({ id, key }: RunDetails, { step, undo }: NonNullable<RunDetails["parked"]>): View {
   const answers = mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer.";
   const body = html`<p>Lightsout cannot tell, and does not guess. Look at ${key}, then say what you saw.</p>
     ${undo.length > 0 && html`<p class="owed">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
@@ -69,7 +69,7 @@ const kinds = { act: "changes something", look: "step", wait: "waits", ask: "ask
 const foldMs = 60_000;
 
 interface JournalProps {
-  readonly run: RunStory;
+  readonly run: RunDetails;
   readonly current: StepLine | undefined;
   readonly isChosen: boolean;
   choose(at: number): void;

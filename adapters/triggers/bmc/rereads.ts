@@ -7,7 +7,7 @@ const apartMs = 10_000;
 const stepMs = 10;
 
 /** Reads a machine when it is hinted at, and once more afterwards, because a BMC can send its event before the power has changed. */
-export function createHints(
+export function createRereads(
   clock: Clock,
   read: (machine: string, signal: AbortSignal) => Promise<void>,
 ): { hint(machine: string): void; stop: Stop } {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { rackLines } from "#adapters/cli/mod.ts";
+import { machineTable } from "#adapters/cli/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { waysOf } from "#functions/rules/ways.ts";
@@ -50,7 +50,7 @@ const rack: readonly MachineRow[] = [
 ];
 
 test("shows a line for each machine, then each reason not to act on them once", () => {
-  expect(rackLines(rack).join("\n")).toMatchInlineSnapshot(`
+  expect(machineTable(rack).join("\n")).toMatchInlineSnapshot(`
     "MACHINE  NODE   BMC      POWER   IDENTITY  OFF?  DRILL       TRUST
     gpu-01   Ready  redfish  on      ✔ 3/3     ✔     2026-01-31  auto
     gpu-02   Ready  redfish  on      ✔ 3/3     ✔     lapsed      ask (set: auto)
@@ -66,7 +66,7 @@ test("shows a line for each machine, then each reason not to act on them once", 
 });
 
 test("the wide table shows all details of a machine in its line", () => {
-  expect(rackLines(rack.slice(0, 2), { wide: true }).slice(0, 3).join("\n")).toMatchInlineSnapshot(`
+  expect(machineTable(rack.slice(0, 2), { wide: true }).slice(0, 3).join("\n")).toMatchInlineSnapshot(`
     "MACHINE  POOL  ROLE    NODE          READY  BMC                 POWER  IDENTITY  OFF?  DRILL       MEASURED                     GPUS  TRUST
     gpu-01   gpu   worker  talos-gpu-01  Ready  redfish 10.0.10.31  On     ✔ 3/3     ✔     2026-01-31  off 21s, back 2m 7s, 2 GPUs  2/2   auto
     gpu-02   gpu   worker  talos-gpu-02  Ready  redfish 10.0.10.31  On     ✔ 3/3     ✔     lapsed      off 21s, back 2m 7s, 2 GPUs  2/2   ask (set: auto)"
@@ -75,20 +75,20 @@ test("the wide table shows all details of a machine in its line", () => {
 
 test("a contradiction that no guard reports is shown too", () => {
   const swapped = row("desk-01", { identity: "contradicts", identityDetail: "names are swapped" });
-  expect(rackLines([swapped]).at(-1)).toBe("  desk-01: it is another machine: names are swapped");
+  expect(machineTable([swapped]).at(-1)).toBe("  desk-01: it is another machine: names are swapped");
 });
 
 test("no line is wider than a terminal of 80 columns, and no word is lost", () => {
-  const lines = rackLines(rack, { columns: 80 });
+  const lines = machineTable(rack, { columns: 80 });
   expect(lines.filter((line) => line.length > 80)).toEqual([]);
   const words = (text: readonly string[]) => text.join(" ").split(/\s+/);
-  expect(words(lines)).toEqual(words(rackLines(rack)));
+  expect(words(lines)).toEqual(words(machineTable(rack)));
 });
 
 test("a reason that applies to many machines names some of them", () => {
   const held = { against: ["recovery"], guard: "storm", says: "wait", reason: "suspect the network" } as const;
   const many = Array.from({ length: 40 }, (_, index) => row(`m-${index}`, { objections: [held] }));
-  expect(rackLines(many).at(-1)).toBe("  m-0, m-1, m-2, m-3, m-4, m-5 and 34 more: recovery waits (storm): suspect the network");
+  expect(machineTable(many).at(-1)).toBe("  m-0, m-1, m-2, m-3, m-4, m-5 and 34 more: recovery waits (storm): suspect the network");
 });
 
 test("reasons that differ only in the name of the machine are shown once", () => {
@@ -96,18 +96,18 @@ test("reasons that differ only in the name of the machine are shown once", () =>
     ({ against: ["recovery"], guard: "budget", says: "wait", reason: `Sooner: lightsout recover ${name}` }) as const;
   const names = ["m-1", "m-10", "m-2"];
   const many = names.map((name) => row(name, { objections: [waits(name)] }));
-  expect(rackLines(many).slice(6)).toEqual(["  m-1, m-10, m-2: recovery waits (budget): Sooner: lightsout recover <machine>"]);
-  expect(rackLines(many.slice(0, 1)).at(-1)).toBe("  m-1: recovery waits (budget): Sooner: lightsout recover m-1");
+  expect(machineTable(many).slice(6)).toEqual(["  m-1, m-10, m-2: recovery waits (budget): Sooner: lightsout recover <machine>"]);
+  expect(machineTable(many.slice(0, 1)).at(-1)).toBe("  m-1: recovery waits (budget): Sooner: lightsout recover m-1");
 });
 
 test("a healthy rack shows no reasons, and an empty one says where to add machines", () => {
-  expect(rackLines([row("gpu-01", { drill })])).toHaveLength(2);
-  expect(rackLines([])).toEqual(["The inventory is empty; add machines to lightsout.yaml"]);
+  expect(machineTable([row("gpu-01", { drill })])).toHaveLength(2);
+  expect(machineTable([])).toEqual(["The inventory is empty; add machines to lightsout.yaml"]);
 });
 
 test("says once for all machines that are alike what a lesser way can do and prove", () => {
   const [wol, redfish] = [drivers.wol, drivers.redfish].map(({ can, name }) => waysOf({ bmc: { kind: name, address: "", can } }, { can }));
   const machines = [row("mini-01", { ways: wol ?? [] }), row("mini-02", { ways: wol ?? [] }), row("gpu-01", { ways: redfish ?? [] })];
-  expect(rackLines(machines).at(-1)).toMatch(/^ {2}mini-01, mini-02: Wake-on-LAN can switch on; .*silence does not prove off/);
-  expect(rackLines(machines, { wide: true }).at(-1)).toMatch(/gpu-01: Redfish can .*; proves on, off, identity$/);
+  expect(machineTable(machines).at(-1)).toMatch(/^ {2}mini-01, mini-02: Wake-on-LAN can switch on; .*silence does not prove off/);
+  expect(machineTable(machines, { wide: true }).at(-1)).toMatch(/gpu-01: Redfish can .*; proves on, off, identity$/);
 });

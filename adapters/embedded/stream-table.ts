@@ -2,7 +2,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { type Json, type LogRecord, matches, type Stream, type Subject } from "#events";
 
 /** The table of one stream. Reads are synchronous and only see committed data, because transactions are synchronous too. */
-export interface Records {
+export interface StreamStatements {
   /** Searches the next `limit` records after `seq` for those that match `filter`. */
   scan(filter: Subject, seq: number, limit: number): Scan;
   of(subject: Subject, after: number, limit: number): LogRecord[];
@@ -30,7 +30,7 @@ export interface Scan {
 }
 
 /** Prepares the statements for the table of one stream. */
-export function createRecords(db: DatabaseSync, stream: Stream): Records {
+export function prepareStatements(db: DatabaseSync, stream: Stream): StreamStatements {
   const table = `log_${stream}`;
   const all = "seq, subject, time, data";
   const after = db.prepare(`SELECT ${all} FROM ${table} WHERE seq > ? ORDER BY seq LIMIT ?`);
@@ -103,7 +103,7 @@ function recordOf(row: Record<string, unknown>): LogRecord {
 /** A stream of an open database: its table, and the listeners for new records. */
 export interface StreamTable {
   readonly stream: Stream;
-  readonly records: Records;
+  readonly records: StreamStatements;
   readonly listeners: Set<() => void>;
 }
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { createDestinations } from "#adapters/triggers/bmc/destinations.ts";
-import { keepSubscriptions } from "#adapters/triggers/bmc/keeper.ts";
 import { allSubscribed } from "#adapters/triggers/bmc/records.ts";
+import { keepSubscriptions } from "#adapters/triggers/bmc/subscriptions.ts";
 import { Secret } from "#adapters/values.ts";
 import { type Clock, createMemoryStore, createRecords, createWorker, type PowerSeen, powerKey, systemClock } from "#events";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";

@@ -1,13 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { isSameJson } from "#events";
 import { alarmFor } from "./alarm.ts";
-import { type Item, mostMachines } from "./grouping.ts";
-import type { Action, Asked, Matter, Offer } from "./matter.ts";
-import type { NotifyPolicy } from "./site.ts";
+import type { NotifyPolicy } from "./context.ts";
+import { type Item, maxMachines } from "./grouping.ts";
+import type { Action, AskedQuestion, Matter, Offer } from "./matter.ts";
 import { describe } from "./wording.ts";
 
 /** What has become of a question, or what a person has done about a matter in any interface. */
-export interface Response {
+export interface PersonResponse {
   readonly note: string;
   /** It answers the whole matter, so nobody else is woken. A question that has expired does not. */
   readonly answersAll: boolean;
@@ -15,15 +15,15 @@ export interface Response {
   readonly knows: readonly string[];
 }
 
-const mostKept = 3000;
+const maxKept = 3000;
 /** A Hold button is offered for at most so many machines. For more, there is Freeze. */
-const mostHeld = 50;
+const maxHeld = 50;
 
 /** `before` and `added` without repeats. If there are too many, the oldest go. */
-const joined = (before: readonly string[], added: readonly string[], most = mostKept) => [...new Set([...before, ...added])].slice(-most);
+const joined = (before: readonly string[], added: readonly string[], most = maxKept) => [...new Set([...before, ...added])].slice(-most);
 
 /** Records responses. One that is already recorded changes nothing. */
-export function withResponses(matter: Matter, responses: readonly Response[]): Matter {
+export function withResponses(matter: Matter, responses: readonly PersonResponse[]): Matter {
   const fresh = responses.filter(({ note }) => !matter.notes.includes(note));
   const notes = fresh.map(({ note }) => note);
   const knows = responses.flatMap((response) => response.knows.map((name) => [name, null]));
@@ -38,7 +38,7 @@ export function withResponses(matter: Matter, responses: readonly Response[]): M
 /** The matter while these items need a person. */
 export function withItems(matter: Matter, items: readonly Item[], now: number, policy: NotifyPolicy): Matter {
   const severity = items.some((item) => item.severity === "urgent") ? "urgent" : "normal";
-  const asked = items.flatMap(({ question }): Asked[] => {
+  const asked = items.flatMap(({ question }): AskedQuestion[] => {
     if (!question) return [];
     const { digest, nonce, run, step, until } = question;
     return [{ digest, nonce, run, step, until }];
@@ -55,8 +55,8 @@ export function withItems(matter: Matter, items: readonly Item[], now: number, p
     ...inState(matter, "open", now),
     ...{ severity, text, lines, asked, alarm, known },
     keys: joined(matter.keys, keys),
-    machines: joined(matter.machines, machines.slice(0, mostMachines), mostMachines),
-    runs: joined(matter.runs, runs, mostMachines),
+    machines: joined(matter.machines, machines.slice(0, maxMachines), maxMachines),
+    runs: joined(matter.runs, runs, maxMachines),
     offers: offersFor(matter.id, actions, offers, asked, now),
   };
 }
@@ -80,13 +80,19 @@ function actionsFor(matter: Pick<Matter, "alarm" | "asked" | "machines" | "sever
   if (canApprove) actions.push({ does: "approve", questions: asked });
   if (canApprove || asked.length === 1) actions.push({ does: "refuse", questions: asked });
   if (severity === "urgent" && !alarm.answered && !canApprove) actions.push({ does: "acknowledge" });
-  if (machines.length > 0 && machines.length <= mostHeld) actions.push({ does: "hold", machines });
+  if (machines.length > 0 && machines.length <= maxHeld) actions.push({ does: "hold", machines });
   if (machines.length > 0 || severity === "urgent") actions.push({ does: "freeze" });
   return actions;
 }
 
 /** One offer for each action, and the earlier offers whose questions are all still open. */
-function offersFor(matter: string, actions: readonly Action[], before: readonly Offer[], asked: readonly Asked[], now: number): Offer[] {
+function offersFor(
+  matter: string,
+  actions: readonly Action[],
+  before: readonly Offer[],
+  asked: readonly AskedQuestion[],
+  now: number,
+): Offer[] {
   const last = before.find(({ action, shown, usedBy }) => action.does === "approve" && shown && usedBy === undefined);
   const shown = actions.map((action) => {
     const offer = before.find((one) => isSameJson(one.action, action));
@@ -94,7 +100,7 @@ function offersFor(matter: string, actions: readonly Action[], before: readonly 
     const nonce = `${matter}.${randomBytes(16).toString("base64url")}`;
     return { nonce, action, shown: true, ...(last && action.does === "approve" && { changedAt: now }) };
   });
-  const isOpen = ({ nonce }: Asked) => asked.some((one) => one.nonce === nonce);
+  const isOpen = ({ nonce }: AskedQuestion) => asked.some((one) => one.nonce === nonce);
   const earlier = before.filter(
     ({ action, nonce }) => "questions" in action && action.questions.every(isOpen) && !shown.some((one) => one.nonce === nonce),
   );

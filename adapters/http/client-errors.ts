@@ -13,7 +13,7 @@ const known: Readonly<Record<string, readonly [status: number, detail: string]>>
  * Answers invalid requests, and those that Node would answer by itself, with a problem like every other error: Node's own responses have no
  * body.
  */
-export function answerBroken(server: Server): void {
+export function handleClientErrors(server: Server): void {
   const answering = new WeakMap<Duplex, ServerResponse>();
   server.on("request", ({ socket }, outgoing) => {
     // With pipelining, a request can arrive before the previous one is answered.
@@ -25,10 +25,10 @@ export function answerBroken(server: Server): void {
     // a failed TLS handshake the client could not read any response.
     if (/^(ECONNRESET|ERR_(SSL|TLS)_.*)$/.test(error.code ?? "") || !socket.writable || answering.get(socket)?.headersSent)
       socket.destroy();
-    else socket.end(rawAnswer(new ProblemError(status, "LO_HTTP_REQUEST", detail)), () => socket.destroy());
+    else socket.end(rawResponse(new ProblemError(status, "LO_HTTP_REQUEST", detail)), () => socket.destroy());
   });
   server.on("connect", (_, socket) =>
-    socket.end(rawAnswer(new ProblemError(405, "LO_HTTP_METHOD", "This is not a proxy", { headers: { allow: "GET" } }))),
+    socket.end(rawResponse(new ProblemError(405, "LO_HTTP_METHOD", "This is not a proxy", { headers: { allow: "GET" } }))),
   );
   server.on("checkExpectation", (incoming, outgoing) => {
     const { headers, status, text } = problemOf(
@@ -39,7 +39,7 @@ export function answerBroken(server: Server): void {
 }
 
 /** A problem as a complete raw HTTP response, after which the connection closes. */
-export function rawAnswer(problem: ProblemError): string {
+export function rawResponse(problem: ProblemError): string {
   const { headers, status, text } = problemOf(problem);
   const all = { ...headers, connection: "close", "content-length": String(Buffer.byteLength(text)) };
   const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}`);

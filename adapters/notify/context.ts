@@ -3,7 +3,7 @@ import type { Chat } from "../chat/port.ts";
 import type { OperatorApi, Role } from "../operator/port.ts";
 
 /** What the notifier works with. */
-export interface NotifySite {
+export interface NotifierContext {
   readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "site" | "store" | "worker">;
   readonly operator: OperatorApi;
   readonly chats: readonly Chat[];

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { createAway } from "#adapters/triggers/away.ts";
+import { createDowntimeFinder } from "#adapters/triggers/downtime.ts";
 import { createMachineLabels } from "#adapters/triggers/labels.ts";
 import { keepSilences } from "#adapters/triggers/silences.ts";
 import { lost, type Rig, rack, startRig } from "#test/functions/rig.ts";
@@ -11,7 +11,7 @@ const machine = "gpu-02";
 
 async function watch(rig: Rig) {
   const { inventory, readinessOf } = await siteOf(rig);
-  const away = createAway(rig.runtime, inventory, readinessOf);
+  const away = createDowntimeFinder(rig.runtime, inventory, readinessOf);
   await rig.clock.sleep(2000);
   /** The reasons for which the machine is silenced from now until the run has ended, in order; `-` while it is not. */
   const during = async (run: string, name = machine) => {

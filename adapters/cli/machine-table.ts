@@ -1,10 +1,10 @@
+import { type Way, wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts";
-import { type Way, wayText } from "#adapters/operator/way.ts";
 import { humanDuration } from "#events";
 import { paint, table, wrapped } from "./text.ts";
 
 /** Display options. */
-interface Showing {
+interface TableOptions {
   /** Shows more columns. */
   readonly wide?: boolean;
   /** The width of the terminal. Default: unlimited. */
@@ -12,12 +12,15 @@ interface Showing {
 }
 
 /** The machines as a table, followed by the objections to acting on them. */
-export function rackLines(machines: readonly MachineRow[], { columns = Number.POSITIVE_INFINITY, wide = false }: Showing = {}): string[] {
+export function machineTable(
+  machines: readonly MachineRow[],
+  { columns = Number.POSITIVE_INFINITY, wide = false }: TableOptions = {},
+): string[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
-  return [...rackTable(machines, wide), ...wayLines(machines, wide, columns), ...against(machines, columns)];
+  return [...columnLines(machines, wide), ...wayLines(machines, wide, columns), ...objectionLines(machines, columns)];
 }
 
-function rackTable(machines: readonly MachineRow[], wide: boolean): string[] {
+function columnLines(machines: readonly MachineRow[], wide: boolean): string[] {
   const [heads, cells] = wide ? [wideHeads, wideCells] : [narrowHeads, narrowCells];
   return table(heads, machines.map(cells));
 }
@@ -80,11 +83,11 @@ const trustText = ({ trust, trustInForce }: MachineRow): string => (trust === tr
 
 /** Guards whose verdicts have a column, or a line of their own above the table. */
 const shownElsewhere = ["trust", "freeze"];
-const mostNames = 6;
+const maxNames = 6;
 
 function some(names: readonly string[]): string {
-  const more = names.length - mostNames;
-  return more > 1 ? `${names.slice(0, mostNames).join(", ")} and ${more} more` : names.join(", ");
+  const more = names.length - maxNames;
+  return more > 1 ? `${names.slice(0, maxNames).join(", ")} and ${more} more` : names.join(", ");
 }
 
 /** Says once for all machines that are alike what their ways can do and prove. A full BMC gets a line only in the wide table. */
@@ -100,7 +103,7 @@ function wayLines(machines: readonly MachineRow[], wide: boolean, columns: numbe
 }
 
 /** Lists each objection once, with all machines that it applies to. Texts that differ only in the machine's name or its BMC's address count as the same. */
-function against(machines: readonly MachineRow[], columns: number): string[] {
+function objectionLines(machines: readonly MachineRow[], columns: number): string[] {
   const groups = new Map<string, { readonly first: string; readonly names: string[] }>();
   for (const machine of machines) {
     const placeholders = new Map([

@@ -2,7 +2,7 @@
 export type Codes = Readonly<Record<number, readonly string[]>>;
 
 /** Errors that a request can get because of what it does, in addition to those that any request can get. */
-export const troubles = {
+export const errorGroups = {
   /** It names a machine. */
   machine: { 404: ["LO_UNKNOWN_MACHINE"] },
   /** It names one of the people. */
@@ -52,7 +52,7 @@ export const troubles = {
   stream: { 400: ["LO_HTTP_LAST_EVENT_ID"], 503: ["LO_HTTP_STREAMS"] },
 } as const satisfies Record<string, Codes>;
 
-export type Trouble = keyof typeof troubles;
+export type ErrorGroup = keyof typeof errorGroups;
 
 /** Merges error codes by status, without duplicates. */
 export function codesOf(all: readonly Codes[]): Codes {

@@ -22,17 +22,17 @@ export function createPrivate(path: string): boolean {
 }
 
 /** The mode of a file that other users may read or write, such as `0644`. `undefined` if they may not, or if there is no file. */
-function wideMode(path: string): string | undefined {
+function sharedMode(path: string): string | undefined {
   const mode = statSync(path, { throwIfNoEntry: false })?.mode ?? 0;
   return (mode & 0o077) === 0 ? undefined : (mode & 0o7777).toString(8).padStart(4, "0");
 }
 
 /** Removes the access of other users to a store and the files next to it. Throws `LO_STORE_ACCESS` if a file belongs to another user. */
-export function narrow(path: string, note: (text: string) => void): void {
+export function restrictAccess(path: string, note: (text: string) => void): void {
   // SQLite keeps its files next to the database itself, not next to a link to it.
   const database = realpathSync(path);
   for (const file of endings.map((end) => database + end)) {
-    const mode = wideMode(file);
+    const mode = sharedMode(file);
     if (mode === undefined) continue;
     try {
       // Change the mode by path: closing a descriptor of the database would release its lock.

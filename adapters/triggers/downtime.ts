@@ -56,7 +56,7 @@ function createLastActs({ clock, store }: Pick<RuntimeContext, "clock" | "store"
  * Returns a function that finds the machines which are away as planned, each with the reason. A machine that is lost or quarantined, or
  * whose run is parked, is not among them: its alerts must reach people.
  */
-export function createAway(
+export function createDowntimeFinder(
   runtime: RuntimeContext,
   inventory: Inventory,
   readinessOf: ReadinessOf,

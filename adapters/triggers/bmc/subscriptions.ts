@@ -38,7 +38,7 @@ const [againMs, retryMs] = [15 * 60_000, 3 * 60_000];
 const withinMs = 120_000;
 const atOnce = 32;
 /** A BMC that does not list what it creates would get one more subscription at each check. */
-const mostUnlisted = 2;
+const maxUnlisted = 2;
 
 /**
  * Keeps one subscription on each BMC that should have one, and none on the others. The worker that reads a machine's power does this. It
@@ -151,7 +151,7 @@ async function subscribe(machine: string, events: BmcEvents, destination: string
   const [record, digest] = [recordOf(machine, runtime), stableId(destination)];
   const { unlisted } = (await record.get()) ?? {};
   const count = unlisted?.digest === digest ? unlisted.count : 0;
-  if (count >= mostUnlisted) throw notListed(machine);
+  if (count >= maxUnlisted) throw notListed(machine);
   await record.set({ unlisted: { digest, count: count + 1 } });
   await events.subscribe(destination, signal).catch(async (error: unknown) => {
     if (effectOf(error) === "none" || (error instanceof LightsoutError && error.code === "LO_BMC_BUSY")) await record.set({ unlisted });
