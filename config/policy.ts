@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { milliseconds } from "#events";
-import type { StormLimits } from "#functions/guards/mod.ts";
 import type { Policy, Scale } from "#functions/policy.ts";
+import type { StormLimits } from "#functions/rules/storms.ts";
 import { readCron } from "./cron.ts";
 import { createQuietUntil } from "./quiet.ts";
 import { scalerOf } from "./schema/autoscaler.ts";

@@ -1,6 +1,6 @@
 import { batteryBackRequested, nodeReady, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { bootsUnseen, lookWhileOff, proveAlive } from "./fragments/alive.ts";
+import { hasNoProofOfBoot, probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { restoreMains } from "./fragments/outlets.ts";
 import { stayOffSince } from "./fragments/power.ts";
@@ -22,7 +22,7 @@ export default defineFunction(
     const answers = async (signal: AbortSignal) => (await ports.os.signsOfLife(machine, signal)).some(({ answered }) => answered);
     const end = () => step.run("it is no longer shed", () => ports.shed.end(machine));
     await clearNextStart(machine, step, ports);
-    const whileOff = await lookWhileOff(machine, step, ports);
+    const whileOff = await probeWhileOff(machine, step, ports);
     let isStarted = false;
     if (!(await step.read("see whether it has started by itself", answers))) {
       await stayOffSince(machine, step, ports);
@@ -30,7 +30,7 @@ export default defineFunction(
       isStarted = (await switchOn(machine, step, ports, (act) => ({ ...act, patient: true }))) === "done";
     } else if (step.self.marks.includes("no-mains")) await restoreMains(machine, step, ports);
     // The next machines start when this run ends, and they may need this one.
-    if (bootsUnseen(machine, ports)) await step.sleep("give it time to boot", ports.inventory.machine(machine).bootTime);
+    if (hasNoProofOfBoot(machine, ports)) await step.sleep("give it time to boot", ports.inventory.machine(machine).bootTime);
     let proof: string | undefined;
     try {
       await untilTheClusterAnswers(step, ports);

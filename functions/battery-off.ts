@@ -5,7 +5,7 @@ import { whileDown } from "./fragments/mains.ts";
 import { switchOutletsOff } from "./fragments/outlets.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
-import { haltOs, haltTakes, lacksAgent, whoShutsDown } from "./fragments/switch-off.ts";
+import { haltOs, lacksAgent, shutdownTime, whoShutsDown } from "./fragments/switch-off.ts";
 import { shutdownOs } from "./fragments/talos.ts";
 import { unprovenNow } from "./mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
@@ -51,7 +51,7 @@ export default defineFunction(
       isCutByOutlets(facts) &&
       (await step.read("see that its outlets are proven", async (signal) => !(await unprovenNow(machine, ports, signal))))
     ) {
-      if (result === "done") await step.sleep("let it finish its shutdown", haltTakes);
+      if (result === "done") await step.sleep("let it finish its shutdown", shutdownTime);
       const cut = await switchOutletsOff(machine, step, ports, (act) => shedding(result === "done" ? whileDown(machine, act, ports) : act));
       if (result !== "done") result = cut.result;
     }

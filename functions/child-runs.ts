@@ -27,7 +27,7 @@ export interface ChildRuns {
    * The plan that a person approved in the run that emitted this event, while that run is still going. `undefined` if the event was not
    * emitted by the given step of such a run, whatever its source claims.
    */
-  agreed(event: { readonly source: string; readonly id: string }, given: Given): Promise<Json | undefined>;
+  agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;
   /** The guard that holds a run back now. */
   heldBy(run: string): Promise<string | undefined>;
   /** Whether it is this run's turn. A run keeps its turn until it has finished. */
@@ -38,7 +38,7 @@ export interface ChildRuns {
 export type Queue = "rollout" | "kubernetes-upgrade" | "etcd-restore";
 
 /** A step that starts child runs, and the question that a person must approve before it. */
-export interface Given {
+export interface ApprovedStep {
   readonly function: string;
   readonly asked: string;
   readonly emitted: string;

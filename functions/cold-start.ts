@@ -1,6 +1,6 @@
 import { coldStartRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { agreement, allBack, etcdServes, planColdStart, switchOn, waitForStage, wakeSleepers } from "./fragments/blackout.ts";
+import { agreement, allBack, etcdServes, planColdStart, startStage, waitForStage, wakeSleepers } from "./fragments/cold-start.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
 export default defineFunction(
@@ -20,7 +20,7 @@ export default defineFunction(
 
     const started: string[] = [];
     for (const stage of plan.stages) {
-      const machines = await switchOn(stage.machines, step, ports);
+      const machines = await startStage(stage.machines, step, ports);
       started.push(...machines);
       await waitForStage(stage, machines, step, ports);
       if (stage.etcd) await etcdServes(step, ports);

@@ -1,6 +1,6 @@
 import { componentUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { demandNotNewer, demandNotOlder, proveComponent, withVersion } from "./fragments/component.ts";
+import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./fragments/component.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
 
@@ -33,8 +33,8 @@ export default defineFunction(
     const { component, machine, version } = event.data;
     const step = await wakeFirst(event, await noteSleep(machine, first, ports), first, ports);
     await step.read("see that its Talos answers", async (signal) => (await ports.talos.of(machine).version(signal)).tag);
-    await step.read("see that it gets no newer than the API server", (signal) => demandNotNewer(component, version, ports, signal));
-    await step.read("see that it gets no older", (signal) => demandNotOlder(machine, component, version, ports, signal));
+    await step.read("see that it gets no newer than the API server", (signal) => requireNotNewer(component, version, ports, signal));
+    await step.read("see that it gets no older", (signal) => requireNotOlder(machine, component, version, ports, signal));
     await step.act("name the version in its configuration", withVersion(machine, component, version, ports));
     await proveComponent(machine, component, version, step, ports);
   },

@@ -1,16 +1,16 @@
 import { drillPassed, drillRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { hardwareOf } from "./drills.ts";
-import { demandSign, lookWhileOff, proveAlive } from "./fragments/alive.ts";
+import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { agreeToDrill, proveOutlets, switchOffForDrill } from "./fragments/drilled-outlets.ts";
 import { stayOff } from "./fragments/power.ts";
-import { empty, noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
+import { cordonAndDrain, noteBefore, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
-import { demandWayOff } from "./fragments/wake-only.ts";
+import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 
 /**
  * After a person has agreed, drain a machine, switch it off and on, and measure how long that takes. This shows that the machine can be
@@ -32,15 +32,15 @@ export default defineFunction(
   async ({ event, step: first, ports }) => {
     const { machine } = event.data;
     const hardware = await first.read("what it is", (signal) => hardwareOf(machine, ports, signal));
-    await demandSign(machine, first, ports);
-    await demandWayOff(machine, false, first, ports);
+    await requireSignOfLife(machine, first, ports);
+    await requireWayToSwitchOff(machine, false, first, ports);
     const ask = `Drain ${machine}, switch it off and on again, and measure how long that takes?`;
     const outlets = await agreeToDrill(machine, { ask, plan: { machine, hardware }, within: "24h" }, first, ports);
     const sleep = await noteSleep(machine, first, ports);
     const step = await wakeFirst(event, sleep, first, ports);
 
     // A plan has not really woken the sleeper, so it would find it off and without a Node.
-    if (sleep && step.self.isPlan) await empty(machine, step, ports);
+    if (sleep && step.self.isPlan) await cordonAndDrain(machine, step, ports);
     else if ((await takeOutOfService(machine, step, ports, false)).power !== "on")
       throw new TerminalError(`${machine} is not on, so nothing can be measured`);
     await detachedOrAgreed(machine, step, ports);
@@ -50,7 +50,7 @@ export default defineFunction(
     const off = await step.run("note when it was off", () => ports.drills.now());
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
-    const whileOff = await lookWhileOff(machine, step, ports);
+    const whileOff = await probeWhileOff(machine, step, ports);
     const shown = outlets ? await proveOutlets(machine, outlets, cut, step, ports) : {};
     await switchOn(machine, step, ports);
     if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);

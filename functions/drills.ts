@@ -1,6 +1,8 @@
-import type { Inventory, Machine } from "#adapters/inventory/port.ts";
+import type { Cluster } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
-import type { BmcIdentity, Clock, Drill, Settings } from "#events";
+import { type BmcIdentity, type Clock, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
+import { describeHardware, whyLapsed } from "./rules/drill.ts";
 
 /** Records the drills that machines have passed, and gives the time to measure them. */
 export interface Drills {
@@ -35,12 +37,21 @@ export async function hardwareOf(
   return describeHardware(await ports.power.of(machine).identity(signal), ports.inventory.machine(machine).bmc);
 }
 
-/** Like `hardwareOf`, for an identity that was read before. */
-export function describeHardware(
-  { uuids, serial, firmware, configured }: BmcIdentity,
-  bmc: Machine["bmc"],
-): Readonly<Record<string, string>> {
-  const address = bmc && `${bmc.address}${bmc.port === undefined ? "" : `:${bmc.port}`}`;
-  const parts = { uuid: uuids[0], serial, firmware, address, target: configured };
-  return Object.fromEntries(Object.entries(parts).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])));
+/** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
+export async function drillLapsed(
+  machine: string,
+  settings: Settings,
+  ports: { readonly inventory: Inventory; readonly power: Powers; readonly cluster: Cluster },
+): Promise<string | undefined> {
+  const drill = await settings.drill(machine);
+  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)), !ports.cluster.absent);
+}
+
+async function identityNow(machine: string, power: Powers): Promise<BmcIdentity | undefined> {
+  try {
+    return await power.of(machine).identity();
+  } catch (error) {
+    if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
+    throw error;
+  }
 }

@@ -1,9 +1,9 @@
 import { etcdBootstrapRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { onlyIf } from "./fragments/agreed.ts";
 import { memberHealthy } from "./fragments/joined.ts";
-import { demandRestorable, uploadSnapshot } from "./fragments/restore.ts";
+import { requireRestorable, uploadSnapshot } from "./fragments/restore.ts";
 import { failedToStart, notOurs, startEtcd } from "./fragments/start-etcd.ts";
+import { onlyIf } from "./fragments/steps.ts";
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */
 export default defineFunction(
@@ -20,7 +20,7 @@ export default defineFunction(
     await step.sleep("give etcd the time to start where it lives", "2m");
     if (snapshot !== undefined) await uploadSnapshot(machine, snapshot, agreed?.sha256, step, ports);
     const start = startEtcd(machine, snapshot !== undefined, ports);
-    const act = agreed ? onlyIf((signal) => demandRestorable(machine, agreed, ports, signal), start) : start;
+    const act = agreed ? onlyIf((signal) => requireRestorable(machine, agreed, ports, signal), start) : start;
     const { seen } = await step.act("start etcd", act, { attempts: 60 });
     if (snapshot !== undefined && seen.endsWith(notOurs))
       throw new RefusedError(`${snapshot} was not restored: ${seen}`, { hint: "Somebody else has started etcd" });

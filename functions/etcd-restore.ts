@@ -4,7 +4,7 @@ import { controlPlanesOf } from "./etcd-picture.ts";
 import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
 import { apiAnswers } from "./fragments/new-cluster.ts";
-import { demandDeadCluster, planRestore, questionOf, type RestorePlan } from "./fragments/restore.ts";
+import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from "./fragments/restore.ts";
 
 /** Start etcd from a snapshot when it no longer runs anywhere. A person always has to agree. */
 export default defineFunction(
@@ -25,7 +25,7 @@ export default defineFunction(
     };
     const { identity, off, sha256 } = await agreedTo(question, step);
     await untilItsTurn("etcd-restore", step, ports);
-    await step.read("look again", (signal) => demandDeadCluster(ports, signal));
+    await step.read("look again", (signal) => requireDeadCluster(ports, signal));
     for (const name of off) await step.run(`keep ${name} off`, () => ports.restrictions.setOldEtcd(name, { snapshot }));
     const start = { name: `start etcd on ${machine} from the snapshot`, event: etcdBootstrapRequested, within: "24h" } as const;
     await mustDispatch({ ...start, data: { machine, snapshot, agreed: { sha256, identity, off: [...off] } } }, step, ports);

@@ -12,7 +12,7 @@ export default defineFunction(
     if (ports.inventory.machine(machine).gpus === 0)
       throw new RefusedError(`${machine} has no GPUs in the inventory`, { hint: "Write gpus for it in lightsout.yaml" });
     const look = async (signal: AbortSignal) =>
-      (await ports.gpus.look(machine, signal, event.data)).faults.map(
+      (await ports.gpus.inspect(machine, signal, event.data)).faults.map(
         ({ gpu = "a GPU", verdict }) => `${gpu}: ${verdict.cause}, ${verdict.why}`,
       );
     const found = await step.run("look at its GPUs", look, { timeout: "2m", planned: [] });

@@ -5,11 +5,11 @@ import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
 import { conclude, examine, examineAgain, prove, repairPorts, type State, whyOutdated } from "./fragments/gpu-repair.ts";
 import { cordonUnless, mayCutMains, restart } from "./fragments/gpu-restart.ts";
 import { drain } from "./fragments/service.ts";
-import { prefixed } from "./fragments/wake-first.ts";
+import { prefixed } from "./fragments/steps.ts";
 import nodeLost from "./node-lost.ts";
-import { rungs } from "./rules/gpu-repair.ts";
+import { restartLevels } from "./rules/gpu-repair.ts";
 
-const needsRestart = ({ next }: State) => rungs.some((rung) => rung === next);
+const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 
 /**
  * Repair a faulty GPU as far as `gpuFaults` allows: keep new GPU pods off, wait for jobs, drain, restart the machine in ever stronger ways,
@@ -55,12 +55,12 @@ export default defineFunction(
       await drain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
     }
-    for (const rung of rungs) {
-      if (state.next !== rung) continue;
-      const its = prefixed(step, `${rung}: `);
-      if (rung === "mains" && !(await mayCutMains(machine, state.why, its, ports)))
+    for (const level of restartLevels) {
+      if (state.next !== level) continue;
+      const its = prefixed(step, `${level}: `);
+      if (level === "mains" && !(await mayCutMains(machine, state.why, its, ports)))
         return conclude(repair, { ...state, next: "set-aside", why: `${state.why}, and nobody agreed to cut its mains` }, step, ports);
-      await restart(rung, { machine, ...state }, its, ports);
+      await restart(level, { machine, ...state }, its, ports);
       state = await prove(repair, state, state.bootId, its, ports);
     }
     return conclude(repair, state, step, ports);

@@ -4,12 +4,12 @@ import { agreedTo, type Question } from "./fragments/agreed.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { isAgreed } from "./fragments/cluster-plan.ts";
 import { type DiskPlan, isAsShown, planDisks } from "./fragments/disks.ts";
-import { demandAccepted } from "./fragments/dry-run.ts";
-import { demandIdle } from "./fragments/idle.ts";
-import { demandNoErrors, type Idle, installMachine, prepareBoot } from "./fragments/install.ts";
+import { requireAccepted } from "./fragments/dry-run.ts";
+import { type BeforeInstall, installMachine, prepareBoot, requireValidConfig } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { uncordon } from "./fragments/service.ts";
-import { savedOf, scales } from "./fragments/sleeper.ts";
+import { savedSleepOf, scales } from "./fragments/sleeper.ts";
+import { requireUnused } from "./fragments/unused.ts";
 
 /** Install a machine that is off or in maintenance and that the cluster does not know. Nothing that is in use is touched. */
 export default defineFunction(
@@ -23,24 +23,24 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    await step.read("see that it carries nothing", (signal) => demandIdle(machine, ports, signal));
-    await step.read("its configuration is right", () => demandNoErrors(machine, ports));
+    await step.read("see that it carries nothing", (signal) => requireUnused(machine, ports, signal));
+    await step.read("its configuration is right", () => requireValidConfig(machine, ports));
     const steps = { read: "look at its disks", ask: "install it" };
     const read = async (signal: AbortSignal) => ({
-      ...(await demandIdle(machine, ports, signal)),
+      ...(await requireUnused(machine, ports, signal)),
       disks: await planDisks(machine, ports, signal),
     });
     const first = await step.read(steps.read, read);
-    await step.read("Talos accepts its configuration", (signal) => demandAccepted(machine, first.disks, ports, signal));
+    await step.read("Talos accepts its configuration", (signal) => requireAccepted(machine, first.disks, ports, signal));
     const question: Question<typeof first> = {
       ...{ steps, read },
       ask: (found, name) => askToInstall(machine, found, name, step, ports),
       covers: (shown, now) => shown.is === now.is && isAsShown(shown.disks, now.disks),
     };
     const agreed = await step.read("see whether an agreed bootstrap asks for it", () => isAgreed(machine, first.disks, event, ports));
-    if (!agreed && scales(machine, ports)) await step.read("see that it is no sleeper", () => demandNoSleeper(machine, ports));
+    if (!agreed && scales(machine, ports)) await step.read("see that it is no sleeper", () => requireNoSleeper(machine, ports));
     const { disks, is, joins } = agreed ? first : await agreedTo(question, step, first);
-    const found: Idle = is === "off" ? { is, profile: await prepareBoot(machine, false, step, ports) } : { is };
+    const found: BeforeInstall = is === "off" ? { is, profile: await prepareBoot(machine, false, step, ports) } : { is };
     await disarmEarlier(machine, step, ports);
     await installMachine(machine, found, disks, step, ports);
     if (ports.inventory.machine(machine).role === "control-plane")
@@ -53,8 +53,8 @@ export default defineFunction(
 );
 
 /** A sleeper is off and has no Node, like a new machine. */
-async function demandNoSleeper(machine: string, ports: Pick<Ports, "capacity" | "inventory" | "policy">): Promise<void> {
-  if (!(await savedOf(machine, ports))) return;
+async function requireNoSleeper(machine: string, ports: Pick<Ports, "capacity" | "inventory" | "policy">): Promise<void> {
+  if (!(await savedSleepOf(machine, ports))) return;
   throw new RefusedError(`${machine} is installed, and has no Node only because it fell asleep`, {
     hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}`,
   });
@@ -66,7 +66,7 @@ async function demandNoSleeper(machine: string, ports: Pick<Ports, "capacity" | 
  */
 async function askToInstall(
   machine: string,
-  { disks, is }: { readonly is: Idle["is"]; readonly disks: DiskPlan },
+  { disks, is }: { readonly is: BeforeInstall["is"]; readonly disks: DiskPlan },
   name: string,
   step: Step,
   ports: Pick<Ports, "inventory">,

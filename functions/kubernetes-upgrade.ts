@@ -1,8 +1,7 @@
 import { componentUpgradeRequested, kubernetesUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { mustDispatch, untilItsTurn } from "./fragments/dispatch.ts";
-import { demandControlPlanes, planKubernetes, pullImages, wake } from "./fragments/kubernetes.ts";
-import { afterQuiet, quietPause } from "./fragments/quiet.ts";
+import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./fragments/dispatch.ts";
+import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./fragments/kubernetes.ts";
 
 /**
  * Upgrade Kubernetes by one minor version or less: component by component, one machine at a time, each checked before the next. It stops at
@@ -25,16 +24,16 @@ export default defineFunction(
     await step.approve("agree to the plan", { ask, plan, within: "24h", kinds: ["fleet"] });
 
     await untilItsTurn("kubernetes-upgrade", step, ports);
-    if (!now) await afterQuiet("the upgrade", step, ports);
-    const stillOff = await wake(plan.wake, step, ports);
+    if (!now) await untilQuietHoursEnd("the upgrade", step, ports);
+    const stillOff = await switchOnFirst(plan.wake, step, ports);
     const awake = plan.steps.filter(({ machine }) => !(machine in stillOff));
     const pull = (signal: AbortSignal) => pullImages(awake, version, ports, signal);
     const unpulled = await step.run("pull all images", pull, { timeout: "1h", planned: {} });
-    demandControlPlanes(unpulled, ports);
+    requireControlPlaneImages(unpulled, ports);
 
     for (const { component, machine } of awake.filter((one) => !(one.machine in unpulled))) {
       const name = `${component} on ${machine}`;
-      if (!now) await afterQuiet(name, step, ports);
+      if (!now) await untilQuietHoursEnd(name, step, ports);
       const data = { component, machine, version, now };
       await mustDispatch({ name, event: componentUpgradeRequested, data, within: "2h", pause: quietPause(step, ports) }, step, ports);
     }

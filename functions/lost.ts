@@ -32,7 +32,7 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
     return { is: "alive", why: `${answering.service} answers: ${answering.seen}${withoutNode}` };
   }
   const gone = node ? "Node Unknown" : "its Node was deleted";
-  const activity = await ofBmc(() => ports.power.of(machine).activity(signal));
+  const activity = await answerOrReason(() => ports.power.of(machine).activity(signal));
   // A machine without a BMC or outlets cannot be asked later either.
   const { bmc, mains } = ports.inventory.machine(machine);
   if (typeof activity === "string" && !bmc && !mains) return { is: "lost", why: `${gone}; kubelet and Talos silent, and it has no BMC` };
@@ -53,11 +53,11 @@ export const nobodyToAsk = (machine: string): DeviceError =>
   );
 
 /** How long a boot may take before it counts as overdue: `max(5 m, 1.5 × its boot time)`. */
-export const bootPatience = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>
+export const bootTimeout = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>
   `${Math.ceil(Math.max(300_000, 1.5 * milliseconds(ports.inventory.machine(machine).bootTime)) / 1000)}s`;
 
 /** What the BMC answers, or why it does not answer. */
-export async function ofBmc<Answer>(ask: () => Promise<Answer>): Promise<Answer | string> {
+export async function answerOrReason<Answer>(ask: () => Promise<Answer>): Promise<Answer | string> {
   try {
     return await ask();
   } catch (error) {

@@ -2,7 +2,7 @@ import type { Outlet } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { RefusedError } from "#events";
 import type { Ports } from "./define.ts";
-import { ofBmc } from "./lost.ts";
+import { answerOrReason } from "./lost.ts";
 import { type OutletIds, whyUnproven } from "./rules/mains.ts";
 
 /** The ids of the plugs and PDUs that feed a machine. One that does not answer has none. */
@@ -14,14 +14,14 @@ export async function outletIds(machine: string, { mains }: Pick<Ports, "mains">
 /** The state of each outlet of a machine. One that does not answer is `unknown`, with the error. */
 export function outletStates(machine: string, { mains }: Pick<Ports, "mains">, signal?: AbortSignal) {
   const stateOf = async (outlet: Outlet): Promise<PowerStatus & { readonly name: string }> => {
-    const status = await ofBmc(() => outlet.state(signal));
+    const status = await answerOrReason(() => outlet.state(signal));
     return { name: outlet.name, ...(typeof status === "string" ? { state: "unknown", raw: status } : status) };
   };
   return Promise.all(mains.outlets(machine).map(stateOf));
 }
 
 /** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
-export async function demandOutlets(machine: string, { mains }: Pick<Ports, "mains">, signal: AbortSignal): Promise<void> {
+export async function requireOutlets(machine: string, { mains }: Pick<Ports, "mains">, signal: AbortSignal): Promise<void> {
   await Promise.all(mains.outlets(machine).map((outlet) => outlet.state(signal)));
 }
 
@@ -37,21 +37,21 @@ export const unprovenNow = async (machine: string, ports: Pick<Ports, "drills" |
 
 /** What the BMC itself reports, or why it does not answer. Neither outlets nor an attestation stand in for it. */
 export const askBmc = (machine: string, { power }: Pick<Ports, "power">, signal?: AbortSignal): Promise<PowerStatus | string> =>
-  ofBmc(() => power.of(machine, "bmc-only").state(signal));
+  answerOrReason(() => power.of(machine, "bmc-only").state(signal));
 
 /** Whether the machine's BMC itself answers. */
 export const bmcAnswers = async (machine: string, ports: Pick<Ports, "power">, signal?: AbortSignal): Promise<boolean> =>
   typeof (await askBmc(machine, ports, signal)) !== "string";
 
 /** What answers on the machine: its kubelet, its Talos, or the sign of life that its owner has named. */
-export async function lifeOf(machine: string, { inventory, os }: Pick<Ports, "inventory" | "os">, signal?: AbortSignal) {
+export async function whatAnswersOn(machine: string, { inventory, os }: Pick<Ports, "inventory" | "os">, signal?: AbortSignal) {
   const { alive } = inventory.machine(machine);
   const [signs, own] = await Promise.all([os.signsOfLife(machine, signal), alive === undefined ? undefined : os.probe(alive, signal)]);
   return signs.find(({ answered }) => answered)?.service ?? (own?.answered ? alive : undefined);
 }
 
 /** The end of a BMC that stayed silent although the run has cut its mains. */
-export const needsHands = (machine: string, run: string): RefusedError =>
+export const revivalFailed = (machine: string, run: string): RefusedError =>
   new RefusedError(`The BMC of ${machine} has not answered since run ${run} cut its mains: it needs hands`, {
     hint: "Lightsout does not cut them twice for one silence. Check the BMC's cable, address and settings",
   });

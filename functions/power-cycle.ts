@@ -1,16 +1,16 @@
 import { powerCycle, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
-import { lookWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
+import { probeWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import type { Cutting } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
 import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { askIfSwitchedOff, switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
-import { demandWayOff } from "./fragments/wake-only.ts";
-import { restoreIfAsleep } from "./fragments/waking.ts";
+import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 
 /**
  * Switch a machine off, check that it is off, switch it on, and check that it returns. If the machine was restarted after the order was
@@ -69,7 +69,7 @@ interface Cycled {
 }
 
 async function cycle(machine: string, hard: boolean, since: StartedSince, step: Step, ports: Switching): Promise<Cycled> {
-  await demandWayOff(machine, hard, step, ports);
+  await requireWayToSwitchOff(machine, hard, step, ports);
   const { power, undone } = await takeOutOfService(machine, step, ports, hard);
   if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {
@@ -80,7 +80,7 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   await restoreIfAsleep(machine, step, ports);
   await clearNextStart(machine, step, ports);
   await stayOff(machine, step, ports);
-  const whileOff = await lookWhileOff(machine, step, ports);
+  const whileOff = await probeWhileOff(machine, step, ports);
   await switchOn(machine, step, ports);
   return { message: undone, whileOff };
 }

@@ -4,7 +4,7 @@ import { proveGone } from "./fragments/alive.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { takeOutOfService } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
-import { demandWayOff } from "./fragments/wake-only.ts";
+import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 
 /**
  * Take a machine out of service and switch it off. The operating system is asked to shut down; the power is cut only if the order says so.
@@ -22,7 +22,7 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
-    const warning = await demandWayOff(machine, hard, step, ports);
+    const warning = await requireWayToSwitchOff(machine, hard, step, ports);
     const { power, undone } = await takeOutOfService(machine, step, ports, hard);
     if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
     // If the machine is off and the cluster does not answer, skip the act: its guards would wait for the cluster.

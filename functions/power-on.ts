@@ -1,12 +1,12 @@
 import { powerOnRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { lookWhileOff, proveAlive } from "./fragments/alive.ts";
+import { probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { stayOffSince } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { switchOn } from "./fragments/switch-on.ts";
-import { restoreIfAsleep } from "./fragments/waking.ts";
 
 /** Switch a machine on and bring it back into service, and check that it serves. */
 export default defineFunction(
@@ -38,7 +38,7 @@ export default defineFunction(
     await restoreIfAsleep(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await stayOffSince(machine, step, ports);
-    const whileOff = await lookWhileOff(machine, step, ports);
+    const whileOff = await probeWhileOff(machine, step, ports);
     const result = await switchOn(machine, step, ports);
     if (ports.cluster.absent) return await proveAlive(machine, result === "already" ? null : whileOff, step, ports);
     await untilTheClusterAnswers(step, ports);

@@ -9,8 +9,7 @@ import {
   type Precedence,
   waitsFor,
 } from "#events";
-import { incidentOf, isPlanned } from "./rules/acts.ts";
-import { keepsQuiet } from "./rules/quiet.ts";
+import { incidentOf, isPlanned, obeysQuietHours } from "./rules/acts.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
@@ -148,7 +147,7 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
 function cannotWait(by: Contender): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
   if (isGpuRepair(by.event.type)) return true;
-  return by.function === "wake" || (by.event.lsactor !== undefined && !keepsQuiet(by.event) && !clusterOnly.includes(by.function));
+  return by.function === "wake" || (by.event.lsactor !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
 }
 
 /** Whether a run waits for a person or for a timer. */

@@ -1,14 +1,13 @@
 import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { untilItAnswers } from "./fragments/arm.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { untilBack } from "./fragments/gpu-proof.ts";
 import { repairPorts } from "./fragments/gpu-repair.ts";
 import { cordonUnless, restart } from "./fragments/gpu-restart.ts";
 import { drain, uncordon } from "./fragments/service.ts";
-import { prefixed } from "./fragments/wake-first.ts";
+import { prefixed, untilItAnswers } from "./fragments/steps.ts";
 import gpuRepair from "./gpu-repair.ts";
-import { allowedRungs } from "./rules/gpu-repair.ts";
+import { allowedLevels } from "./rules/gpu-repair.ts";
 import { seriousFaults } from "./rules/gpu-storms.ts";
 
 /**
@@ -34,7 +33,7 @@ export default defineFunction(
       const [request, label] = [await ports.gpuRepairs.request(machine), ports.policy.rebootLabel];
       if (!request || label === undefined) throw new RefusedError(`NVSentinel does not ask for a reboot of ${machine}`);
       const facts = ports.inventory.machine(machine);
-      const ways = allowedRungs(facts, facts.gpuFaults?.upTo ?? "reboot", !ports.talos.absent).filter((how) => how !== "mains");
+      const ways = allowedLevels(facts, facts.gpuFaults?.upTo ?? "reboot", !ports.talos.absent).filter((how) => how !== "mains");
       if (ways.length === 0)
         throw new RefusedError(`Without Talos, ${machine} cannot be rebooted`, { hint: "Write gpuFaults: cold-cycle" });
       return { bootId: request.bootId, label, ways };

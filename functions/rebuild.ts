@@ -1,11 +1,11 @@
 import { rebuildRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { decommission, demandSpare } from "./fragments/decommission.ts";
-import { demandNoErrors, installMachine, prepareBoot } from "./fragments/install.ts";
+import { decommission, requireDispensable } from "./fragments/decommission.ts";
+import { installMachine, prepareBoot, requireValidConfig } from "./fragments/install.ts";
 import { proveJoined } from "./fragments/joined.ts";
 import { noteBootId, uncordon } from "./fragments/service.ts";
+import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { takeSnapshot } from "./fragments/snapshot.ts";
-import { restoreIfAsleep } from "./fragments/waking.ts";
 import { agreeToWipe } from "./fragments/wipe-question.ts";
 
 /** Wipe a machine and reinstall it as declared. Everything is checked first, and a person agrees to what is wiped. */
@@ -35,10 +35,10 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine } = event.data;
-    await step.read("its configuration is right", () => demandNoErrors(machine, ports));
+    await step.read("its configuration is right", () => requireValidConfig(machine, ports));
     const found = await agreeToWipe(machine, step, ports);
     const profile = await prepareBoot(machine, true, step, ports);
-    await demandSpare(machine, found, step, ports);
+    await requireDispensable(machine, found, step, ports);
     const isControlPlane = ports.inventory.machine(machine).role === "control-plane";
     const snapshot = isControlPlane ? await takeSnapshot(step, ports) : undefined;
 

@@ -20,7 +20,7 @@ import { annotationText, holdText } from "./rules/holds.ts";
 /** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
 export interface MachineRestrictions {
   /** Why a machine must be left as it is: held, quarantined, or meant to be off. `undefined` if it is free, or only sleeps. */
-  against(machine: string): Promise<string | undefined>;
+  whyLeftAlone(machine: string): Promise<string | undefined>;
   /** Whether the machine is meant to be off or asleep. */
   isMeantToBeOff(machine: string): Promise<boolean>;
   /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
@@ -63,7 +63,7 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
   const { inventory, now, store } = options;
   const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store)];
   return {
-    async against(machine) {
+    async whyLeftAlone(machine) {
       const place = inventory.machine(machine);
       const [hold, node, entry] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
       return leftAlone({ hold, annotated: annotationText(node, now()), entry }, "may be woken");

@@ -3,12 +3,20 @@ import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { agreeToCut, cutMains, type HowToCut } from "./fragments/mains.ts";
-import { conditionOf, demandRevivable, restoreAndRest, whileItHangs } from "./fragments/revival.ts";
-import { cordon, empty, noteBefore, orBackInService, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
+import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileItHangs } from "./fragments/revival.ts";
+import {
+  cordon,
+  cordonAndDrain,
+  noteBefore,
+  orBackInService,
+  proveReturned,
+  uncordon,
+  untilTheClusterAnswers,
+} from "./fragments/service.ts";
+import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
-import { restoreIfAsleep } from "./fragments/waking.ts";
-import { needsHands } from "./mains.ts";
+import { revivalFailed } from "./mains.ts";
 
 /**
  * After a person has agreed, revive a silent BMC: cut the machine's mains once, and give them back. A machine that runs is drained and shut
@@ -30,7 +38,7 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
-    const revivable = (signal: AbortSignal) => demandRevivable(machine, ports, signal);
+    const revivable = (signal: AbortSignal) => requireRevivable(machine, ports, signal);
     const silence = await step.read("see that its BMC is silent", revivable);
     const ask = `The BMC of ${machine} does not answer (${silence}). Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
     await agreeToCut(machine, ask, step, ports);
@@ -41,7 +49,7 @@ export default defineFunction(
     const before = await noteBefore(machine, step, ports, { unlessAway: condition !== "runs" });
     if (condition === "runs") {
       if (hard) throw new RefusedError(`${machine} runs, so it must be drained and shut down first`, { hint: "Leave out --hard" });
-      if (before.bootId !== null) await empty(machine, step, ports);
+      if (before.bootId !== null) await cordonAndDrain(machine, step, ports);
       await detachedOrAgreed(machine, step, ports);
     } else if (condition === "hangs") await cordon(machine, step, ports, { unlessAway: hard });
     // The budget or a drain may have taken hours.
@@ -54,7 +62,7 @@ export default defineFunction(
 
     let answers: boolean;
     if (await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine))) {
-      answers = await restoreAndRest(machine, step, ports);
+      answers = await restoreMainsAndLeaveOff(machine, step, ports);
     } else {
       await switchOn(machine, step, ports);
       await untilTheClusterAnswers(step, ports);
@@ -63,7 +71,7 @@ export default defineFunction(
       answers = await untilBmcAnswers(machine, step, ports);
     }
     if (answers) return "its BMC answers again";
-    const { hint, message } = needsHands(machine, step.self.run);
+    const { hint, message } = revivalFailed(machine, step.self.run);
     throw new TerminalError(message, { ...(hint && { hint }) });
   },
 );

@@ -1,21 +1,21 @@
 import { sleepRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { untilItAnswers } from "./fragments/arm.ts";
 import { untilDetached } from "./fragments/detached.ts";
 import {
-  demandMaySleep,
-  demandUnneeded,
   evict,
   finishSleep,
   noteOff,
   orStayAwake,
+  requireMaySleep,
+  requireUnneeded,
   save,
   shutDown,
   staysAwake,
 } from "./fragments/falling-asleep.ts";
 import { cutMains } from "./fragments/mains.ts";
 import { cordon } from "./fragments/service.ts";
-import { haltTakes } from "./fragments/switch-off.ts";
+import { untilItAnswers } from "./fragments/steps.ts";
+import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
 
 /**
@@ -52,8 +52,8 @@ export default defineFunction(
       await step.run("finish its sleep", (signal) => finishSleep(machine, ports, signal));
       return "it sleeps already";
     }
-    const began = await step.read("see that it may sleep", (signal) => demandMaySleep(event.data, step.self.marks, ports, signal));
-    const unneeded = (signal: AbortSignal) => demandUnneeded(event.data, began, ports, signal);
+    const began = await step.read("see that it may sleep", (signal) => requireMaySleep(event.data, step.self.marks, ports, signal));
+    const unneeded = (signal: AbortSignal) => requireUnneeded(event.data, began, ports, signal);
 
     await cordon(machine, step, ports);
     const node = await orStayAwake(machine, step, ports, async () => {
@@ -68,7 +68,7 @@ export default defineFunction(
     });
 
     if (hasOnlyOutlets(ports.inventory.machine(machine))) {
-      await step.sleep("let it finish its shutdown", haltTakes);
+      await step.sleep("let it finish its shutdown", shutdownTime);
       await cutMains(machine, step, ports, { isDown: true });
     }
     await step.run("note that it is off", (signal) => noteOff(machine, ports, signal));

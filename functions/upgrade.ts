@@ -1,20 +1,20 @@
 import { upgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
-import { forfeitLeadership } from "./fragments/leadership.ts";
+import { forfeitLeadership } from "./fragments/etcd.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
-import { empty, uncordon, untaint } from "./fragments/service.ts";
-import { noteSleep, ranBefore } from "./fragments/sleeper.ts";
+import { cordonAndDrain, uncordon, untaint } from "./fragments/service.ts";
+import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
 import { runningNow } from "./fragments/talos.ts";
 import {
-  demandServing,
-  demandUpgradable,
-  demandUpgraded,
-  isThere,
   notStartedCold,
+  requireServing,
+  requireUpgradable,
+  requireUpgraded,
+  runsTarget,
   targetOf,
   waitForOutcome,
-} from "./fragments/upgraded.ts";
+} from "./fragments/upgrade.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
 
 /**
@@ -50,21 +50,21 @@ export default defineFunction(
     const target = await first.read("what it should run", () => ({ ...targetOf(machine, event.data.version, ports) }));
     const request = { target, again: confirm === machine, schematic };
     const sleep = await noteSleep(machine, first, ports);
-    const saved = sleep && ranBefore(sleep);
+    const saved = sleep && systemBeforeSleep(sleep);
     if (saved) {
-      if (isThere(saved, target)) return cold ? notStartedCold : undefined;
-      await first.read("see that it is worth a wake", (signal) => demandUpgradable(machine, saved, { ...request, sleep }, ports, signal));
+      if (runsTarget(saved, target)) return cold ? notStartedCold : undefined;
+      await first.read("see that it is worth a wake", (signal) => requireUpgradable(machine, saved, { ...request, sleep }, ports, signal));
     }
     const step = await wakeFirst(event, sleep, first, ports);
     const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
-    if (isThere(before, target)) return cold ? notStartedCold : undefined;
-    await step.read("see that it may go there", (signal) => demandUpgradable(machine, before, request, ports, signal), {
+    if (runsTarget(before, target)) return cold ? notStartedCold : undefined;
+    await step.read("see that it may go there", (signal) => requireUpgradable(machine, before, request, ports, signal), {
       planned: saved ? "it may" : undefined,
     });
     const pull = (signal: AbortSignal) => ports.talos.of(machine).pullImage(target.image, signal);
     const image = await step.run("pull the installer", pull, { timeout: "16m", planned: target.image });
 
-    await empty(machine, step, ports);
+    await cordonAndDrain(machine, step, ports);
     await clearNextStart(machine, step, ports);
     await forfeitLeadership(machine, step, ports);
     const started = await startNewSystem(machine, { before, target, image, cold }, step, ports);
@@ -73,11 +73,11 @@ export default defineFunction(
     if (outcome.bootId !== null && outcome.bootId !== started.from.bootId)
       await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
     if (["upgraded", "rolled-back", "interrupted"].includes(outcome.is)) {
-      await demandServing(machine, step, ports);
+      await requireServing(machine, step, ports);
       await untaint(machine, step, ports);
       await uncordon(machine, step, ports);
     }
-    await demandUpgraded(machine, outcome, target, step);
+    await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
     return cold && started.restart !== "ours" ? notStartedCold : undefined;

@@ -1,6 +1,6 @@
 import { milliseconds, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
-import { isColdStart } from "./fragments/blackout.ts";
+import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
 import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
 

@@ -38,7 +38,7 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
   const { clock, lightsout, rack } = lab;
   const { cluster, gpuRepairs, gpus } = lightsout.ports;
   const host = rack.host(machine);
-  const before = await gpus.look(machine);
+  const before = await gpus.inspect(machine);
   const repairs = async () => (await lightsout.worker.runs.since(0, machine)).filter((run) => run.function === "gpu-repair");
   const ended = (count: number) =>
     until(lab, "the repair ends", async () => (await repairs()).filter(({ status }) => status === "finished").at(-count), 1000);
@@ -66,7 +66,7 @@ export async function playGpu(lab: Lab, { isLemon, say }: { say(line: string): v
     last = await ended(count);
   }
 
-  const [now, node, [report]] = await Promise.all([gpus.look(machine), cluster.node(machine), gpuRepairs.reports(machine)]);
+  const [now, node, [report]] = await Promise.all([gpus.inspect(machine), cluster.node(machine), gpuRepairs.reports(machine)]);
   for (const line of report?.text.split("\n") ?? []) say(line);
   const uuids = (some: typeof now.gpus) => some.flatMap(({ uuid }) => uuid ?? []);
   const proof = {

@@ -1,5 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { controlPlanesOf, memberNameOf } from "#functions/etcd-picture.ts";
+import { controlPlanesOf } from "#functions/etcd-picture.ts";
+import { memberNameOf } from "#functions/rules/etcd.ts";
 import { addressesOf, openEtcd } from "../os.ts";
 import type { Config } from "../schema.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";

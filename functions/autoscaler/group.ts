@@ -1,7 +1,7 @@
 import type { Group, Instance } from "#adapters/autoscaler/port.ts";
 import { milliseconds } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { place } from "../rules/placement.ts";
 import { idleMs } from "../scaling/down.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, type Pool, waitsForPerson, whyNotWoken } from "../scaling/fleet.ts";
@@ -81,7 +81,7 @@ export function groupOf(poolState: PoolState, ports: Planning): Group {
   const outside = pool.members.filter((one) => one.state === "serving" && !statusOf(one, orders.get(one.name))).length;
   const templates = members.flatMap(({ learned }) => learned.template ?? []);
   const longest = (ms: (member: Member) => number) => members.reduce((most, member) => Math.max(most, ms(member)), 0);
-  const bootMs = longest((one) => Math.max(2 * one.bootMs, milliseconds(bootPatience(one.name, ports))));
+  const bootMs = longest((one) => Math.max(2 * one.bootMs, milliseconds(bootTimeout(one.name, ports))));
   return {
     ...{ id: pool.name, target, max, instances, templates },
     min: Math.min(max, Math.max(0, pool.minimum - outside)),

@@ -2,7 +2,7 @@ import type { GroupsView, NodeGroups } from "#adapters/autoscaler/port.ts";
 import { createControl, explain, RefusedError, type RuntimeContext, type Stop } from "#events";
 import { cached } from "../guards/cached.ts";
 import type { Pool } from "../scaling/fleet.ts";
-import { unseen } from "../scaling/planner.ts";
+import { clusterUnknownError } from "../scaling/planner.ts";
 import { addWakes, type Edit, removeNodes, type Scaling, withdrawWakes } from "./changes.ts";
 import { groupOf, poolsOf } from "./group.ts";
 import { createOrderKeeper, createOrders, type Submit } from "./orders.ts";
@@ -78,7 +78,7 @@ function createReaders(runtime: RuntimeContext, ports: Scaling) {
   const fleetWithLoad = async () => {
     for (const end = clock.mono() + listMs; !ports.scheduling.seen() && clock.mono() < end; ) await clock.sleep(100);
     const fleet = await ports.capacity.fleet();
-    if (!fleet.load) throw unseen();
+    if (!fleet.load) throw clusterUnknownError();
     return fleet;
   };
   const readPool = async (name: string) => {

@@ -1,4 +1,4 @@
-import { type Act, type Json, RefusedError, type Step } from "#events";
+import type { Json, Step } from "#events";
 
 /** A question about facts that may change while a person thinks about it. */
 export interface Question<Facts extends Json> {
@@ -26,32 +26,4 @@ export async function agreedTo<Facts extends Json>(question: Question<Facts>, st
     if (covers(shown, now)) return now;
     shown = now;
   }
-}
-
-/** Throws `RefusedError` if what a person has agreed to is no longer true. Any other error means that it cannot be checked now. */
-export type Condition = (signal: AbortSignal) => Promise<unknown>;
-
-/**
- * An act that ends its run, without sending anything, unless a condition holds. `before` is called again after every wait for guards,
- * people and slots, so the check is at most seconds old when the request is sent.
- */
-export function onlyIf(condition: Condition, act: Act): Act {
-  let refusal: RefusedError | undefined;
-  return {
-    ...act,
-    async before(signal) {
-      const seen = await (act.before ?? act.observe)(signal);
-      if (seen.is !== "not-done") return seen;
-      refusal = undefined;
-      await condition(signal).catch((error: unknown) => {
-        if (!(error instanceof RefusedError)) throw error;
-        refusal = error;
-      });
-      return seen;
-    },
-    async perform(permit) {
-      if (refusal) throw refusal;
-      return act.perform(permit);
-    },
-  };
 }

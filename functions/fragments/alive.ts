@@ -1,6 +1,6 @@
 import { explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 
 // Without a cluster no Node shows that a machine has gone or returned. The sign of life that its owner has named does.
 
@@ -18,7 +18,7 @@ const nameAnother = "Check that its BMC and its address belong to the same machi
 const signOf = (machine: string, { cluster, inventory }: Probing) => (cluster.absent ? inventory.machine(machine).alive : undefined);
 
 /** Whether nothing can show that the machine has booted: it has neither a Node nor a sign. */
-export const bootsUnseen = (machine: string, ports: Probing): boolean =>
+export const hasNoProofOfBoot = (machine: string, ports: Probing): boolean =>
   ports.cluster.absent === true && signOf(machine, ports) === undefined;
 
 /** Whether the machine has a sign that answers now. A sign that cannot be tried does not. */
@@ -28,7 +28,7 @@ export async function givesSign(machine: string, ports: Probing, signal: AbortSi
 }
 
 /** Refuses a machine whose return nothing could prove. */
-export async function demandSign(machine: string, step: Step, ports: Probing): Promise<void> {
+export async function requireSignOfLife(machine: string, step: Step, ports: Probing): Promise<void> {
   if (!ports.cluster.absent) return;
   await step.read("see that it gives its sign of life", async (signal) => {
     const sign = signOf(machine, ports);
@@ -41,7 +41,7 @@ export async function demandSign(machine: string, step: Step, ports: Probing): P
 }
 
 /** Notes whether the sign of a machine that reads off is gone. No result ends the run, because the machine must not stay off for it. */
-export async function lookWhileOff(machine: string, step: Step, ports: Probing): Promise<WhileOff> {
+export async function probeWhileOff(machine: string, step: Step, ports: Probing): Promise<WhileOff> {
   const sign = signOf(machine, ports);
   if (sign === undefined) return null;
   const read = (signal: AbortSignal) =>
@@ -57,7 +57,7 @@ export async function proveGone(machine: string, step: Step, ports: Probing): Pr
   if (signOf(machine, ports) === undefined) return;
   // Some BMCs report Off seconds before the power is gone.
   await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
-  const found = await lookWhileOff(machine, step, ports);
+  const found = await probeWhileOff(machine, step, ports);
   if (found?.gone === false) throw new TerminalError(`The BMC of ${machine} reports off, but ${found.seen}`, { hint: nameAnother });
 }
 
@@ -73,7 +73,7 @@ export async function proveAlive(machine: string, whileOff: WhileOff, step: Step
     const { answered, seen } = await ports.os.probe(sign, signal);
     return answered && seen;
   };
-  if (!(await step.until("its sign of life", answers, { every: "2s", within: bootPatience(machine, ports), planned: sign }))) {
+  if (!(await step.until("its sign of life", answers, { every: "2s", within: bootTimeout(machine, ports), planned: sign }))) {
     throw new TerminalError(`${machine} is on, but ${sign} has not answered in time. It is not cycled again`, {
       hint: "Look at its console",
     });

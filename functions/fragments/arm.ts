@@ -1,9 +1,7 @@
 import type { Arm, BootProfile } from "#adapters/netboot/port.ts";
 import { type Duration, explain, type Step } from "#events";
 import type { Ports } from "../define.ts";
-
-/** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
-export const untilItAnswers = 200;
+import { untilItAnswers } from "./steps.ts";
 
 type Arming = Pick<Ports, "netboot">;
 

@@ -17,7 +17,7 @@ export interface NextBoot {
 }
 
 /** Refuses a machine whose BMC cannot choose the next boot device. */
-export async function demandBootOnce(machine: string, ports: Power, signal?: AbortSignal): Promise<void> {
+export async function requireBootOnce(machine: string, ports: Power, signal?: AbortSignal): Promise<void> {
   if ((await ports.power.of(machine).capabilities(signal)).has("boot-once")) return;
   throw new RefusedError(`${machine}: its BMC cannot set the next boot device`, {
     hint: "Put the network first in its firmware's boot order and declare netboot: first",

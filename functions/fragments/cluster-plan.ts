@@ -3,7 +3,7 @@ import { explain, type Json, RefusedError } from "#events";
 import type { Ports } from "../define.ts";
 import { type DiskPlan, identityOf, installsOf } from "./disks.ts";
 import { etcdAnywhere } from "./etcd.ts";
-import { whatItDoes } from "./idle.ts";
+import { whatItDoes } from "./unused.ts";
 
 /** The cluster to create, as shown to a person. */
 export type ClusterPlan = {
@@ -31,7 +31,7 @@ type Planning = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "confi
  * creation, such as machines that run something and wrong configurations.
  */
 export async function planCluster(ports: Planning, signal?: AbortSignal): Promise<ClusterPlan> {
-  await demandNoCluster(ports, signal);
+  await requireNoCluster(ports, signal);
   const declared = ports.inventory.machines().filter(({ name }) => ports.configs.has(name));
   const ordered = [...declared.filter(({ role }) => role === "control-plane"), ...declared.filter(({ role }) => role === "worker")];
   const looked = await Promise.all(ordered.map(({ name, role }) => planMachine(name, role, ports, signal)));
@@ -43,7 +43,7 @@ export async function planCluster(ports: Planning, signal?: AbortSignal): Promis
   return { machines, network: ports.cni.describe(), kubeconfig: ports.kubeconfig.where() };
 }
 
-async function demandNoCluster(ports: Planning, signal?: AbortSignal): Promise<void> {
+async function requireNoCluster(ports: Planning, signal?: AbortSignal): Promise<void> {
   const exists = (why: string) =>
     new RefusedError(`This cluster already exists: ${why}`, {
       hint: "Nothing was done. To add a machine: lightsout install <machine>",
@@ -63,7 +63,7 @@ async function planMachine(
   signal?: AbortSignal,
 ): Promise<PlannedMachine | string> {
   try {
-    const against = await ports.restrictions.against(machine);
+    const against = await ports.restrictions.whyLeftAlone(machine);
     if (against !== undefined) return `${machine}: ${against}`;
     const { is: found, seen } = await whatItDoes(machine, ports, signal);
     if (found === "busy") return `${machine} is on and runs something: ${seen}`;

@@ -2,13 +2,13 @@ import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Act, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isOlderMinor } from "../rules/kubernetes-path.ts";
-import { isOlder } from "../rules/versions.ts";
-import { asRefusal } from "./refusal.ts";
+import { isOlder } from "../rules/upgrade-path.ts";
+import { asRefusal } from "./steps.ts";
 
 type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs">;
 
 /** Refuses a component that would have a newer minor version than an API server that it may talk to. */
-export async function demandNotNewer(
+export async function requireNotNewer(
   component: KubernetesComponent,
   version: string,
   ports: Upgrading,
@@ -26,7 +26,7 @@ export async function demandNotNewer(
 }
 
 /** Refuses a version that is older than the one that runs: the plan was made before a newer upgrade. */
-export async function demandNotOlder(
+export async function requireNotOlder(
   machine: string,
   component: KubernetesComponent,
   version: string,

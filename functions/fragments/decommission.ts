@@ -2,18 +2,17 @@ import type { BootProfile } from "#adapters/netboot/port.ts";
 import { type Act, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { spareCapacity } from "../rules/spare-capacity.ts";
-import { onlyIf } from "./agreed.ts";
 import { disarmEarlier } from "./arm.ts";
-import { demandAgreed } from "./disks.ts";
-import { type Checked, demandAccepted, demandNoNewRisk } from "./dry-run.ts";
-import { demandNoMember, leaveEtcd, removeDeadMember } from "./etcd.ts";
-import { demandNoErrors } from "./install.ts";
-import { forfeitLeadership } from "./leadership.ts";
+import { requireAgreed } from "./disks.ts";
+import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
+import { forfeitLeadership, leaveEtcd, removeDeadMember, requireNoMember } from "./etcd.ts";
+import { requireValidConfig } from "./install.ts";
 import { halfInstalled } from "./netboot.ts";
 import { forceOff, stayOff } from "./power.ts";
-import { drain, empty, orBackInService, takeOutOfService } from "./service.ts";
+import { cordonAndDrain, drain, orBackInService, takeOutOfService } from "./service.ts";
 import { readSilentDisks } from "./silent-disks.ts";
 import { type Taken, takeSnapshot } from "./snapshot.ts";
+import { onlyIf } from "./steps.ts";
 import { agreeAgain, type Found, lookBeforeWiping, reports } from "./wipe-question.ts";
 
 type Wiping = Pick<
@@ -37,7 +36,7 @@ type Wiping = Pick<
  * Checks that the cluster can do without the machine. Storage must be healthy. If its pods do not fit elsewhere, a person may decide to go
  * on.
  */
-export async function demandSpare(machine: string, { serves, answers }: Found, step: Step, ports: Wiping): Promise<void> {
+export async function requireDispensable(machine: string, { serves, answers }: Found, step: Step, ports: Wiping): Promise<void> {
   // If the machine is already away, storage loses nothing more.
   if (serves || answers) await step.read("storage can do without it", (signal) => healthyStorage(machine, ports, signal));
   if (!serves) return;
@@ -70,13 +69,13 @@ export async function decommission(
   const { disks } = found;
   let isDrained = found.serves;
   const drainIfItServes = async ({ serves }: Found) => {
-    if (serves && !isDrained) await (isCordoned ? drain : empty)(machine, step, ports);
+    if (serves && !isDrained) await (isCordoned ? drain : cordonAndDrain)(machine, step, ports);
     isDrained ||= serves;
   };
   const mayTakeDown = async (signal: AbortSignal) => {
-    const read = await demandAgreed(machine, disks, ports, signal);
-    await demandNoErrors(machine, ports);
-    demandNoNewRisk(machine, again, await demandAccepted(machine, read, ports, signal));
+    const read = await requireAgreed(machine, disks, ports, signal);
+    await requireValidConfig(machine, ports);
+    requireNoNewRisk(machine, again, await requireAccepted(machine, read, ports, signal));
     const node = await ports.cluster.node(machine, signal);
     if (!reports(node) || (isDrained && node?.unschedulable)) return;
     const why = isDrained ? "is not cordoned, and may have new pods" : "was dead when a person agreed to wipe it, and serves again";
@@ -86,7 +85,7 @@ export async function decommission(
   const { isCordoned } = await takeOutOfService(machine, step, ports, !found.serves);
   await disarmEarlier(machine, step, ports);
   const again = await orBackInService(machine, step, ports, async () => {
-    await step.read("see that it may still be wiped", () => demandNoErrors(machine, ports));
+    await step.read("see that it may still be wiped", () => requireValidConfig(machine, ports));
     return agreeAgain(machine, found, step, ports);
   });
   await drainIfItServes(again);
@@ -106,12 +105,12 @@ export async function decommission(
   const staysMember = member !== null && !able.leave;
   const maySwitchOff = async (signal: AbortSignal) => {
     await mayTakeDown(signal);
-    if (!staysMember) await demandNoMember(machine, ports, signal);
+    if (!staysMember) await requireNoMember(machine, ports, signal);
   };
   if (member && able.leave) {
     await forfeitLeadership(machine, step, ports);
     await orBackInService(machine, step, ports, () =>
-      leaveSoonAfter(snapshot, "leave etcd", onlyIf(mayTakeDown, leaveEtcd(machine, member, ports)), step, ports),
+      leaveWithFreshSnapshot(snapshot, "leave etcd", onlyIf(mayTakeDown, leaveEtcd(machine, member, ports)), step, ports),
     );
   }
   const [name, off] = able.wipe ? ["wipe its system disk", wipeBySelf(machine, ports)] : ["power off", forceOff(machine, ports)];
@@ -121,10 +120,10 @@ export async function decommission(
   await stayOff(machine, step, ports, name);
   if (!staysMember) return again;
   const remove = { ...removeDeadMember(machine, member, ports), leaves: halfInstalled(machine) };
-  await leaveSoonAfter(
+  await leaveWithFreshSnapshot(
     snapshot,
     "take its dead member out of etcd",
-    onlyIf((signal) => demandAgreed(machine, disks, ports, signal), remove),
+    onlyIf((signal) => requireAgreed(machine, disks, ports, signal), remove),
     step,
     ports,
   );
@@ -135,7 +134,7 @@ export async function decommission(
 const oldMs = 3_600_000;
 
 /** Takes a member out of etcd. Guards may hold the act back until the snapshot is old. Then another one is taken first. */
-async function leaveSoonAfter(snapshot: Taken | undefined, name: string, leave: Act, step: Step, ports: Wiping): Promise<void> {
+async function leaveWithFreshSnapshot(snapshot: Taken | undefined, name: string, leave: Act, step: Step, ports: Wiping): Promise<void> {
   let at = snapshot?.at;
   for (let times = 1; ; times += 1) {
     const again = times === 1 ? "" : ` (${times})`;

@@ -88,7 +88,13 @@ export const isAsShown = (shown: DiskPlan, now: DiskPlan): boolean =>
  *
  * @param at where the machine answers now, if not at its usual address
  */
-export async function demandAgreed(machine: string, agreed: DiskPlan, ports: Reading, signal: AbortSignal, at?: string): Promise<DiskPlan> {
+export async function requireAgreed(
+  machine: string,
+  agreed: DiskPlan,
+  ports: Reading,
+  signal: AbortSignal,
+  at?: string,
+): Promise<DiskPlan> {
   const now = await planDisks(machine, ports, signal, { agreed, at });
   for (const [key, what] of [
     ["machine", "wipe a disk of"],

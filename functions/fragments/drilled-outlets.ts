@@ -1,6 +1,6 @@
 import { type Approval, type Drill, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bmcAnswers, demandOutlets } from "../mains.ts";
+import { bmcAnswers, requireOutlets } from "../mains.ts";
 import { isCutByOutlets, type OutletIds, whyUnproven } from "../rules/mains.ts";
 import { agreeToCut, type Cut, type Cutting, cutMains } from "./mains.ts";
 import { restoreMains } from "./outlets.ts";
@@ -13,7 +13,7 @@ type Shown = Pick<Drill, "outlets" | "startsWithMains"> | TerminalError;
 /** Asks a person for a drill. Returns the outlets that they have agreed to, if the machine has any. */
 export async function agreeToDrill(machine: string, question: Approval, step: Step, ports: Cutting): Promise<OutletIds | undefined> {
   if (!ports.inventory.machine(machine).mains) return void (await step.approve("agree", question));
-  await step.read("see that its outlets can be drilled", (signal) => demandOutlets(machine, ports, signal));
+  await step.read("see that its outlets can be drilled", (signal) => requireOutlets(machine, ports, signal));
   return (await agreeToCut(machine, question.ask, step, ports)).outlets;
 }
 

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { DeviceError, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
-import { isOlder } from "../rules/versions.ts";
+import { isOlder } from "../rules/upgrade-path.ts";
 import { type DiskPlan, targetOf } from "./disks.ts";
 
 type Asking = Pick<Ports, "inventory" | "configs" | "talos">;
@@ -26,7 +26,7 @@ const releaseOf = (version: string) => version.split(".", 2).join(".");
  *
  * @param disks as they were read just now, which has proven the identity of a machine that answers
  */
-export async function demandAccepted(machine: string, disks: DiskPlan, ports: Asking, signal: AbortSignal): Promise<Checked> {
+export async function requireAccepted(machine: string, disks: DiskPlan, ports: Asking, signal: AbortSignal): Promise<Checked> {
   const version = disks.version ?? ports.configs.declared(machine).version;
   const { text } = await ports.configs.render(machine, targetOf(disks));
   const digest = createHash("sha256").update(text).digest("hex").slice(0, 16);
@@ -55,7 +55,7 @@ export function hasNoNewRisk(shown: Checked, now: Checked): boolean {
 }
 
 /** Refuses a wipe with a configuration that neither Talos has accepted nor a person has agreed to. */
-export function demandNoNewRisk(machine: string, shown: Checked, now: Checked): void {
+export function requireNoNewRisk(machine: string, shown: Checked, now: Checked): void {
   if (hasNoNewRisk(shown, now)) return;
   const news = now.objection ?? "It has changed during this run";
   throw new RefusedError(`No machine with Talos ${now.unchecked} can check the configuration of ${machine}. ${news}`, {

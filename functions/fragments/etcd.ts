@@ -1,8 +1,8 @@
 import type { EtcdMember } from "#adapters/os/port.ts";
-import { type Act, DeviceError, explain, type Observation, RefusedError } from "#events";
+import { type Act, DeviceError, explain, LightsoutError, type Observation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf, etcdOf, memberNameOf, pictureOf } from "../etcd-picture.ts";
-import { type EtcdHealth, judgeEtcd } from "../rules/etcd.ts";
+import { controlPlanesOf, etcdOf, pictureOf } from "../etcd-picture.ts";
+import { type EtcdHealth, judgeEtcd, memberNameOf } from "../rules/etcd.ts";
 import { mustBeOff } from "./off.ts";
 
 type Asking = Pick<Ports, "inventory" | "talos">;
@@ -28,12 +28,12 @@ async function membersElsewhere(
 }
 
 /** The etcd member of a machine; `null` if it has none. */
-export type Member = { readonly id: string; readonly name: string } | null;
+export type OwnMember = { readonly id: string; readonly name: string } | null;
 
 /**
  * Finds the machine's etcd member. Refuses the last voter: wiping it would wipe the cluster.
  */
-export async function findMember(machine: string, ports: Asking, signal?: AbortSignal): Promise<Member> {
+export async function findMember(machine: string, ports: Asking, signal?: AbortSignal): Promise<OwnMember> {
   if (ports.inventory.machine(machine).role !== "control-plane") return null;
   if (controlPlanesOf(ports).length < 2) throw lastMember(machine);
   const { members } = await membersElsewhere(machine, ports, signal);
@@ -44,7 +44,7 @@ export async function findMember(machine: string, ports: Asking, signal?: AbortS
 }
 
 /** Refuses to wipe a machine that has joined etcd again, as it does whenever it starts. */
-export async function demandNoMember(machine: string, ports: Asking, signal: AbortSignal): Promise<void> {
+export async function requireNoMember(machine: string, ports: Asking, signal: AbortSignal): Promise<void> {
   const member = await findMember(machine, ports, signal);
   if (!member) return;
   throw new RefusedError(`${machine} has joined etcd as member ${member.id} while this run waited`, {
@@ -58,7 +58,7 @@ const lastMember = (machine: string) =>
   });
 
 /** Makes the member leave etcd and delete its data while the machine still runs. */
-export const leaveEtcd = (machine: string, member: NonNullable<Member>, ports: Asking): Act => ({
+export const leaveEtcd = (machine: string, member: NonNullable<OwnMember>, ports: Asking): Act => ({
   machine,
   verb: "etcd-remove-member",
   observe: (signal) => isGone(machine, member, ports, signal),
@@ -71,7 +71,7 @@ export const leaveEtcd = (machine: string, member: NonNullable<Member>, ports: A
 });
 
 /** Makes another control plane remove the member of a machine that is off and does not answer. */
-export const removeDeadMember = (machine: string, member: NonNullable<Member>, ports: Asking & Pick<Ports, "power" | "os">): Act => ({
+export const removeDeadMember = (machine: string, member: NonNullable<OwnMember>, ports: Asking & Pick<Ports, "power" | "os">): Act => ({
   machine,
   verb: "etcd-remove-member",
   observe: (signal) => isGone(machine, member, ports, signal),
@@ -84,7 +84,7 @@ export const removeDeadMember = (machine: string, member: NonNullable<Member>, p
   undo: `lightsout power on ${machine}`,
 });
 
-async function isGone(machine: string, { id, name }: NonNullable<Member>, ports: Asking, signal: AbortSignal): Promise<Observation> {
+async function isGone(machine: string, { id, name }: NonNullable<OwnMember>, ports: Asking, signal: AbortSignal): Promise<Observation> {
   const { from, members } = await membersElsewhere(machine, ports, signal);
   // A member that has left and joined again has another id.
   const there = members.some((member) => member.id === id || member.name === name);
@@ -124,3 +124,26 @@ async function etcdOn(machine: string, ports: Asking & Pick<Ports, "power">, sig
 /** Asks every control plane of the inventory for its etcd status, all at once. One that does not answer counts as not serving. */
 export const etcdNow = async (ports: Pick<Ports, "inventory" | "talos" | "etcd">, signal?: AbortSignal): Promise<EtcdHealth> =>
   judgeEtcd(await pictureOf(controlPlanesOf(ports), etcdOf(ports), signal));
+
+/**
+ * Makes a control plane transfer the leadership of etcd before it goes down, so that no election is needed. Harmless and repeatable. If the
+ * machine does not lead, cannot transfer the leadership or does not answer, the run continues: the quorum guard decides whether the machine
+ * may go down at all.
+ */
+export async function forfeitLeadership(machine: string, step: Step, ports: Pick<Ports, "inventory" | "talos">): Promise<void> {
+  if (ports.inventory.machine(machine).role !== "control-plane") return;
+  const transfer = async (signal: AbortSignal) => {
+    try {
+      const newLeader = await ports.talos.of(machine).etcd.forfeitLeadership(signal);
+      return newLeader === undefined ? "it is not the leader" : `transferred to ${newLeader}`;
+    } catch (error) {
+      if (!(error instanceof DeviceError)) throw error;
+      return `not transferred: ${explain(error)}`;
+    }
+  };
+  try {
+    await step.run("hand on the leadership of etcd", transfer, { attempts: 1 });
+  } catch (error) {
+    if (!(error instanceof LightsoutError && error.code === "LO_STEP_TIMEOUT")) throw error;
+  }
+}

@@ -2,18 +2,18 @@ import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { demandOutlets } from "../mains.ts";
+import { requireOutlets } from "../mains.ts";
 import { whyNot } from "../rules/fit.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
 import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
 import { openRequests } from "../scaling/records.ts";
 import { placeOnServing } from "../scaling/up.ts";
-import type { Condition } from "./agreed.ts";
 import { stillAttached } from "./detached.ts";
 import { uncordon } from "./service.ts";
+import { disturbancesOf, lineOf } from "./sleeper.ts";
+import type { Condition } from "./steps.ts";
 import { channelOf, lacksAgent, shutDownIf } from "./switch-off.ts";
 import { runningNow } from "./talos.ts";
-import { disturbancesOf, lineOf } from "./waking.ts";
 
 type Sleeping = Pick<
   Ports,
@@ -30,7 +30,7 @@ export const staysAwake = (machine: string, why: string, hint?: string) =>
   new RefusedError(`${machine} stays awake: ${why}`, { ...(hint && { hint }) });
 
 /** Refuses a machine that must not sleep, or that could not be woken. */
-export async function demandMaySleep(
+export async function requireMaySleep(
   order: Order,
   marks: readonly Obligation["kind"][],
   ports: Sleeping,
@@ -57,7 +57,7 @@ export async function demandMaySleep(
     const { bootMs = 0, lately } = (await ports.capacity.of(machine)).learned;
     if (ports.history.now() - (lately?.at(-1)?.at ?? 0) < 3 * bootMs) throw staysAwake(machine, "it was woken a moment ago");
   }
-  if (!drain) await demandEmpty(machine, ports, signal);
+  if (!drain) await requireEmpty(machine, ports, signal);
   return { at: ports.history.now(), bootId: node.bootID };
 }
 
@@ -68,7 +68,7 @@ async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal
   throw new RefusedError(`${machine} is left as it is: its Node is not Ready with all its GPUs`, { hint: `lightsout why ${machine}` });
 }
 
-async function demandEmpty(machine: string, { cluster }: Sleeping, signal: AbortSignal): Promise<void> {
+async function requireEmpty(machine: string, { cluster }: Sleeping, signal: AbortSignal): Promise<void> {
   const pods = (await cluster.pods(machine, signal))
     .filter(
       ({ daemonSet, expendable, mirror, phase }) => !daemonSet && !mirror && !expendable && phase !== "Succeeded" && phase !== "Failed",
@@ -78,8 +78,8 @@ async function demandEmpty(machine: string, { cluster }: Sleeping, signal: Abort
 }
 
 /** Refuses if the machine has a pod, has restarted, or if a cause has come for it since its sleep began. */
-export async function demandUnneeded({ machine, planned }: Order, began: Began, ports: Sleeping, signal: AbortSignal): Promise<void> {
-  const [node] = await Promise.all([servingNode(machine, ports, signal), demandEmpty(machine, ports, signal)]);
+export async function requireUnneeded({ machine, planned }: Order, began: Began, ports: Sleeping, signal: AbortSignal): Promise<void> {
+  const [node] = await Promise.all([servingNode(machine, ports, signal), requireEmpty(machine, ports, signal)]);
   if (!node.unschedulable) throw staysAwake(machine, "somebody has uncordoned it");
   if (node.bootID !== began.bootId) throw staysAwake(machine, "somebody has restarted it");
   const [{ learned, planned: wake }, { demands, load, now, members }] = await Promise.all([
@@ -116,7 +116,7 @@ export async function shutDown(machine: string, unneeded: Condition, step: Step,
 /** Evicts the machine's pods. Nobody is asked about a pod that stays: the machine stays awake instead. */
 export async function evict({ machine, planned }: Order, step: Step, ports: Sleeping): Promise<void> {
   const drain = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
-    if (planned) demandRoom(machine, ports);
+    if (planned) requireRoom(machine, ports);
     const { evicted, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
     if (left.length > 0) throw staysAwake(machine, `it still runs ${listed(left.map(({ pod, why }) => `${pod} (${why})`))}`);
     return evicted;
@@ -125,7 +125,7 @@ export async function evict({ machine, planned }: Order, step: Step, ports: Slee
 }
 
 /** The machine may have got other pods since the scaler chose it. */
-function demandRoom(machine: string, { inventory, scheduling }: Sleeping): void {
+function requireRoom(machine: string, { inventory, scheduling }: Sleeping): void {
   const { node } = inventory.machine(machine);
   const load = scheduling.seen();
   if (!load) throw staysAwake(machine, "it is unknown whether other machines have room for its pods");
@@ -147,7 +147,7 @@ export async function orStayAwake<Result>(machine: string, step: Step, ports: Sl
 }
 
 /** A Node stays Ready for a while after its machine hangs, and *asleep* would hide that loss. A silent BMC would keep it cordoned. */
-async function demandAnswers(machine: string, { power, talos }: Sleeping, signal: AbortSignal): Promise<void> {
+async function requireAnswers(machine: string, { power, talos }: Sleeping, signal: AbortSignal): Promise<void> {
   const presence = async () => (await talos.of(machine).presence(signal)).is;
   // It throws if Talos is not configured, or the machine's address is not known.
   const [is] = await Promise.all([presence().catch(() => undefined), power.of(machine).state(signal)]);
@@ -169,13 +169,13 @@ export async function save(
       .of(machine)
       .powerReading(signal)
       .catch(() => undefined),
-    demandAnswers(machine, ports, signal),
+    requireAnswers(machine, ports, signal),
   ]);
   if (!node) throw staysAwake(machine, "somebody has deleted its Node");
   const onlyOutlets = hasOnlyOutlets(ports.inventory.machine(machine));
   if (channel !== "Talos" && (onlyOutlets || (await lacksAgent(machine, ports, signal))))
     throw staysAwake(machine, "neither Talos nor a BMC can shut it down");
-  if (onlyOutlets) await demandOutlets(machine, ports, signal);
+  if (onlyOutlets) await requireOutlets(machine, ports, signal);
   const running = channel === "Talos" ? await runningNow(machine, ports, signal) : undefined;
   if (running?.pending) throw staysAwake(machine, "an upgrade is pending, so it would wake with a system that nobody has seen work");
   const system = running ? { version: running.version, schematic: running.schematic } : null;
@@ -205,7 +205,9 @@ export async function noteOff(machine: string, ports: Sleeping, signal: AbortSig
   await ports.capacity.noteOff(machine, log?.map(lineOf) ?? null);
 }
 
-/** After a shutdown in the middle of a wake, notes that the start was Lightsout's own. The next wake still asks about mains and the case. */
+/**
+ * After a shutdown in the middle of a wake, notes that the start was Lightsout's own. The next wake still asks about mains and the case.
+ */
 export async function noteWakeUndone(machine: string, ports: Pick<Sleeping, "capacity" | "power">, signal: AbortSignal): Promise<void> {
   const { anew, asleep, cut } = (await ports.capacity.of(machine)).entry;
   if (!asleep || !anew || !cut || anew.position < cut.position) return;

@@ -1,15 +1,15 @@
 import { type Act, DeniedError, type Duration, explain, isDecidedByPerson, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { ofBmc } from "../lost.ts";
-import { askBmc, bmcAnswers, demandOutlets, hasNoMains, unprovenNow } from "../mains.ts";
+import { answerOrReason } from "../lost.ts";
+import { askBmc, bmcAnswers, hasNoMains, requireOutlets, unprovenNow } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { untilItAnswers } from "./arm.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { mustBeOff, offUnlessUnproven } from "./off.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";
+import { untilItAnswers } from "./steps.ts";
 
 /** How long a BMC has to cut the power before a person is asked for the outlets. A BMC that restarts is back sooner. */
 const bmcPatience: Duration = "3m";
@@ -141,7 +141,10 @@ async function releaseStorage(machine: string, step: Step, ports: Cutting): Prom
  */
 async function mayCutMains(machine: string, step: Step, ports: Cutting): Promise<boolean> {
   const found = await step.read("see whether its outlets can cut it", async (signal) => {
-    const [bmc, outlets] = await Promise.all([askBmc(machine, ports, signal), ofBmc(() => demandOutlets(machine, ports, signal))]);
+    const [bmc, outlets] = await Promise.all([
+      askBmc(machine, ports, signal),
+      answerOrReason(() => requireOutlets(machine, ports, signal)),
+    ]);
     const isSilent = typeof bmc === "string";
     return typeof outlets === "string" || (isSilent && (await ports.restrictions.revivedInVain(machine))) ? null : { isSilent };
   });

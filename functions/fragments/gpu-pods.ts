@@ -3,7 +3,7 @@ import { type Duration, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { isFatalToAll } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
-import { untilItAnswers } from "./arm.ts";
+import { untilItAnswers } from "./steps.ts";
 
 type Serving = Pick<Ports, "cluster">;
 

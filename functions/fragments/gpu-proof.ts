@@ -3,7 +3,7 @@ import { type Duration, listed, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { nodeWithGpus } from "../gpus/offered.ts";
 import type { GpusNow } from "../gpus/port.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { faultsText } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
 import { withoutTaint } from "./gpu-pods.ts";
@@ -20,13 +20,15 @@ type Proof = {
   readonly isVoid?: true;
 };
 
-/** Waits until the machine's Node is Ready in a boot other than this one. Returns the new boot id, or `undefined` if that takes too long. */
+/**
+ * Waits until the machine's Node is Ready in a boot other than this one. Returns the new boot id, or `undefined` if that takes too long.
+ */
 export async function untilBack(machine: string, bootBefore: string | null, step: Step, ports: Proving): Promise<string | undefined> {
   const isBack = async (signal: AbortSignal) => {
     const node = await ports.cluster.node(machine, signal);
     return node?.ready === "true" && node.bootID !== bootBefore && node.bootID;
   };
-  const bootId = await step.until("a new boot id, and Node Ready", isBack, { every: "2s", within: bootPatience(machine, ports) });
+  const bootId = await step.until("a new boot id, and Node Ready", isBack, { every: "2s", within: bootTimeout(machine, ports) });
   if (bootId && step.self.marks.includes("out-of-service-taint")) await untaint(machine, step, ports);
   return bootId;
 }
@@ -62,10 +64,10 @@ export async function proveGpus(
     return shown.length > 0 ? { flaw: `${faultsText(shown)} has shown since` } : undefined;
   };
   const judge = async (signal: AbortSignal): Promise<Proof | undefined> => {
-    const [now, node] = await Promise.all([ports.gpus.look(machine, signal), nodeWithGpus(machine, ports, signal)]);
+    const [now, node] = await Promise.all([ports.gpus.inspect(machine, signal), nodeWithGpus(machine, ports, signal)]);
     return findFlaw(now) ?? (node && offersAll(node, now, expected) ? {} : undefined);
   };
-  const patiently = { every: "10s", within: bootPatience(machine, ports), planned: {} } as const;
+  const patiently = { every: "10s", within: bootTimeout(machine, ports), planned: {} } as const;
   const early = await withoutTaint(machine, step, ports, () => step.until<Proof>("the same GPUs as before", judge, patiently));
   if (early?.flaw) return early;
   if (early) await step.sleep("soak", before.soak);

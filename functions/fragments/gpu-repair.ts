@@ -2,12 +2,12 @@ import type { GpuFaults } from "#adapters/inventory/port.ts";
 import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { type Reporting, writeReport } from "../gpus/report.ts";
-import { allowedRungs, type Finding, nextStep, unknownCard } from "../rules/gpu-repair.ts";
+import { allowedLevels, type Finding, nextStep, unknownCard } from "../rules/gpu-repair.ts";
 import { inGpuSeries, inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
 import { allowGpuPods, endGpuMark } from "./gpu-pods.ts";
 import { proveGpus } from "./gpu-proof.ts";
 import { uncordon } from "./service.ts";
-import { prefixed } from "./wake-first.ts";
+import { prefixed } from "./steps.ts";
 
 /** The ports of a run that restarts a machine for its GPUs. */
 export const repairPorts = [
@@ -34,7 +34,7 @@ async function decide({ isOrdered, lemon, machine, upTo }: Repair, flaw: string 
   for (const { id, openedAt } of seriousFaults(known).filter((fault) => boot && boot.at > fault.openedAt)) {
     for (const cycle of await gpuRepairs.cycledSince(machine, openedAt)) await gpus.noteRepair(machine, [id], { ...cycle, bootId: "" });
   }
-  const allowed = allowedRungs(inventory.machine(machine), upTo, !ports.talos.absent);
+  const allowed = allowedLevels(inventory.machine(machine), upTo, !ports.talos.absent);
   const given = { record: await gpus.of(machine), now: history.now(), lemon: isOrdered ? undefined : lemon, allowed, flaw };
   const found = nextStep({ ...given, excused: new Set() });
   if (found.next !== "set-aside") return found;
@@ -47,7 +47,7 @@ async function decide({ isOrdered, lemon, machine, upTo }: Repair, flaw: string 
 /** Reads the machine's GPUs, and decides what comes next. A recovery takes over if the machine is lost meanwhile. */
 export async function examine(name: string, repair: Repair, step: Step, ports: Repairing, planned?: Finding): Promise<Finding> {
   const look = async (signal: AbortSignal) => {
-    await ports.gpus.look(repair.machine, signal);
+    await ports.gpus.inspect(repair.machine, signal);
     return await decide(repair, undefined, ports);
   };
   const found = await step.until(name, look, { every: "20s", within: "1h", ...(planned && { planned }) });

@@ -1,14 +1,14 @@
 import { type Act, DeniedError, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { hasBmcThatCuts, type Rung } from "../rules/gpu-repair.ts";
+import { hasBmcThatCuts, type RestartLevel } from "../rules/gpu-repair.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
-import { forfeitLeadership } from "./leadership.ts";
+import { forfeitLeadership } from "./etcd.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
-import type { Adapt } from "./outlets.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { isFulfilled, startedSince } from "./restarted.ts";
 import { cordoning } from "./service.ts";
+import type { Adapt } from "./steps.ts";
 import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted } from "./switch-off.ts";
 import { switchOn } from "./switch-on.ts";
 import { reboot } from "./talos.ts";
@@ -51,7 +51,7 @@ export async function cordonUnless(
 }
 
 /** Restarts a machine in one way, and notes that on its faults. Nothing is sent or noted if somebody else has restarted it. */
-export async function restart(how: Rung, order: Restart, step: Step, ports: Restarting): Promise<void> {
+export async function restart(how: RestartLevel, order: Restart, step: Step, ports: Restarting): Promise<void> {
   const { bootId, faults, machine } = order;
   const note = async () => (faults.length > 0 ? ports.gpus.noteRepair(machine, faults, { how, bootId, run: step.self.run }) : undefined);
   // It is noted before a request is sent, so that no later run tries the same again, however this one ends.
@@ -74,7 +74,7 @@ export async function mayCutMains(machine: string, why: string, step: Step, port
 /** Returns false if somebody else has restarted the machine first. */
 type Way = (order: Restart, noted: Adapt, step: Step, ports: Restarting) => Promise<boolean>;
 
-const ways: Readonly<Record<Rung, Way>> = {
+const ways: Readonly<Record<RestartLevel, Way>> = {
   // Talos reboots by kexec unless it is told otherwise, and a kexec does not reset the PCIe bus.
   async reboot({ bootId, machine }, noted, step, ports) {
     await forfeitLeadership(machine, step, ports);
@@ -114,8 +114,12 @@ const firstAct =
 const switchOff: Way = async (order, noted, step, ports) => {
   const { isDown, machine } = order;
   const first = firstAct(order, noted, ports);
-  const isDeaf = async (signal: AbortSignal) => (await channelOf(machine, ports, signal)) === "BMC" && lacksAgent(machine, ports, signal);
-  if (!isDown && !(needsAgent(ports.inventory.machine(machine)) && (await step.read("see whether nothing can shut it down", isDeaf)))) {
+  const cannotBeAsked = async (signal: AbortSignal) =>
+    (await channelOf(machine, ports, signal)) === "BMC" && lacksAgent(machine, ports, signal);
+  if (
+    !isDown &&
+    !(needsAgent(ports.inventory.machine(machine)) && (await step.read("see whether nothing can shut it down", cannotBeAsked)))
+  ) {
     await forfeitLeadership(machine, step, ports);
     const asked = await shutdown(machine, step, ports);
     // A machine that is still on when its time is over needs no person: its power is cut next.

@@ -1,25 +1,27 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import { type Act, DeviceError, explain, type Json, type Observation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
-import { onlyIf } from "./agreed.ts";
+import { bootTimeout } from "../lost.ts";
 import { endArm, whileArmed } from "./arm.ts";
-import { clearOverride, demandBootOnce } from "./boot.ts";
-import { type DiskPlan, demandAgreed, isDisk, mustBe, targetOf } from "./disks.ts";
-import { type Checked, demandAccepted, demandNoNewRisk } from "./dry-run.ts";
-import { demandNoMember } from "./etcd.ts";
+import { clearOverride, requireBootOnce } from "./boot.ts";
+import { type DiskPlan, isDisk, mustBe, requireAgreed, targetOf } from "./disks.ts";
+import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
+import { requireNoMember } from "./etcd.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
+import { onlyIf } from "./steps.ts";
 
 export type Installing = Pick<Ports, "inventory" | "power" | "talos" | "configs" | "netboot">;
 
 /** The state of a machine before its installation: off, with what it will load, or on and waiting for its first configuration. */
-export type Idle = { readonly is: "off"; readonly profile: BootProfile; readonly checked?: Checked } | { readonly is: "maintenance" };
+export type BeforeInstall =
+  | { readonly is: "off"; readonly profile: BootProfile; readonly checked?: Checked }
+  | { readonly is: "maintenance" };
 
 /** Timeout from the configuration to the installed system. It includes the download of the installer's image. */
-const installs = "30m";
+const installTimeout = "30m";
 
 /** Refuses a machine without a declared configuration, or with errors in it. */
-export async function demandNoErrors(machine: string, ports: Pick<Ports, "configs">): Promise<void> {
+export async function requireValidConfig(machine: string, ports: Pick<Ports, "configs">): Promise<void> {
   const errors = (await ports.configs.problems(machine)).filter(({ level }) => level === "error");
   const [first] = errors;
   if (!first) return;
@@ -51,7 +53,7 @@ export async function prepareBoot(
     );
   }
   const sent = by !== "first";
-  if (sent) await step.read("its BMC can send it to the network", (signal) => demandBootOnce(machine, ports, signal));
+  if (sent) await step.read("its BMC can send it to the network", (signal) => requireBootOnce(machine, ports, signal));
   return step.run("cache what it boots", async (signal) => plain(await ports.netboot.prepare(machine, { wipe }, signal)), {
     timeout: "20m",
     planned: { kernel: "", initramfs: "", args: [], wipe },
@@ -67,14 +69,20 @@ const plain = ({ kernel, initramfs, args, wipe = false }: BootProfile) => ({ ker
  *
  * @param agreed the disks that a person agreed to, or those that were found if nobody had to be asked
  */
-export async function installMachine(machine: string, found: Idle, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
+export async function installMachine(
+  machine: string,
+  found: BeforeInstall,
+  agreed: DiskPlan,
+  step: Step,
+  ports: Installing,
+): Promise<void> {
   const way = ports.netboot.way(machine);
   const condition = async (signal: AbortSignal) => {
-    const read = await demandAgreed(machine, agreed, ports, signal);
-    await demandNoErrors(machine, ports);
-    const checked = await demandAccepted(machine, read, ports, signal);
-    if (found.is === "off" && found.checked) demandNoNewRisk(machine, found.checked, checked);
-    if (found.is === "off" && found.profile.wipe === true) await demandNoMember(machine, ports, signal);
+    const read = await requireAgreed(machine, agreed, ports, signal);
+    await requireValidConfig(machine, ports);
+    const checked = await requireAccepted(machine, read, ports, signal);
+    if (found.is === "off" && found.checked) requireNoNewRisk(machine, found.checked, checked);
+    if (found.is === "off" && found.profile.wipe === true) await requireNoMember(machine, ports, signal);
   };
   if (found.is === "off" && way.by !== "media") {
     await whileArmed(machine, "", step, ports, async () => {
@@ -99,7 +107,7 @@ export async function installMachine(machine: string, found: Idle, agreed: DiskP
 
 /** @param at the address that its Talos has reported, if it has */
 async function waitsInMaintenance(machine: string, at: string | undefined, step: Step, ports: Installing): Promise<void> {
-  const within = at === undefined ? bootPatience(machine, ports) : "5m";
+  const within = at === undefined ? bootTimeout(machine, ports) : "5m";
   const look = (signal: AbortSignal) => inMaintenance(machine, at, ports, signal);
   if (await step.until("it waits in maintenance", look, { every: "5s", within })) return;
   const [what, hint] =
@@ -124,18 +132,18 @@ async function inMaintenance(machine: string, at: string | undefined, ports: Ins
 
 /** Gives a machine in maintenance its configuration, after its disks were read there and the declared disk carries nothing foreign. */
 async function configure(machine: string, agreed: DiskPlan, at: string | undefined, step: Step, ports: Installing): Promise<void> {
-  await step.read("read its disks in maintenance", (signal) => demandRead(machine, agreed, at, ports, signal));
+  await step.read("read its disks in maintenance", (signal) => requireReadableDisks(machine, agreed, at, ports, signal));
   await step.act("hand it its configuration", firstConfiguration(machine, agreed, at, ports));
 }
 
-async function demandRead(
+async function requireReadableDisks(
   machine: string,
   agreed: DiskPlan,
   at: string | undefined,
   ports: Installing,
   signal: AbortSignal,
 ): Promise<Json> {
-  const plan = await demandAgreed(machine, agreed, ports, signal, at);
+  const plan = await requireAgreed(machine, agreed, ports, signal, at);
   if (plan.unread !== undefined) {
     const about = { target: machine, operation: "read its disks in maintenance", effect: "none" } as const;
     throw new DeviceError("LO_TALOS_UNREACHABLE", about, plan.unread);
@@ -154,8 +162,8 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
     return { is: is === "maintenance" ? "not-done" : "cannot-tell", seen };
   };
   const compose = async (signal: AbortSignal) => {
-    await demandRead(machine, agreed, at, ports, signal);
-    await demandNoErrors(machine, ports);
+    await requireReadableDisks(machine, agreed, at, ports, signal);
+    await requireValidConfig(machine, ports);
     configuration = (await ports.configs.render(machine, targetOf(agreed))).text;
   };
   return onlyIf(compose, {
@@ -195,9 +203,9 @@ async function answersAsOurs(machine: string, step: Step, ports: Installing): Pr
     mustBe(ports.inventory.machine(machine), await talos.system(signal));
     return true;
   };
-  if (await step.until("it answers as ours", ours, { every: "5s", within: installs })) return;
+  if (await step.until("it answers as ours", ours, { every: "5s", within: installTimeout })) return;
   throw new TerminalError(
-    `${machine} accepted its configuration, but has not answered as a member of the cluster within ${installs}. It is left disarmed`,
+    `${machine} accepted its configuration, but has not answered as a member of the cluster within ${installTimeout}. It is left disarmed`,
     {
       hint: "Look at its console: the configuration may not fit the machine, or its network may not work",
     },
@@ -206,9 +214,9 @@ async function answersAsOurs(machine: string, step: Step, ports: Installing): Pr
 
 async function runsAsDeclared(machine: string, agreed: DiskPlan, step: Step, ports: Installing): Promise<void> {
   const declared = (signal: AbortSignal) => asDeclared(machine, agreed, ports, signal);
-  if (await step.until("it runs from its disk as declared", declared, { every: "10s", within: installs })) return;
-  const seen = await step.read("what it runs instead", (signal) => runningNow(machine, ports, signal).catch(explain));
-  throw new TerminalError(`${machine} is not installed as declared within ${installs}: ${seen}`, {
+  if (await step.until("it runs from its disk as declared", declared, { every: "10s", within: installTimeout })) return;
+  const seen = await step.read("what it runs instead", (signal) => describeRunning(machine, ports, signal).catch(explain));
+  throw new TerminalError(`${machine} is not installed as declared within ${installTimeout}: ${seen}`, {
     hint: `Look at its console; \`lightsout config diff ${machine}\` compares what is declared with what runs`,
   });
 }
@@ -228,7 +236,7 @@ async function asDeclared(machine: string, agreed: DiskPlan, ports: Installing, 
   return { version, schematic, bootId: await talos.bootId(signal) };
 }
 
-async function runningNow(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {
+async function describeRunning(machine: string, ports: Installing, signal: AbortSignal): Promise<string> {
   const talos = ports.talos.of(machine);
   const installed = (await talos.disks(signal)).find(({ system }) => system);
   const schematic = (await talos.schematic(signal)) ?? "none";

@@ -1,9 +1,9 @@
 import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
-import { untilItAnswers } from "./arm.ts";
+import { bootTimeout } from "../lost.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { proveReturned } from "./service.ts";
+import { untilItAnswers } from "./steps.ts";
 
 type Joining = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "policy">;
 
@@ -15,7 +15,7 @@ type Joining = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "poli
 export async function proveJoined(machine: string, step: Step, ports: Joining, bootBefore: string | null): Promise<void> {
   const { node, role } = ports.inventory.machine(machine);
   if (role === "control-plane") await memberHealthy(machine, step, ports);
-  const within = bootPatience(machine, ports);
+  const within = bootTimeout(machine, ports);
   const come = async (signal: AbortSignal) => {
     const found = await ports.cluster.node(machine, signal);
     return found !== undefined && found.bootID !== "" && found.bootID !== bootBefore && found.ready !== "unknown";

@@ -2,7 +2,7 @@ import type { ServingRequest } from "#adapters/cluster/port.ts";
 import { type Act, compareIdentity, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { judgeServing, type ServingAnswer } from "../rules/kubelet-certificates.ts";
-import { asRefusal } from "./refusal.ts";
+import { asRefusal } from "./steps.ts";
 
 type Approving = Pick<Ports, "inventory" | "cluster" | "talos" | "policy">;
 

@@ -4,7 +4,7 @@ import { explain, powerOnRequested, RefusedError, type Step, TerminalError } fro
 import type { Ports } from "../define.ts";
 import { kubernetesObstacle, oldestOf } from "../rules/kubernetes-path.ts";
 import { endsOf } from "./dispatch.ts";
-import { savedOf, sleepNow } from "./sleeper.ts";
+import { savedSleepOf, sleepNow } from "./sleeper.ts";
 
 type Upgrading = Pick<
   Ports,
@@ -51,10 +51,10 @@ export async function planKubernetes(to: string, ports: Upgrading, signal: Abort
   };
   const unlisted = nodes.find(({ controlPlane, machine }) => controlPlane && machine === undefined);
   if (unlisted) refuse(`the control plane ${unlisted.name} is not in the inventory`);
-  const sleepers = (await inTens(ports.inventory.machines(), ({ name }) => inspectSleeper(name, ports))).flat();
+  const sleepers = (await mapInBatches(ports.inventory.machines(), ({ name }) => inspectSleeper(name, ports))).flat();
   const slept = new Set(sleepers.map(({ name }) => name));
   const others = nodes.filter(({ machine }) => machine !== undefined && !slept.has(machine));
-  const found = [...(await inTens(others, (node) => inspectMachine(node, ports, signal))), ...sleepers];
+  const found = [...(await mapInBatches(others, (node) => inspectMachine(node, ports, signal))), ...sleepers];
   const asleep = sleepers.filter(({ is, kubelet }) => is === "asleep" && kubelet !== to).map(({ name }) => name);
   const controlPlanes = found.filter(({ controlPlane }) => controlPlane);
   if (controlPlanes.length === 0) refuse("no control plane of the cluster is in the inventory");
@@ -84,7 +84,7 @@ async function stepsOf(found: readonly Found[], to: string, ports: Upgrading, si
     ),
     ...kubelets.map(({ kubelet, name }) => ({ component: "kubelet" as const, machine: name, from: kubelet })),
   ].filter(({ from }) => from !== to);
-  const proxies = await inTens(controlPlanes, async ({ name, parts }) => {
+  const proxies = await mapInBatches(controlPlanes, async ({ name, parts }) => {
     const running = await ports.talos.of(name).configuration(signal);
     const isSet = ports.configs.withKubernetes(running, "kube-proxy", to) === undefined;
     return isSet ? [] : [{ component: "kube-proxy" as const, machine: name, from: parts.get("kube-proxy") ?? "nothing" }];
@@ -97,9 +97,9 @@ const talosOf = ({ osImage }: { readonly osImage: string }) => /\((v[^)]+)\)/.ex
 
 /** A sleeper may have no Node, but its versions limit the upgrade too, even if it is left out. */
 async function inspectSleeper(name: string, ports: Upgrading): Promise<Found[]> {
-  const saved = await savedOf(name, ports);
+  const saved = await savedSleepOf(name, ports);
   if (!saved) return [];
-  const against = await ports.restrictions.against(name);
+  const against = await ports.restrictions.whyLeftAlone(name);
   const about = { name, controlPlane: false, talos: talosOf(saved), kubelet: saved.kubelet, parts: new Map() };
   if (against === undefined && (await sleepNow(name, ports))) return [{ ...about, is: "asleep", why: "it is asleep" }];
   return [{ ...about, is: "later", why: against ?? "it has not served since its sleep" }];
@@ -113,7 +113,7 @@ async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSig
     kubelet: node.kubeletVersion,
     talos: talosOf(node),
   };
-  const against = await ports.restrictions.against(name);
+  const against = await ports.restrictions.whyLeftAlone(name);
   if (against !== undefined) return { ...about, is: "later", why: against };
   try {
     return { ...about, talos: (await ports.talos.of(name).version(signal)).tag, is: "there", why: "its Talos answers" };
@@ -130,7 +130,7 @@ async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSig
 }
 
 /** Switches on the machines that are off. Returns those that did not come up, and why. */
-export async function wake(machines: readonly string[], step: Step, ports: Upgrading): Promise<Record<string, string>> {
+export async function switchOnFirst(machines: readonly string[], step: Step, ports: Upgrading): Promise<Record<string, string>> {
   const children = machines.map((machine) => ({ machine, name: `wake ${machine}`, event: powerOnRequested }));
   for (const { event, machine, name } of children) await step.emit(name, event, { machine, reason: "to upgrade Kubernetes" });
   if (children.length === 0) return {};
@@ -151,7 +151,7 @@ export async function pullImages(
   signal: AbortSignal,
 ): Promise<Record<string, string>> {
   const machines = [...new Set(steps.map(({ machine }) => machine))];
-  const failed = await inTens(machines, async (machine) => {
+  const failed = await mapInBatches(machines, async (machine) => {
     // A sleeper pulls its image when its kubelet is upgraded.
     if (await sleepNow(machine, ports)) return [];
     try {
@@ -171,7 +171,7 @@ export async function pullImages(
 }
 
 /** Throws if a control plane could not pull its images. Nothing has been changed yet. */
-export function demandControlPlanes(failed: Record<string, string>, ports: Upgrading): void {
+export function requireControlPlaneImages(failed: Record<string, string>, ports: Upgrading): void {
   for (const [machine, why] of Object.entries(failed)) {
     if (ports.inventory.machine(machine).role !== "control-plane") continue;
     throw new TerminalError(`${machine}: ${why}. Nothing was changed`, { hint: "Check the version and the registry" });
@@ -179,7 +179,7 @@ export function demandControlPlanes(failed: Record<string, string>, ports: Upgra
 }
 
 /** Works on at most ten items at a time. */
-async function inTens<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
+async function mapInBatches<Item, Result>(items: readonly Item[], work: (item: Item) => Promise<Result>): Promise<Result[]> {
   const results: Result[] = [];
   for (let at = 0; at < items.length; at += 10) results.push(...(await Promise.all(items.slice(at, at + 10).map(work))));
   return results;

@@ -1,7 +1,7 @@
 import { explain, type Json, nodeReady, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import type { ProbePorts } from "../lost.ts";
-import { confirmLost, ofBmc } from "../lost.ts";
+import { answerOrReason, confirmLost } from "../lost.ts";
 
 /**
  * Waits until nothing on the machine answers, or until it has come back. If something still answers after half an hour, or the machine
@@ -73,7 +73,7 @@ const evidenceAgeMs = 15 * 60_000;
  */
 async function offByPowerLoss(machine: string, lostAt: string | undefined, ports: ProbePorts, signal?: AbortSignal): Promise<boolean> {
   if (ports.inventory.machine(machine).foundOff !== "power-on") return false;
-  const log = await ofBmc(() => ports.power.of(machine).eventLog({ limit: 16 }, signal));
+  const log = await answerOrReason(() => ports.power.of(machine).eventLog({ limit: 16 }, signal));
   const last = typeof log === "string" ? undefined : log.findLast((entry) => entry.power !== undefined);
   if (!last?.at || !lostAt || !(Date.parse(last.at) >= Date.parse(lostAt) - evidenceAgeMs)) return false;
   return last.power === "ac-lost" || last.power === "ac-restored";

@@ -12,11 +12,11 @@ import {
   withTimeout,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { askBmc, demandOutlets, lifeOf, outletIds, unprovenNow } from "../mains.ts";
+import { askBmc, outletIds, requireOutlets, unprovenNow, whatAnswersOn } from "../mains.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
-import { onlyIf } from "./agreed.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
-import { type Adapt, restoreMains, switchOutletsOff } from "./outlets.ts";
+import { restoreMains, switchOutletsOff } from "./outlets.ts";
+import { type Adapt, onlyIf } from "./steps.ts";
 
 /** The ports that switching outlets off uses. */
 export type Cutting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
@@ -71,7 +71,7 @@ export interface Cut extends ActOutcome {
  */
 export async function cutMains(machine: string, step: Step, ports: Cutting, { first, isDown }: HowToCut = {}): Promise<Cut> {
   const isBmcSilent = async (signal: AbortSignal) => {
-    await demandOutlets(machine, ports, signal);
+    await requireOutlets(machine, ports, signal);
     return !isCutByOutlets(ports.inventory.machine(machine)) && typeof (await askBmc(machine, ports, signal)) === "string";
   };
   const isRevival = await step.read("see that its outlets answer, and whether its BMC is silent", isBmcSilent, {
@@ -150,11 +150,11 @@ async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSigna
 /** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
 export function whileDown(machine: string, act: Act, ports: Pick<Ports, "inventory" | "os">): Act {
   const before: Act["observe"] = async (signal) => ({ ...(await act.observe(signal)), isDown: true });
-  return onlyIf((signal) => demandSilent(machine, ports, signal), { ...act, before });
+  return onlyIf((signal) => requireSilent(machine, ports, signal), { ...act, before });
 }
 
-async function demandSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
-  const life = await lifeOf(machine, ports, signal);
+async function requireSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
+  const life = await whatAnswersOn(machine, ports, signal);
   if (life !== undefined) throw new RefusedError(`${machine} has started meanwhile (its ${life} answers), so it keeps its mains`);
 }
 
@@ -167,7 +167,7 @@ async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSi
   };
   const [unproven, life, bmc, ...outlets] = await Promise.all([
     unprovenNow(machine, ports, signal),
-    lifeOf(machine, ports, signal),
+    whatAnswersOn(machine, ports, signal),
     isCutByOutlets(ports.inventory.machine(machine)) ? "no BMC" : askBmc(machine, ports, signal),
     ...ports.mains.outlets(machine).map((outlet) => ofOutlet(outlet).catch(explain)),
   ]);

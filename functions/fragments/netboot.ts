@@ -1,11 +1,11 @@
 import type { Arm, BootProfile, BootWay, Evidence } from "#adapters/netboot/port.ts";
 import { type Act, type Duration, type Obligation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
-import { type Condition, onlyIf } from "./agreed.ts";
+import { bootTimeout } from "../lost.ts";
 import { arm, armOf } from "./arm.ts";
 import { bootOnce, type NextBoot } from "./boot.ts";
 import { powerOn } from "./power.ts";
+import { type Condition, onlyIf } from "./steps.ts";
 
 type Booting = Pick<Ports, "inventory" | "power" | "netboot">;
 
@@ -21,7 +21,7 @@ export async function bootFromNetwork(
   ports: Booting,
 ): Promise<string> {
   const next = nextBoot(ports.netboot.way(machine));
-  const asks = bootPatience(machine, ports);
+  const asks = bootTimeout(machine, ports);
   await startFromNetwork(machine, { profile, condition }, step, ports);
   if (profile.wipe === true) {
     await reach(machine, { ...stages.asks, name: "it asks what to boot, to be wiped", within: asks, seen: asked }, step, ports);

@@ -3,7 +3,7 @@ import type { Ports } from "../define.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { orBackInService } from "./service.ts";
 import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow, takenOver } from "./talos.ts";
-import { isThere, type Started, type Target } from "./upgraded.ts";
+import { runsTarget, type Started, type Target } from "./upgrade.ts";
 
 type Starting = Pick<Ports, "inventory" | "cluster" | "talos">;
 
@@ -31,7 +31,7 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     attempts: 60,
     planned: before,
   });
-  if (isThere(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
+  if (runsTarget(from, target) && from.bootId !== before.bootId) return { from: before, restart: "theirs" };
   const obstacle = upgradeObstacle({ from: from.version, to: target.version, gpus: 0 });
   if (obstacle !== undefined) {
     throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });

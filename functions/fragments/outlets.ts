@@ -2,6 +2,7 @@ import { type Act, type ActOutcome, type Observation, RefusedError, type Step, T
 import type { Ports } from "../define.ts";
 import { bmcAnswers, outletStates } from "../mains.ts";
 import { isFulfilled } from "./restarted.ts";
+import type { Adapt } from "./steps.ts";
 
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
 // acts follow that record: an outlet that was added meanwhile must not cut the machine a second time.
@@ -37,9 +38,6 @@ function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Fe
     undo: to === "off" ? `lightsout power on ${machine}` : `lightsout power off ${machine} --hard`,
   };
 }
-
-/** Changes an act before it is performed, for example with a condition. */
-export type Adapt = (act: Act) => Act;
 
 /**
  * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched

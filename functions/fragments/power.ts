@@ -1,7 +1,7 @@
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { wakesOnly } from "../rules/ways.ts";
 
 type Power = Pick<Ports, "power">;
@@ -43,7 +43,7 @@ export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inv
     perform: async (permit) => (await ports.power.of(machine).on(permit)).answer,
     latency,
     // Signs of life show a machine only when it has booted.
-    settle: isWoken ? bootPatience(machine, { inventory }) : settle,
+    settle: isWoken ? bootTimeout(machine, { inventory }) : settle,
     undo: `lightsout power on ${machine}`,
   };
 }

@@ -26,7 +26,7 @@ export async function planRestore(machine: string, snapshot: string, ports: Rest
     const known = kept.map(({ name }) => name).slice(0, 5);
     throw new RefusedError(`There is no snapshot called ${snapshot}`, { hint: `The newest snapshots: ${known.join(", ") || "none"}` });
   }
-  const off = await demandDeadCluster(ports, signal);
+  const off = await requireDeadCluster(ports, signal);
   if (off.includes(machine))
     throw new RefusedError(`${machine} is off`, { hint: "Restore etcd on a control plane that runs: docs/restore.md" });
   const { bytes, sha256, where, at } = found;
@@ -41,7 +41,7 @@ export function questionOf({ bytes, machine, off, snapshot, taken }: RestorePlan
 }
 
 /** Refuses unless etcd runs nowhere and the cluster's API does not answer. Returns the control planes that are off. */
-export async function demandDeadCluster(ports: Restoring, signal: AbortSignal): Promise<string[]> {
+export async function requireDeadCluster(ports: Restoring, signal: AbortSignal): Promise<string[]> {
   const [{ is, why }, version, off] = await Promise.all([
     etcdAnywhere(ports, signal),
     ports.cluster.version(signal).catch(() => undefined),
@@ -59,7 +59,7 @@ export async function demandDeadCluster(ports: Restoring, signal: AbortSignal): 
 }
 
 /** Refuses unless the machine is the one that was shown, the cluster is still dead, and the same control planes are off and kept off. */
-export async function demandRestorable(
+export async function requireRestorable(
   machine: string,
   agreed: { readonly identity: string; readonly off?: readonly string[] | undefined },
   ports: Restoring,
@@ -68,7 +68,7 @@ export async function demandRestorable(
   const { identity } = agreed;
   const now = identityOf(ports.inventory.machine(machine));
   if (now !== identity) throw changed(`A person agreed to restore etcd on ${identity}, but ${machine} is ${now} now`);
-  const off = await demandDeadCluster(ports, signal);
+  const off = await requireDeadCluster(ports, signal);
   // Talos answers some time before it starts etcd.
   const started = agreed.off?.find((name) => !off.includes(name));
   if (started !== undefined) throw changed(`${started} was switched on, and may be about to start etcd with the old data`);

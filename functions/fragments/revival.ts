@@ -1,22 +1,20 @@
 import { DeviceError, explain, RefusedError, type Step } from "#events";
-import { bootPatience } from "../lost.ts";
-import { demandOutlets, lifeOf, needsHands } from "../mains.ts";
+import { bootTimeout } from "../lost.ts";
+import { requireOutlets, revivalFailed, whatAnswersOn } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { onlyIf } from "./agreed.ts";
 import { finishSleep } from "./falling-asleep.ts";
 import type { Cutting } from "./mains.ts";
-import { type Adapt, restoreMains } from "./outlets.ts";
+import { restoreMains } from "./outlets.ts";
 import { nodeIfReachable } from "./restarted.ts";
-import { savedOf } from "./sleeper.ts";
+import { disturbancesOf, lineOf, savedSleepOf } from "./sleeper.ts";
+import { type Adapt, onlyIf, prefixed } from "./steps.ts";
 import { halt, switchOff } from "./switch-off.ts";
 import { startsByItself, untilBmcAnswers } from "./switch-on.ts";
-import { prefixed } from "./wake-first.ts";
-import { disturbancesOf, lineOf } from "./waking.ts";
 
 type Resting = Cutting & Parameters<typeof finishSleep>[1];
 
 /** Refuses unless the machine has a silent BMC, outlets that answer, and no revival in this silence. Returns how the BMC fails. */
-export async function demandRevivable(machine: string, ports: Cutting, signal: AbortSignal): Promise<string> {
+export async function requireRevivable(machine: string, ports: Cutting, signal: AbortSignal): Promise<string> {
   const facts = ports.inventory.machine(machine);
   if (!facts.mains)
     throw new RefusedError(`${machine} has no outlets that Lightsout can switch`, {
@@ -24,8 +22,8 @@ export async function demandRevivable(machine: string, ports: Cutting, signal: A
     });
   if (isCutByOutlets(facts)) throw new RefusedError(`${machine} has no BMC to revive`, { hint: `lightsout power cycle ${machine}` });
   const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.revivedInVain(machine)]);
-  if (tried) throw needsHands(machine, tried.run);
-  await demandOutlets(machine, ports, signal);
+  if (tried) throw revivalFailed(machine, tried.run);
+  await requireOutlets(machine, ports, signal);
   return silence;
 }
 
@@ -43,9 +41,12 @@ async function silenceOf(machine: string, { power }: Cutting, signal: AbortSigna
   }
 }
 
-/** `runs`: something on it answers, or its kubelet reports to the cluster. `rests`: it is silent, and meant to be off. `hangs`: it is silent otherwise. */
+/**
+ * `runs`: something on it answers, or its kubelet reports to the cluster. `rests`: it is silent, and meant to be off. `hangs`: it is silent
+ * otherwise.
+ */
 export async function conditionOf(machine: string, ports: Cutting, signal: AbortSignal): Promise<"runs" | "rests" | "hangs"> {
-  if ((await lifeOf(machine, ports, signal)) !== undefined) return "runs";
+  if ((await whatAnswersOn(machine, ports, signal)) !== undefined) return "runs";
   const [isMeantToBeOff, node] = await Promise.all([ports.restrictions.isMeantToBeOff(machine), nodeIfReachable(machine, ports, signal)]);
   // A Node stays Ready for a while after its machine was shut down, but it was cordoned before.
   if ((node?.ready === "true" || node?.ready === "false") && !(isMeantToBeOff && node.unschedulable)) return "runs";
@@ -64,12 +65,12 @@ export const whileItHangs =
  * Leaves a machine off that is meant to be off or asleep, and gives it its mains back. Its firmware may start it then, and it is shut down
  * again. Returns whether its BMC answers.
  */
-export async function restoreAndRest(machine: string, step: Step, ports: Resting): Promise<boolean> {
+export async function restoreMainsAndLeaveOff(machine: string, step: Step, ports: Resting): Promise<boolean> {
   await restoreMains(machine, step, ports);
   const answers = await untilBmcAnswers(machine, step, ports);
   if (await startsByItself(machine, answers, step, ports)) {
     const runs = async (signal: AbortSignal) => (await ports.os.signsOfLife(machine, signal)).every(({ answered }) => answered);
-    await step.until("it has booted", runs, { every: "5s", within: bootPatience(machine, ports) });
+    await step.until("it has booted", runs, { every: "5s", within: bootTimeout(machine, ports) });
     const again = prefixed(step, "again: ");
     await (answers ? switchOff(machine, false, again, ports) : halt(machine, again, ports));
   }
@@ -79,7 +80,7 @@ export async function restoreAndRest(machine: string, step: Step, ports: Resting
 
 /** Notes that the lost mains and the start were Lightsout's own, so that the next wake does not ask about them. */
 async function sleepOn(machine: string, ports: Resting, signal: AbortSignal): Promise<void> {
-  if (!(await savedOf(machine, ports))) return;
+  if (!(await savedSleepOf(machine, ports))) return;
   const log = await disturbancesOf(machine, ports, signal);
   await ports.capacity.excuse(machine, log.filter(({ opened, power }) => !opened && power !== "button").map(lineOf));
   await ports.capacity.noteOff(machine, null);

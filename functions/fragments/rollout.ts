@@ -3,12 +3,11 @@ import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { type Placed, wavesOf } from "../rules/waves.ts";
-import { dispatch } from "./dispatch.ts";
+import { dispatch, quietPause, untilQuietHoursEnd } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
-import { afterQuiet, quietPause } from "./quiet.ts";
-import { ranBefore, scales, sleepNow } from "./sleeper.ts";
+import { scales, sleepNow, systemBeforeSleep } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
-import { demandFit, isThere, notStartedCold, targetOf } from "./upgraded.ts";
+import { notStartedCold, requireFit, runsTarget, targetOf } from "./upgrade.ts";
 
 type RolloutPorts = Pick<
   Ports,
@@ -80,15 +79,15 @@ interface State {
 async function stateOf(machine: string, version: string | undefined, ports: RolloutPorts, signal: AbortSignal): Promise<State> {
   const state = (is: State["is"], why = "", from = "", to = ""): State => ({ is, why, from, to });
   if (!ports.configs.has(machine)) return state("left", "its Talos is not declared");
-  const against = (await ports.restrictions.against(machine)) ?? namedOnly(machine, ports);
+  const against = (await ports.restrictions.whyLeftAlone(machine)) ?? namedOnly(machine, ports);
   if (against !== undefined) return state("left", against);
   const target = targetOf(machine, version, ports);
   try {
     const sleep = await sleepNow(machine, ports);
-    const now = sleep ? ranBefore(sleep) : await runningNow(machine, ports, signal);
+    const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
     if (!now) return state("left", `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}`);
-    if (isThere(now, target)) return state("there");
-    await demandFit(machine, now, { target, again: false, sleep }, ports, signal);
+    if (runsTarget(now, target)) return state("there");
+    await requireFit(machine, now, { target, again: false, sleep }, ports, signal);
     return { ...state("due", "", now.version, target.version), sleeps: sleep !== null };
   } catch (error) {
     return state("unfit", explain(error));
@@ -121,8 +120,8 @@ export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rollout
     const like = (one: Planned) => one.profile === next.profile && one.role === next.role;
     const canary = !canaries.some(like);
     const soaks = order.slice(index + 1).some(like);
-    if (!now) await afterQuiet(`the upgrade of ${machine}`, step, ports);
-    const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.against(machine)) ?? null);
+    if (!now) await untilQuietHoursEnd(`the upgrade of ${machine}`, step, ports);
+    const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
     if (against !== null) continue;
     const obstacle = await waitUntilFit(next, done, step, ports);
     if (obstacle !== undefined) stop(`the upgrade of ${machine} was not started: ${obstacle}`);

@@ -3,11 +3,11 @@ import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { untilItAnswers } from "./arm.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
+import { untilItAnswers } from "./steps.ts";
 
 type Serving = Pick<Ports, "inventory" | "cluster">;
 type Switching = Serving & Pick<Ports, "power">;
@@ -122,7 +122,7 @@ async function nodeNow(
 }
 
 /** Cordons and drains a machine that stays on. A person is asked about pods that cannot be moved. */
-export async function empty(machine: string, step: Step, ports: Serving): Promise<void> {
+export async function cordonAndDrain(machine: string, step: Step, ports: Serving): Promise<void> {
   await cordon(machine, step, ports);
   await drain(machine, step, ports);
 }
@@ -212,7 +212,7 @@ export async function proveReturned(
 ): Promise<void> {
   if (ports.cluster.absent)
     throw new TerminalError(`No cluster is configured, so no Node can show that ${machine} is back`, { hint: "Write cluster.kubeconfig" });
-  const within = bootPatience(machine, ports);
+  const within = bootTimeout(machine, ports);
   const isNew = bootBefore === null ? renewing() : (node: NodeView) => node.bootID !== bootBefore;
   const booted = await step.until("a new boot id", (signal) => newBoot(machine, ports, isNew, signal), { every: "2s", within });
   if (!booted) {
@@ -230,7 +230,7 @@ export async function proveReturned(
       hint: `kubectl describe node ${ports.inventory.machine(machine).node}`,
     });
   }
-  if (systemBefore !== null) await demandSameSystem(machine, step, ports, systemBefore);
+  if (systemBefore !== null) await requireSameSystem(machine, step, ports, systemBefore);
   if (step.self.marks.includes("half-installed")) {
     await step.run("it serves, so it is installed", () => undefined, { clears: "half-installed" });
   }
@@ -256,7 +256,7 @@ export async function returnToService(machine: string, step: Step, ports: Switch
  * Any restart can activate an upgrade that was installed earlier, or a rollback. Then the machine serves, but not with the system that it
  * ran before.
  */
-async function demandSameSystem(machine: string, step: Step, ports: Serving, before: string): Promise<void> {
+async function requireSameSystem(machine: string, step: Step, ports: Serving, before: string): Promise<void> {
   const read = async (signal: AbortSignal) => (await ports.cluster.node(machine, signal))?.osImage ?? null;
   const now = await step.read("what it runs now", read, { attempts: untilItAnswers });
   if (now === before) return;
@@ -294,6 +294,6 @@ export async function untilItServes(machine: string, step: Step, ports: Serving,
     const node = await nodeWithGpus(machine, ports, signal);
     return isServing(machine, node, ports) ? { ready: true, gpus: node?.gpus.allocatable ?? 0 } : undefined;
   };
-  const within = bootPatience(machine, ports);
+  const within = bootTimeout(machine, ports);
   return (await step.until("Node Ready and GPUs allocatable", serves, { every, within })) !== undefined;
 }

@@ -2,7 +2,7 @@ import type { NodeSettings } from "#adapters/cluster/port.ts";
 import type { Act } from "#events";
 import type { Ports } from "../define.ts";
 import { inLabels, inTaints } from "./drift.ts";
-import { asRefusal } from "./refusal.ts";
+import { asRefusal } from "./steps.ts";
 
 type Settling = Pick<Ports, "inventory" | "cluster" | "configs">;
 

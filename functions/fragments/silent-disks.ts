@@ -1,20 +1,20 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
-import { type Condition, onlyIf } from "./agreed.ts";
-import { armOf, endArm, untilItAnswers, whileArmed } from "./arm.ts";
-import { type DiskPlan, demandAgreed } from "./disks.ts";
+import { bootTimeout } from "../lost.ts";
+import { armOf, endArm, whileArmed } from "./arm.ts";
+import { type DiskPlan, requireAgreed } from "./disks.ts";
 import { startFromNetwork } from "./netboot.ts";
 import { mustBeOff } from "./off.ts";
 import { forceOff, powerOn } from "./power.ts";
+import { type Condition, onlyIf, untilItAnswers } from "./steps.ts";
 
 type Reading = Pick<Ports, "inventory" | "power" | "os" | "talos" | "configs" | "netboot">;
 
 /**
  * Reads the disks of a machine whose Talos does not answer, and refuses the wipe if they are not as agreed or cannot be read. A wipe over
- * the network names no disk: Talos wipes the one on which it finds itself. The machine is restarted from its disk first, because it may only
- * hang, and then from the network, without a wipe.
+ * the network names no disk: Talos wipes the one on which it finds itself. The machine is restarted from its disk first, because it may
+ * only hang, and then from the network, without a wipe.
  *
  * @param mayCut holds while the machine's power may be cut
  */
@@ -29,13 +29,13 @@ export async function readSilentDisks(
       // With a configuration on its disk, Talos answers at its usual address. Without one, it tells the boot server where it waits.
       const at = (await armOf(machine, step, ports))?.talos;
       try {
-        return (await demandAgreed(machine, agreed, ports, signal, at)).unread === undefined;
+        return (await requireAgreed(machine, agreed, ports, signal, at)).unread === undefined;
       } catch (error) {
         if (error instanceof RefusedError) return { refused: error.message, hint: error.hint ?? "" };
         throw error;
       }
     };
-    const found = await step.until(name, read, { every: "15s", within: bootPatience(machine, ports), planned: true });
+    const found = await step.until(name, read, { every: "15s", within: bootTimeout(machine, ports), planned: true });
     if (typeof found === "object") throw new RefusedError(found.refused, { code: "LO_DISK", hint: found.hint });
     return found === true;
   };
@@ -54,7 +54,7 @@ export async function readSilentDisks(
   const purpose = ", to read its disks over the network";
   await switchOff(" over the network");
   await whileArmed(machine, purpose, step, ports, async () => {
-    const condition = (signal: AbortSignal) => demandAgreed(machine, agreed, ports, signal);
+    const condition = (signal: AbortSignal) => requireAgreed(machine, agreed, ports, signal);
     await startFromNetwork(machine, { profile: { ...profile, wipe: false }, condition, purpose }, step, ports);
     if (await isRead("its disks can be read over the network")) return endArm(machine, purpose, step, ports);
     throw new RefusedError(`The disks of ${machine} cannot be read: its Talos does not answer, whether it starts from disk or network`, {

@@ -1,4 +1,5 @@
-import { isAsleep, type Step } from "#events";
+import type { LogEntry } from "#adapters/power/port.ts";
+import { DeviceError, isAsleep, type Step, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import type { Sleep } from "../scaling/records.ts";
 import type { Running } from "./talos.ts";
@@ -10,7 +11,7 @@ export const scales = (machine: string, { inventory, policy }: Omit<Scaling, "ca
   policy.scale.size > 0 && policy.scale.has(inventory.machine(machine).pool);
 
 /** What was saved of a machine that has not served since it fell asleep, even if a person wants it off by now. */
-export const savedOf = async (machine: string, ports: Scaling): Promise<Sleep | undefined> =>
+export const savedSleepOf = async (machine: string, ports: Scaling): Promise<Sleep | undefined> =>
   scales(machine, ports) ? (await ports.capacity.of(machine)).learned.sleep : undefined;
 
 /** What was saved of a machine that sleeps or is waking; `null` for any other. */
@@ -25,5 +26,33 @@ export const noteSleep = async (machine: string, step: Step, ports: Scaling): Pr
   scales(machine, ports) ? step.read("see whether it sleeps", () => sleepNow(machine, ports), { brief: true }) : null;
 
 /** What a sleeper ran when it last served; `null` if its Talos could not be asked. */
-export const ranBefore = ({ bootId, system }: Sleep): Running | null =>
+export const systemBeforeSleep = ({ bootId, system }: Sleep): Running | null =>
   system && { ...system, bootId, pending: false, stage: "running", ready: true };
+
+/** The entries of the BMC's log about mains, starts, the button and the case. Empty for a BMC without a log. */
+export async function disturbancesOf(machine: string, { power }: Pick<Ports, "power">, signal: AbortSignal): Promise<LogEntry[]> {
+  try {
+    const log = await power.of(machine).eventLog({}, signal);
+    return log.filter(({ opened, power }) => opened || (power !== undefined && power !== "turned-off"));
+  } catch (error) {
+    if (error instanceof UnsupportedError) return [];
+    throw error;
+  }
+}
+
+export const lineOf = ({ at, message }: LogEntry): string => (at === undefined ? message : `${at} ${message}`);
+
+/**
+ * Restores the Node of a sleeper that a person switches on. It does not wait for a cluster that does not answer: the scaler restores the
+ * labels and taints later.
+ */
+export async function restoreIfAsleep(machine: string, step: Step, ports: Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling">) {
+  if (!scales(machine, ports)) return;
+  const saved = await step.read("see whether it slept", async () => (await savedSleepOf(machine, ports))?.node ?? null);
+  if (!saved) return;
+  const restore = (signal: AbortSignal) =>
+    ports.scheduling.restoreNode(machine, saved, signal).catch((error: unknown) => {
+      if (!(error instanceof DeviceError)) throw error;
+    });
+  await step.run("restore its Node", restore, { guarded: true });
+}

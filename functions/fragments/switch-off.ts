@@ -1,23 +1,22 @@
 import { type Act, type ActOutcome, type Duration, LightsoutError, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { ofBmc } from "../lost.ts";
-import { demandOutlets, hasNoMains, lifeOf } from "../mains.ts";
+import { answerOrReason } from "../lost.ts";
+import { hasNoMains, requireOutlets, whatAnswersOn } from "../mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
-import { type Condition, onlyIf } from "./agreed.ts";
-import { forfeitLeadership } from "./leadership.ts";
+import { forfeitLeadership } from "./etcd.ts";
 import { type Cutting, cutMains, type HowToCut } from "./mains.ts";
-import type { Adapt } from "./outlets.ts";
 import { forceOff, gracefulOff } from "./power.ts";
 import { isFulfilled, type StartedSince } from "./restarted.ts";
 import { orBackInService } from "./service.ts";
+import { type Adapt, type Condition, onlyIf } from "./steps.ts";
 import { shutdownOs } from "./talos.ts";
 
 type Asking = Pick<Ports, "inventory" | "power" | "talos">;
 type Switching = Asking & Cutting;
 
 /** Talos closes its port before it has unmounted its disks, and without a BMC nothing shows when that is over. */
-export const haltTakes: Duration = "1m";
+export const shutdownTime: Duration = "1m";
 
 /**
  * Switches off a machine that was taken out of service. With `hard` its power is cut. Otherwise its operating system is asked to shut down:
@@ -49,7 +48,7 @@ export async function halt(
   first: Adapt = (act) => act,
 ): Promise<HowToCut & { readonly fulfilled?: ActOutcome }> {
   const look = async (signal: AbortSignal) => {
-    await demandOutlets(machine, ports, signal);
+    await requireOutlets(machine, ports, signal);
     return (await hasNoMains(machine, ports, signal)) ? "no mains" : await channelOf(machine, ports, signal);
   };
   let found = await step.read("see whether Talos can shut it down", look);
@@ -62,7 +61,7 @@ export async function halt(
   await forfeitLeadership(machine, step, ports);
   const outcome = await step.act("power off", first(haltOs(machine, ports)));
   if (isFulfilled(outcome.seen)) return { fulfilled: outcome };
-  await step.sleep("let it finish its shutdown", haltTakes);
+  await step.sleep("let it finish its shutdown", shutdownTime);
   return { isDown: true };
 }
 
@@ -71,7 +70,7 @@ export function haltOs(machine: string, ports: Asking & Pick<Ports, "os">): Act 
   const look =
     (still: "not-done" | "cannot-tell"): Act["observe"] =>
     async (signal) => {
-      const life = await lifeOf(machine, ports, signal);
+      const life = await whatAnswersOn(machine, ports, signal);
       return life === undefined ? { is: "done", seen: "nothing on it answers" } : { is: still, seen: `its ${life} answers` };
     };
   return { ...shutdownOs(machine, ports), before: look("not-done"), observe: look("cannot-tell") };
@@ -112,12 +111,14 @@ export const unlessStarted = (act: Act, since: StartedSince): Act => ({
 
 /** Whether the BMC says that it cannot ask the operating system to shut down, because that runs no agent. */
 export async function lacksAgent(machine: string, ports: Asking, signal: AbortSignal): Promise<boolean> {
-  const can = needsAgent(ports.inventory.machine(machine)) ? await ofBmc(() => ports.power.of(machine).capabilities(signal)) : undefined;
+  const can = needsAgent(ports.inventory.machine(machine))
+    ? await answerOrReason(() => ports.power.of(machine).capabilities(signal))
+    : undefined;
   return typeof can === "object" && !can.has("graceful-off");
 }
 
 /** Refuses, before anything is drained, to shut down a machine that neither Talos nor its BMC can ask to. */
-export async function demandShutdown(machine: string, step: Step, ports: Asking): Promise<void> {
+export async function requireShutdown(machine: string, step: Step, ports: Asking): Promise<void> {
   if (!needsAgent(ports.inventory.machine(machine))) return;
   await step.read("see that it can be asked to shut down", async (signal) => {
     if ((await channelOf(machine, ports, signal)) === "Talos" || (await ports.power.of(machine).state(signal)).state === "off") return;
@@ -131,7 +132,7 @@ export async function demandShutdown(machine: string, step: Step, ports: Asking)
 /** Like `channelOf`, but the BMC if that would restart the machine after a shutdown through Talos. */
 export async function whoShutsDown(machine: string, ports: Asking, signal: AbortSignal): Promise<"Talos" | "BMC"> {
   const mayKeepOn = ports.inventory.machine(machine).bmc?.can?.includes("keeps-on");
-  const can = mayKeepOn ? await ofBmc(() => ports.power.of(machine).capabilities(signal)) : undefined;
+  const can = mayKeepOn ? await answerOrReason(() => ports.power.of(machine).capabilities(signal)) : undefined;
   return typeof can === "object" && can.has("keeps-on") ? "BMC" : channelOf(machine, ports, signal);
 }
 

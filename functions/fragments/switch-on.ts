@@ -1,10 +1,11 @@
 import type { ActOutcome, Duration, Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience, ofBmc } from "../lost.ts";
-import { askBmc, bmcAnswers, demandOutlets, lifeOf, unprovenNow } from "../mains.ts";
+import { answerOrReason, bootTimeout } from "../lost.ts";
+import { askBmc, bmcAnswers, requireOutlets, unprovenNow, whatAnswersOn } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
-import { type Adapt, restoreMains } from "./outlets.ts";
+import { restoreMains } from "./outlets.ts";
 import { powerOn } from "./power.ts";
+import type { Adapt } from "./steps.ts";
 
 /** The ports that switching a machine on uses. */
 export type Starting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os">;
@@ -40,7 +41,7 @@ export async function switchOn(machine: string, step: Step, ports: Starting, ada
     return resumes && result === "done" ? "already" : result;
   }
   if (!mains) await byHand(machine, "has no BMC:", step, ports);
-  else if (!(await step.read("see whether it answers", async (signal) => (await lifeOf(machine, ports, signal)) ?? null)))
+  else if (!(await step.read("see whether it answers", async (signal) => (await whatAnswersOn(machine, ports, signal)) ?? null)))
     await byHand(machine, `has mains, but does not answer. Use \`lightsout power cycle ${machine} --hard\`, or`, step, ports);
   return "already";
 }
@@ -48,7 +49,7 @@ export async function switchOn(machine: string, step: Step, ports: Starting, ada
 /** After a blackout, plugs and BMCs have to start too. A plug may stay off, and then the BMC never answers. */
 async function untilEitherAnswers(machine: string, step: Step, ports: Starting): Promise<void> {
   const answers = async (signal: AbortSignal) =>
-    typeof (await ofBmc(() => demandOutlets(machine, ports, signal))) !== "string" || bmcAnswers(machine, ports, signal);
+    typeof (await answerOrReason(() => requireOutlets(machine, ports, signal))) !== "string" || bmcAnswers(machine, ports, signal);
   await step.until("its outlets or its BMC answer", answers, { every: "15s", within: bmcStart, planned: true });
 }
 
@@ -64,7 +65,7 @@ async function startWithMains(machine: string, step: Step, ports: Starting): Pro
     return;
   }
   const answering = async (signal: AbortSignal) => {
-    const [answers, life] = await Promise.all([bmcAnswers(machine, ports, signal), lifeOf(machine, ports, signal)]);
+    const [answers, life] = await Promise.all([bmcAnswers(machine, ports, signal), whatAnswersOn(machine, ports, signal)]);
     return answers ? "its BMC" : life;
   };
   let answered = await step.until("it or its BMC answers", answering, { every: "15s", within: bmcStart, planned: "its BMC" });
@@ -77,7 +78,7 @@ async function startWithMains(machine: string, step: Step, ports: Starting): Pro
 
 /** Asks a person to switch the machine on. For a machine with outlets, the question ends by itself when the machine answers. */
 async function byHand(machine: string, why: string, step: Step, ports: Starting, answers?: (signal: AbortSignal) => Promise<unknown>) {
-  const needless = answers ?? ((signal: AbortSignal) => lifeOf(machine, ports, signal));
+  const needless = answers ?? ((signal: AbortSignal) => whatAnswersOn(machine, ports, signal));
   const ask = `${machine} ${why} switch it on by hand. Is it on now?`;
   const question = { ask, plan: { machine }, within: "24h", doneWhenOvertaken: true } as const;
   await step.approve("switch it on by hand", ports.inventory.machine(machine).mains ? { ...question, needless } : question);
@@ -95,8 +96,8 @@ export async function untilBmcAnswers(machine: string, step: Step, ports: Pick<P
 export async function startsByItself(machine: string, hasBmc: boolean, step: Step, ports: Starting): Promise<boolean> {
   const runs = async (signal: AbortSignal) => {
     const status = hasBmc ? await askBmc(machine, ports, signal) : "no BMC";
-    return typeof status === "string" ? (await lifeOf(machine, ports, signal)) !== undefined : status.state === "on";
+    return typeof status === "string" ? (await whatAnswersOn(machine, ports, signal)) !== undefined : status.state === "on";
   };
-  const within = hasBmc ? "2m" : bootPatience(machine, ports);
+  const within = hasBmc ? "2m" : bootTimeout(machine, ports);
   return (await step.until("it starts by itself", runs, { every: hasBmc ? "15s" : "5s", within })) === true;
 }

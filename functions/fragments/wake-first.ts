@@ -1,6 +1,7 @@
 import type { Entry, Step } from "#events";
 import type { Sleep } from "../scaling/records.ts";
 import { uncordon } from "./service.ts";
+import { prefixed } from "./steps.ts";
 import { disturbedQuestion, type Waking, wakeSleeper } from "./waking.ts";
 
 const prefix = "wake: ";
@@ -33,14 +34,3 @@ export async function wakeFirst(
   if (sleep.system) await waking.until("Talos is ready", isReady, { every: "2s", within: "2m" });
   return { ...step, self: { ...step.self, marks: step.self.marks.filter((kind) => kind !== "cordon") } };
 }
-
-/** The same steps under other names. A run may use a name only once, and it may switch its machine more than once. */
-export const prefixed = (step: Step, prefix: string): Step => ({
-  ...step,
-  read: (name, ...rest) => step.read(prefix + name, ...rest),
-  run: (name, ...rest) => step.run(prefix + name, ...rest),
-  act: (name, ...rest) => step.act(prefix + name, ...rest),
-  until: (name, ...rest) => step.until(prefix + name, ...rest),
-  approve: (name, ...rest) => step.approve(prefix + name, ...rest),
-  sleep: (name, ...rest) => step.sleep(prefix + name, ...rest),
-});

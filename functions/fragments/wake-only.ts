@@ -4,8 +4,8 @@ import { cannotBeCut, wakesOnly } from "../rules/ways.ts";
 import { powerOn } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, orBackInService, proveReturned, uncordon } from "./service.ts";
-import { channelOf, demandShutdown } from "./switch-off.ts";
-import { prefixed } from "./wake-first.ts";
+import { prefixed } from "./steps.ts";
+import { channelOf, requireShutdown } from "./switch-off.ts";
 
 // What runbooks do differently for a machine that Lightsout can only wake: nothing cuts its power, and nothing proves that it is off.
 
@@ -13,13 +13,13 @@ import { prefixed } from "./wake-first.ts";
  * Refuses, before anything is drained, an order to switch off a machine that nothing can switch off now. Returns a warning if the machine
  * is silent already.
  */
-export async function demandWayOff(
+export async function requireWayToSwitchOff(
   machine: string,
   hard: boolean,
   step: Step,
   ports: Pick<Ports, "inventory" | "power" | "talos">,
 ): Promise<string | undefined> {
-  if (!hard) await demandShutdown(machine, step, ports);
+  if (!hard) await requireShutdown(machine, step, ports);
   const facts = ports.inventory.machine(machine);
   if (!wakesOnly(facts) || (hard && facts.mains)) return undefined;
   const hint = facts.mains
@@ -37,8 +37,8 @@ export async function demandWayOff(
 }
 
 /**
- * Brings back a lost machine that cannot be fenced: cordon it, ask a person to look at it, wake it, and check that it serves. Its storage is
- * left alone. Returns false if the machine is to be fenced after all: it can be cut, or a person attests that it is off.
+ * Brings back a lost machine that cannot be fenced: cordon it, ask a person to look at it, wake it, and check that it serves. Its storage
+ * is left alone. Returns false if the machine is to be fenced after all: it can be cut, or a person attests that it is off.
  */
 export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "inventory" | "power" | "cluster">): Promise<boolean> {
   const facts = ports.inventory.machine(machine);

@@ -10,21 +10,20 @@ import {
   RefusedError,
   type Step,
   TerminalError,
-  UnsupportedError,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { hasNoMains } from "../mains.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { turnStep } from "../scaling/planner.ts";
 import type { Sleep } from "../scaling/records.ts";
-import { type Condition, onlyIf } from "./agreed.ts";
 import { clearNextStart } from "./boot.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { stayOffSince } from "./power.ts";
-import { savedOf, scales } from "./sleeper.ts";
+import { disturbancesOf, lineOf } from "./sleeper.ts";
+import { type Condition, onlyIf } from "./steps.ts";
 import { type Starting, switchOn } from "./switch-on.ts";
 import { runningNow } from "./talos.ts";
 
@@ -49,19 +48,6 @@ export async function sleepOf(machine: string, ports: Waking, signal: AbortSigna
   if (isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return null;
   throw new RefusedError(`${machine} does not sleep, but it does not serve either`, { hint: `lightsout why ${machine}` });
 }
-
-/** The entries of the BMC's log about mains, starts, the button and the case. Empty for a BMC without a log. */
-export async function disturbancesOf(machine: string, { power }: Pick<Ports, "power">, signal: AbortSignal): Promise<LogEntry[]> {
-  try {
-    const log = await power.of(machine).eventLog({}, signal);
-    return log.filter(({ opened, power }) => opened || (power !== undefined && power !== "turned-off"));
-  } catch (error) {
-    if (error instanceof UnsupportedError) return [];
-    throw error;
-  }
-}
-
-export const lineOf = ({ at, message }: LogEntry): string => (at === undefined ? message : `${at} ${message}`);
 
 /** What has happened to the machine since it fell asleep. Empty if it is on, because then nothing is switched. */
 async function happenedTo(machine: string, isCold: boolean, ports: Waking, signal: AbortSignal): Promise<string[]> {
@@ -111,7 +97,7 @@ async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold
 }
 
 /** Waits for the machine's turn, so that the inrush currents of many machines do not add up. */
-async function untilItsTurn(step: Step, { capacity }: Pick<Ports, "capacity">, planned = false): Promise<void> {
+async function waitForStagger(step: Step, { capacity }: Pick<Ports, "capacity">, planned = false): Promise<void> {
   const inMs = await step.run("take a turn", () => capacity.takeTurn(planned ? "planned" : "ordered"), { guarded: true, planned: 0 });
   if (inMs > 0) await step.sleep(turnStep, `${Math.ceil(inMs)}ms`);
 }
@@ -131,7 +117,7 @@ export async function wakeSleeper(
   ports: Waking,
 ): Promise<boolean> {
   const untouched = await askIfDisturbed(order.machine, step, ports, isCold);
-  await untilItsTurn(step, ports, order.planned);
+  await waitForStagger(step, ports, order.planned);
   if (!(await restoreIfWanted(order, start.sleep, step, ports))) return false;
   return await startIfWanted(order, { ...start, untouched }, step, ports);
 }
@@ -182,17 +168,20 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
   await proveAwake(machine, sleep, result === "done", step, ports);
   await step.run("it is awake", () => {
     const tookMs = history.now() - on;
-    // A machine that only wakes had booted when it was seen on. Any other time includes an outage of the API or of Lightsout, or comes from a wrong clock.
+    // A machine that only wakes had booted when it was seen on. Any other time includes an outage of the API or of Lightsout, or comes from
+    // a wrong clock.
     const isBoot =
       result === "done" &&
       !wakesOnly(ports.inventory.machine(machine)) &&
       tookMs > 0 &&
-      tookMs <= 2 * milliseconds(bootPatience(machine, ports));
+      tookMs <= 2 * milliseconds(bootTimeout(machine, ports));
     return capacity.wakeUp(machine, { run, why, by, bootMs: isBoot ? tookMs : undefined });
   });
 }
 
-/** Approves the serving certificate that a kubelet requests after a long sleep. The machine serves without it, so the wake does not fail. */
+/**
+ * Approves the serving certificate that a kubelet requests after a long sleep. The machine serves without it, so the wake does not fail.
+ */
 export async function certifyKubelet(machine: string, step: Step, ports: Waking): Promise<void> {
   if (ports.policy.serving !== "approve") return;
   await approveServing(machine, step, ports).catch((error: unknown) => {
@@ -209,7 +198,7 @@ export async function certifyKubelet(machine: string, step: Step, ports: Waking)
 async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: Step, ports: Waking): Promise<void> {
   const { node: name, gpus: declared } = ports.inventory.machine(machine);
   const gpus = declared || sleep.gpus;
-  const look = { every: "2s", within: bootPatience(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
+  const look = { every: "2s", within: bootTimeout(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
   // For the last seconds of a boot, whose end no event reports.
   const often = { every: "250ms", within: look.within } as const;
   const failed = (what: string, hint = "Look at its console") =>
@@ -280,19 +269,4 @@ export async function untilPodsArrive(machine: string, step: Step, ports: Waking
   const pods = await step.until("its pods are there", arrived, { every: "1s", within: "30s", planned: [] });
   if (!pods) return "it serves, but the scheduler has put none of the waiting pods on it";
   return pods.length === 0 ? undefined : `it runs ${listed(pods)}`;
-}
-
-/**
- * Restores the Node of a sleeper that a person switches on. It does not wait for a cluster that does not answer: the scaler restores the
- * labels and taints later.
- */
-export async function restoreIfAsleep(machine: string, step: Step, ports: Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling">) {
-  if (!scales(machine, ports)) return;
-  const saved = await step.read("see whether it slept", async () => (await savedOf(machine, ports))?.node ?? null);
-  if (!saved) return;
-  const restore = (signal: AbortSignal) =>
-    ports.scheduling.restoreNode(machine, saved, signal).catch((error: unknown) => {
-      if (!(error instanceof DeviceError)) throw error;
-    });
-  await step.run("restore its Node", restore, { guarded: true });
 }

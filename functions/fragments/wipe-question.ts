@@ -2,13 +2,13 @@ import type { NodeView, PodView } from "#adapters/cluster/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
 import { type Json, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { isOlder } from "../rules/versions.ts";
+import { isOlder } from "../rules/upgrade-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { agreedTo, type Question } from "./agreed.ts";
-import { type DiskPlan, demandAgreed, isAsShown, planDisks } from "./disks.ts";
-import { type Checked, demandAccepted, hasNoNewRisk } from "./dry-run.ts";
-import { findMember, type Member } from "./etcd.ts";
-import { savedOf } from "./sleeper.ts";
+import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
+import { type Checked, hasNoNewRisk, requireAccepted } from "./dry-run.ts";
+import { findMember, type OwnMember } from "./etcd.ts";
+import { savedSleepOf } from "./sleeper.ts";
 
 type Looking = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "configs" | "restrictions" | "policy" | "capacity">;
 
@@ -21,7 +21,7 @@ export type Found = Checked & {
   readonly disks: DiskPlan;
   /** Its pods, without DaemonSet and mirror pods. Pods that cannot be replaced elsewhere say why. */
   readonly pods: readonly string[];
-  readonly member: Member;
+  readonly member: OwnMember;
   /** The version of Talos that it runs, if that is newer than the one to be installed. */
   readonly newer?: string;
   /** It was off during a restore of etcd. */
@@ -62,11 +62,11 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     throw new RefusedError(`${machine} cannot be rebuilt: that needs a BMC which can cut its power`, { hint: "Reinstall it by hand" });
   // If the BMC does not answer, the machine could be taken down but not brought back.
   await ports.power.of(machine, ports.inventory.machine(machine).mains && "bmc-only").state(signal);
-  const disks = await (agreed ? demandAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
+  const disks = await (agreed ? requireAgreed(machine, agreed, ports, signal) : planDisks(machine, ports, signal));
   const node = await ports.cluster.node(machine, signal);
-  const saved = await savedOf(machine, ports);
-  if (saved && !agreed) await demandNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
-  else if (node && !agreed) await demandNoOlderKubernetes(machine, await ports.cluster.components(machine, signal), ports);
+  const saved = await savedSleepOf(machine, ports);
+  if (saved && !agreed) await requireNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
+  else if (node && !agreed) await requireNoOlderKubernetes(machine, await ports.cluster.components(machine, signal), ports);
   const pods = await ports.cluster.pods(machine, signal);
   const [runs] = /v\d[^\s)]*/.exec(node?.osImage || saved?.osImage || "") ?? [];
   return {
@@ -77,14 +77,14 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
     member: await findMember(machine, ports, signal),
     ...(runs !== undefined && isOlder(disks.version ?? runs, runs) && { newer: runs }),
     ...((await ports.restrictions.hasOldEtcd(machine)) && { oldEtcd: true }),
-    ...(await demandAccepted(machine, disks, ports, signal)),
+    ...(await requireAccepted(machine, disks, ports, signal)),
   };
 }
 
 const podLine = ({ namespace, name, irreplaceable }: PodView) => `${namespace}/${name}${irreplaceable ? ` (${irreplaceable})` : ""}`;
 
 /** An upgrade of Kubernetes changes the running configuration, and people forget to declare its version too. */
-async function demandNoOlderKubernetes(
+async function requireNoOlderKubernetes(
   machine: string,
   running: readonly { component: KubernetesComponent; version: string }[],
   { configs }: Looking,

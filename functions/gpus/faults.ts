@@ -1,5 +1,5 @@
 import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, mostGpuFaults, openFaults, stableId } from "#events";
-import { causeOf, isDriversWord, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
+import { causeOf, isRecoveryAction, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
 import type { Reports } from "./reports.ts";
 
@@ -28,7 +28,7 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
   const ofBoot = own.filter(({ bootId }) => bootId === sign.bootId);
   const isRecent = (fault: GpuFault) => fault.bootId === sign.bootId && Math.abs(sign.at - lastAtOf(fault)) <= burstMs;
   const sameCause = own.find(({ signs }) => signs.some((one) => causeOf(one) === causeOf(sign)));
-  if (isDriversWord(sign)) {
+  if (isRecoveryAction(sign)) {
     // When one GPU needs a reboot, the driver asks for it on all of them. The others have no fault of their own.
     const asked = sign.asks === "reboot" ? open.findLast((fault) => fault.bootId === sign.bootId && isSerious(fault)) : undefined;
     return sameCause ?? ofBoot.findLast(isSerious) ?? own.findLast(isRecent) ?? asked;
@@ -49,7 +49,7 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
     if (sign.source === "hint" && signs.filter(({ source }) => source === "hint").length >= mostHints) return signs;
     // A flood of codes must not keep out the one that decides.
     const added = [...signs, { ...sign, firstAt: at, lastAt: at, count: 1 }];
-    const needless = added.length > mostSigns && added.findLast((one) => !isDriversWord(one) && !isSerious({ signs: [one] }));
+    const needless = added.length > mostSigns && added.findLast((one) => !isRecoveryAction(one) && !isSerious({ signs: [one] }));
     return added.filter((one) => one !== needless).slice(0, 2 * mostSigns);
   }
   const { heard, ...known } = before;
@@ -63,7 +63,7 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
     count,
   };
   // The driver's last word counts, so it must come last.
-  return isDriversWord(sign) ? [...signs.filter((one) => one !== before), again] : signs.map((one) => (one === before ? again : one));
+  return isRecoveryAction(sign) ? [...signs.filter((one) => one !== before), again] : signs.map((one) => (one === before ? again : one));
 }
 
 /** Adds a sign to the open fault of its GPU and cause, or opens a fault. */
@@ -104,7 +104,7 @@ function shownBy(before: GpuFault, sign: Dated, driver: string | undefined): Gpu
 }
 
 /** Adds a line that a stream has brought, unless it repeats a sign of its boot. Repeats are counted when the whole log is read. */
-export function addHeard(record: MachineGpus, sign: Dated): MachineGpus {
+export function addStreamed(record: MachineGpus, sign: Dated): MachineGpus {
   const signs = faultFor(openFaults(record), sign)?.signs ?? [];
   const isKnown = signs.some((one) => isSameSign(one, sign) && one.bootId === sign.bootId);
   return isKnown || record.boot?.id !== sign.bootId ? record : addSign(record, { ...sign, heard: true });

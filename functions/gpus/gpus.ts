@@ -1,13 +1,13 @@
 import { type Clock, createGpuRecords, type EventStore, gpusKey, type MachineGpus } from "#events";
 import { changeFaults } from "./faults.ts";
-import { createLook, type LookPorts } from "./look.ts";
+import { createInspect, type InspectPorts } from "./inspect.ts";
 import type { Gpus } from "./port.ts";
 
 /** @param options.picture the store as the fleet picture has it. Default: the store itself. */
 export function createGpus(options: {
   readonly store: EventStore;
   readonly clock: Clock;
-  readonly ports: LookPorts;
+  readonly ports: InspectPorts;
   readonly picture?: () => Promise<EventStore>;
 }): Gpus {
   const { clock, ports, store, picture = async () => store } = options;
@@ -15,7 +15,7 @@ export function createGpus(options: {
   const change = async (machine: string, how: (record: MachineGpus) => MachineGpus) =>
     void (await records.change(machine, clock.now(), how));
   return {
-    look: createLook({ store, clock, ports }),
+    inspect: createInspect({ store, clock, ports }),
     of: records.of,
     async all() {
       const { kv } = await picture();

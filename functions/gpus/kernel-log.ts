@@ -2,8 +2,8 @@ import { hash } from "node:crypto";
 import { type GpuSign, harmless, type KernelMarks } from "#events";
 import { judgeSign } from "../rules/gpu-verdict.ts";
 
-// The lines are those of NVIDIA's driver (github.com/NVIDIA/open-gpu-kernel-modules). Every pattern is anchored at the start of the message,
-// because later parts hold the name of a process, which any workload can choose.
+// The lines are those of NVIDIA's driver (github.com/NVIDIA/open-gpu-kernel-modules). Every pattern is anchored at the start of the
+// message, because later parts hold the name of a process, which any workload can choose.
 
 /** A sign as a source shows it, with the PCI address or the uuid of its GPU. */
 export type Sighting = Pick<GpuSign, "source" | "kind" | "code" | "asks" | "text" | "process" | "logged"> & { readonly gpu?: string };

@@ -29,7 +29,7 @@ export interface Gpus {
    *
    * @param hint is recorded as a sign that proves nothing
    */
-  look(machine: string, signal?: AbortSignal, hint?: GpuHint): Promise<GpusNow>;
+  inspect(machine: string, signal?: AbortSignal, hint?: GpuHint): Promise<GpusNow>;
   /** What the store has about the machine: its GPUs, its open faults and those of the last 90 days. Asks no device. */
   of(machine: string): Promise<MachineGpus>;
   /** The same for all machines with GPUs, from the fleet picture. */

@@ -1,7 +1,7 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { explain, type Gpu, type GpuFault, type GpuSign, harmless } from "#events";
 import type { Ports } from "../define.ts";
-import { rungNames } from "../rules/gpu-repair.ts";
+import { levelNames } from "../rules/gpu-repair.ts";
 import { causeOf, judgeFault } from "../rules/gpu-verdict.ts";
 
 export type Reporting = Pick<Ports, "inventory" | "gpus" | "power" | "cluster" | "history" | "gpuRepairs">;
@@ -65,7 +65,7 @@ function faultLines(fault: GpuFault): string[] {
   return [
     `${time(openedAt)} ${judgeFault(fault).cause}: ${gpu}, ${cardText(fault)}, driver ${driver}`,
     ...signs.map(signLine),
-    ...repairs.map(({ at, how, run }) => `  ${time(at)} tried: ${rungNames[how]} (run ${run})`),
+    ...repairs.map(({ at, how, run }) => `  ${time(at)} tried: ${levelNames[how]} (run ${run})`),
     ended ? `  ${time(ended.at)} ${ended.how}: ${ended.why}` : "  still open",
   ];
 }

@@ -9,10 +9,10 @@ import type { GpuHint } from "./port.ts";
 // The signs that do not come from the kernel's log.
 
 /** A sign that lasts. Its key tells it from an earlier or later one. */
-export type Standing = Sighting & { readonly key: string };
+export type LastingSign = Sighting & { readonly key: string };
 
 /** What each source shows now. A source that could not be read is absent: its signs are neither new nor over. */
-export type Reports = { readonly [Source in GpuSign["source"]]?: readonly Standing[] };
+export type Reports = { readonly [Source in GpuSign["source"]]?: readonly LastingSign[] };
 
 /** An older entry of a BMC says nothing about the present. */
 export const bmcMs = 3_600_000;
@@ -35,11 +35,11 @@ export function hintedSign({ gpu, reason = "another program reports a fault", xi
  * The signs in the conditions or taints of a Node. They outlast a restart until their writer runs again, or for ever if it was removed. So
  * one from before the Node's present boot, or from before it last became Ready, is only a hint.
  */
-function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node: NodeView | undefined, bootId: string): Standing[] {
+function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node: NodeView | undefined, bootId: string): LastingSign[] {
   const isOld = (written = "") => (node && node.bootID !== bootId) || Date.parse(written) < Date.parse(node?.readySince ?? "");
   return reports
     .map(
-      ({ gpu, key, text, written, ...report }): Standing => ({
+      ({ gpu, key, text, written, ...report }): LastingSign => ({
         ...{ ...report, ...gpuOf(gpu), source: isOld(written) ? "hint" : source },
         ...{ key: `${source}/${key}`, text: signText(text) },
       }),
@@ -48,8 +48,8 @@ function signsOf(source: GpuSign["source"], reports: readonly GpuReport[], node:
 }
 
 /** The GPUs that are missing in this boot: on the bus, or else in what the Node offers. */
-export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefined, expected: number, now: number): Standing[] {
-  const sign = (text: string, what: string): Standing => ({
+export function countSigns({ boot, gpus }: MachineGpus, node: NodeView | undefined, expected: number, now: number): LastingSign[] {
+  const sign = (text: string, what: string): LastingSign => ({
     source: "count",
     kind: "missing",
     text,
@@ -83,7 +83,7 @@ export async function readBmc(
   { from, now, withLog }: { readonly from: number; readonly now: number; readonly withLog: boolean },
   { power, store }: Pick<Ports, "power"> & { readonly store: EventStore },
   signal: AbortSignal | undefined,
-): Promise<Standing[]> {
+): Promise<LastingSign[]> {
   const read = async () => {
     const within = AbortSignal.any([AbortSignal.timeout(bmcTimeoutMs), ...(signal ? [signal] : [])]);
     return (await power.of(machine, "to-show").eventLog({}, within)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));

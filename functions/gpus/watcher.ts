@@ -17,17 +17,17 @@ import {
   workersOf,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { addHeard, withSerials } from "./faults.ts";
+import { addStreamed, withSerials } from "./faults.ts";
+import { bootOf } from "./inspect.ts";
 import { readKernelLine, type Sighting } from "./kernel-log.ts";
-import { bootOf } from "./look.ts";
 import { lacksOf } from "./offered.ts";
 
 /** How often the machines are divided among the workers, and their Nodes compared. */
 const roundMs = 20_000;
 /** After which time a machine is looked at. */
-const lookMs = {
+const delayMs = {
   /** The lines of one fault come within a moment. */
-  news: 1000,
+  newSign: 1000,
   /** A flood of the same line costs one reading of the log in this time. */
   repeat: 60_000,
   /** A device plugin that restarts offers no GPU for a moment. */
@@ -46,12 +46,12 @@ const mostKinds = 64;
 
 interface Watched {
   readonly stop: AbortController;
-  /** The kinds of lines that were heard since the last look. */
-  readonly heard: Set<string>;
+  /** The kinds of lines that were streamed since the last look. */
+  readonly streamed: Set<string>;
   /** When to look next, on the monotonic clock. */
   due: number;
   /** Set while it is looked at, or waits for its turn. */
-  looking: boolean;
+  isQueued: boolean;
   failed?: boolean;
   /** The uuids about which its BMC was asked. */
   asked?: string;
@@ -63,8 +63,8 @@ interface Watched {
 type Runtime = Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
 
 /**
- * Watches the machines with GPUs that fall to this worker. A followed stream of each kernel log only says when to look: `Gpus.look` reads
- * the whole log and counts what is new in it, so a stream that breaks loses nothing.
+ * Watches the machines with GPUs that fall to this worker. A followed stream of each kernel log only says when to look: `Gpus.inspect`
+ * reads the whole log and counts what is new in it, so a stream that breaks loses nothing.
  */
 export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">): Stop {
   const { clock, log, picture, store } = runtime;
@@ -73,29 +73,29 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
   const watched = new Map<string, Watched>();
   const tasks = new Set<Promise<unknown>>();
   const queue: (readonly [machine: string, one: Watched])[] = [];
-  let looking = 0;
+  let inspecting = 0;
   const start = (task: Promise<unknown>) => {
     const settled: Promise<unknown> = Promise.allSettled([task]).then(() => tasks.delete(settled));
     tasks.add(settled);
   };
-  const lookIn = (one: Watched | undefined, ms: number) => {
+  const inspectIn = (one: Watched | undefined, ms: number) => {
     if (!one || one.due <= clock.mono() + ms) return;
     one.due = clock.mono() + ms;
     if (ms < roundMs) control.wake();
   };
 
   /** A new kind of sign is stored at once: the machine may hang, or a flood may push the line out of its log, before it is read. */
-  const hear = async (machine: string, one: Watched, bootId: string, sign: Sighting) => {
+  const recordStreamed = async (machine: string, one: Watched, bootId: string, sign: Sighting) => {
     const kind = [sign.gpu, sign.source, sign.kind, sign.code, sign.asks].join();
-    if (one.heard.has(kind) || one.heard.size >= mostKinds) return lookIn(one, lookMs.repeat);
-    one.heard.add(kind);
+    if (one.streamed.has(kind) || one.streamed.size >= mostKinds) return inspectIn(one, delayMs.repeat);
+    one.streamed.add(kind);
     let isNew = true;
     await records.change(machine, clock.now(), (before) => {
-      const after = addHeard(before, { ...sign, bootId, at: clock.now() });
+      const after = addStreamed(before, { ...sign, bootId, at: clock.now() });
       isNew = after !== before || before.boot?.id !== bootId;
       return after;
     });
-    lookIn(one, isNew ? lookMs.news : lookMs.repeat);
+    inspectIn(one, isNew ? delayMs.newSign : delayMs.repeat);
   };
 
   const follow = async (machine: string, one: Watched, inMs: number) => {
@@ -103,17 +103,17 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     await clock.sleep(inMs, signal);
     const listen = async () => {
       const bootId = await bootOf(machine, ports, signal);
-      lookIn(one, lookMs.news);
+      inspectIn(one, delayMs.newSign);
       for await (const line of ports.talos.of(machine).dmesg({ follow: true, tail: true }, signal)) {
         const read = readKernelLine(line);
-        if (read && "sign" in read) await hear(machine, one, bootId, read.sign);
-        else if (read) lookIn(one, lookMs.repeat);
+        if (read && "sign" in read) await recordStreamed(machine, one, bootId, read.sign);
+        else if (read) inspectIn(one, delayMs.repeat);
       }
     };
     for (let retryMs = firstRetryMs; !signal.aborted; retryMs = Math.min(2 * retryMs, lastRetryMs)) {
       const began = clock.mono();
       // The next look reports a machine that cannot be read.
-      await listen().catch(() => lookIn(one, lookMs.faulty));
+      await listen().catch(() => inspectIn(one, delayMs.faulty));
       if (clock.mono() - began > lastRetryMs) retryMs = firstRetryMs;
       await clock.sleep(retryMs * (0.5 + Math.random() / 2), signal);
     }
@@ -128,19 +128,19 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     await records.change(machine, clock.now(), (before) => withSerials(before, found));
   };
 
-  const look = async (machine: string, one: Watched) => {
+  const inspect = async (machine: string, one: Watched) => {
     const { signal } = one.stop;
-    one.heard.clear();
+    one.streamed.clear();
     one.due = Number.POSITIVE_INFINITY;
     try {
-      const { faults, gpus } = await ports.gpus.look(machine, signal);
+      const { faults, gpus } = await ports.gpus.inspect(machine, signal);
       one.failed = false;
-      if (faults.length > 0 || one.lacks) lookIn(one, lookMs.faulty);
-      else if (!ports.talos.absent) lookIn(one, lookMs.healthy * (0.75 + Math.random() / 2));
+      if (faults.length > 0 || one.lacks) inspectIn(one, delayMs.faulty);
+      else if (!ports.talos.absent) inspectIn(one, delayMs.healthy * (0.75 + Math.random() / 2));
       start(askBmc(machine, one, gpus));
     } catch (error) {
       if (signal.aborted) return;
-      lookIn(one, one.failed ? lookMs.faulty : lastRetryMs);
+      inspectIn(one, one.failed ? delayMs.faulty : lastRetryMs);
       one.failed = true;
       // Without Talos there is no log, and a Node that is not Ready has an entry of its own.
       if (ports.talos.absent) return;
@@ -148,29 +148,29 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     }
   };
 
-  const lookAtQueue = async () => {
-    looking += 1;
+  const inspectQueued = async () => {
+    inspecting += 1;
     for (let next = queue.shift(); next; next = queue.shift()) {
       const [machine, one] = next;
       // The next look tries again what the store did not accept.
-      if (!one.stop.signal.aborted) await look(machine, one).catch(() => undefined);
-      one.looking = false;
+      if (!one.stop.signal.aborted) await inspect(machine, one).catch(() => undefined);
+      one.isQueued = false;
       if (one.due < clock.mono() + roundMs) control.wake();
     }
-    looking -= 1;
+    inspecting -= 1;
   };
 
   /** Returns when the next machine is due. */
-  const lookAtDue = (): number => {
+  const inspectDue = (): number => {
     const now = clock.mono();
     let next = Number.POSITIVE_INFINITY;
     for (const [machine, one] of watched) {
-      if (one.looking) continue;
-      one.looking = one.due <= now;
-      if (one.looking) queue.push([machine, one]);
+      if (one.isQueued) continue;
+      one.isQueued = one.due <= now;
+      if (one.isQueued) queue.push([machine, one]);
       else next = Math.min(next, one.due);
     }
-    while (queue.length > 0 && looking < atOnce) start(lookAtQueue());
+    while (queue.length > 0 && inspecting < atOnce) start(inspectQueued());
     return next;
   };
 
@@ -179,8 +179,8 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     const boot = ports.talos.absent ? undefined : node?.bootID;
     const shown = [boot, node?.gpus.capacity, alerts, ...(node?.gpuReports ?? []).map(({ key }) => key)].join();
     const lacks = node !== undefined && lacksOf(node, expected) !== undefined;
-    if (shown !== one.shown) lookIn(one, lookMs.news);
-    else if (lacks !== (one.lacks ?? false)) lookIn(one, lacks ? lookMs.count : lookMs.news);
+    if (shown !== one.shown) inspectIn(one, delayMs.newSign);
+    else if (lacks !== (one.lacks ?? false)) inspectIn(one, lacks ? delayMs.count : delayMs.newSign);
     Object.assign(one, { shown, lacks });
   };
 
@@ -198,15 +198,15 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       }
       const one = watched.get(name) ?? {
         stop: new AbortController(),
-        heard: new Set<string>(),
+        streamed: new Set<string>(),
         due: Number.POSITIVE_INFINITY,
-        looking: false,
+        isQueued: false,
       };
       if (!watched.has(name) && !ports.talos.absent) start(follow(name, one, apartMs * Math.max(0, watched.size - before)));
       watched.set(name, one);
       compare(one, nodes.get(name), gpus, seen.get(alertsKey(name))?.revision);
       // Somebody else may have opened a fault, such as the run of a hint.
-      if (openFaults(seen.get(gpusKey(name))?.value as MachineGpus | undefined).length > 0) lookIn(one, lookMs.faulty);
+      if (openFaults(seen.get(gpusKey(name))?.value as MachineGpus | undefined).length > 0) inspectIn(one, delayMs.faulty);
     }
   };
 
@@ -226,12 +226,12 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       }
       if (control.ended) return;
       // A tiny fraction of a millisecond may not move the clock at all.
-      await control.wait(Math.ceil(Math.min(lookAtDue(), roundAt) - clock.mono()));
+      await control.wait(Math.ceil(Math.min(inspectDue(), roundAt) - clock.mono()));
     }
   };
 
   start(forgetRemoved());
-  start(ports.cluster.watchGpuTaints((machine) => lookIn(watched.get(machine), lookMs.news), control.signal));
+  start(ports.cluster.watchGpuTaints((machine) => inspectIn(watched.get(machine), delayMs.newSign), control.signal));
   const watching = watch();
   return async () => {
     control.end({ kind: "stopped" });

@@ -15,7 +15,7 @@ import {
   recoveryRequested,
   switchesOn,
 } from "#events";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
 import { allow, ask, wait } from "./verdict.ts";
 
@@ -52,7 +52,7 @@ export function againGuard(options: {
         if (intent.function.on.type === recoveryRequested.type) {
           // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
           // decision.
-          const until = at + milliseconds(bootPatience(machine, options));
+          const until = at + milliseconds(bootTimeout(machine, options));
           if (options.now() < until)
             return wait(`run ${other.run} switched its power: it has until ${new Date(until).toISOString()} to come back`, other.run);
           if (Date.parse((await options.runs.get(run, machine))?.startedAt ?? "") > at) continue;

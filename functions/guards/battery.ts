@@ -1,8 +1,7 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, batteryBackRequested, type Guard, type GuardSources, switchesOn } from "#events";
-import { isNamedAgain, isShedding } from "../rules/acts.ts";
+import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { dueSince, supplyOf } from "../rules/battery.ts";
-import { keepsQuiet } from "../rules/quiet.ts";
 import { onBattery, type Supply, upsSeen } from "../ups/supplies.ts";
 import { cached } from "./cached.ts";
 import { type Answer, allow, held, refuse, wait } from "./verdict.ts";
@@ -12,8 +11,8 @@ const isReturn = ({ function: { on } }: ActIntent): boolean => on.type === batte
 const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && intent.observed.isDown === true;
 
 /**
- * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats its
- * name. A shutdown for the battery ends when mains is back, and a return ends when mains fails again.
+ * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats
+ * its name. A shutdown for the battery ends when mains is back, and a return ends when mains fails again.
  */
 export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, runtime: GuardSources["runtime"]): Guard {
   const { clock, ledger, store } = runtime;
@@ -25,9 +24,9 @@ export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, 
     if (!switchesOn(verb) && !(first && spec.acts.includes("power-on"))) return allow("nothing is switched on");
     const reason = (await onBattery(feeding(machine), store))(machine);
     if (reason === undefined) return allow("not on battery");
-    if (isNamedAgain(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);
+    if (isNameConfirmed(intent)) return allow(`${reason}, but a person has confirmed the machine's name`);
     const text = `${reason}. To switch it on anyway: lightsout power on ${machine} --confirm ${machine}`;
-    return spec.recovery || keepsQuiet(intent.event) ? wait(text) : held(intent, text);
+    return spec.recovery || obeysQuietHours(intent.event) ? wait(text) : held(intent, text);
   };
   const byStore = async (intent: ActIntent): Promise<Answer> => {
     if (!isShedding(intent) && !isReturn(intent)) return ofOthers(intent);

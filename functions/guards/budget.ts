@@ -11,7 +11,7 @@ import {
   type Reservations,
   type Use,
 } from "#events";
-import { isNamedAgain, mayStopWork, revives, takesDown } from "../rules/acts.ts";
+import { isNameConfirmed, mayStopWork, revives, takesDown } from "../rules/acts.ts";
 import { type Answer, allow, wait } from "./verdict.ts";
 
 /**
@@ -52,7 +52,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
   ];
   // The out-of-service taint does not count: the machine is already off.
   const counts = (intent: ActIntent) =>
-    intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && isNamedAgain(intent));
+    intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && isNameConfirmed(intent));
   const preview = async (intent: ActIntent): Promise<Answer> => {
     if (!counts(intent)) return allow("it uses no budget");
     return (await spent(intent)) ?? allow("within budget");

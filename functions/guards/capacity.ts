@@ -1,7 +1,7 @@
 import { type ActIntent, filterAsync, type Guard, type GuardSources } from "#events";
 import type { Ports } from "../define.ts";
 import { sleeps } from "../rules/acts.ts";
-import { createEndings } from "../scaling/endings.ts";
+import { createOutcomeRecorder } from "../scaling/outcomes.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /**
@@ -13,7 +13,7 @@ export function capacityGuard({
   ports,
 }: Pick<GuardSources, "runtime"> & { ports: Pick<Ports, "capacity" | "cluster" | "inventory"> }): Guard {
   const { clock, ledger, reservations } = runtime;
-  const noteEnding = createEndings(runtime, ports);
+  const recordOutcome = createOutcomeRecorder(runtime, ports);
   const listOf = (machine: string) => `sleep/${ports.inventory.machine(machine).pool}`;
   const other = allow("it puts no machine to sleep");
   const isJudged = (intent: ActIntent) => sleeps(intent) && (intent.verb === "cordon" ? intent.first : intent.observed.is !== "done");
@@ -47,7 +47,7 @@ export function capacityGuard({
       return judge(intent);
     },
     async ended({ machine, run }, entries) {
-      const kind = await noteEnding(machine, run, entries);
+      const kind = await recordOutcome(machine, run, entries);
       if (kind === "sleep" && ports.inventory.has(machine)) await reservations.giveBack(listOf(machine), run);
     },
   };

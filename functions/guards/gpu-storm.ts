@@ -7,7 +7,8 @@ import { allow, wait } from "./verdict.ts";
 /**
  * When many machines have GPU faults at once, a driver, a workload or the room is the likely cause. Then no repair begins, and no GPU is
  * set aside. The guard counts faults and NVSentinel's requests in the fleet, on each switch and PDU, with each driver and under each
- * workload. Faults with the same driver and cause also count after their repair. A repair that has drained its machine goes on, and one that a person ordered does not wait.
+ * workload. Faults with the same driver and cause also count after their repair. A repair that has drained its machine goes on, and one
+ * that a person ordered does not wait.
  */
 export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepairs" | "cluster" | "policy">, clock: Clock): Guard {
   const { cluster, gpuRepairs, gpus, inventory, policy } = ports;

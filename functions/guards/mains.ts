@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard } from "#events";
 import type { Ports } from "../define.ts";
-import { bmcAnswers, needsHands, outletIds } from "../mains.ts";
+import { bmcAnswers, outletIds, revivalFailed } from "../mains.ts";
 import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
 import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
@@ -16,7 +16,7 @@ export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" |
     const machine = ports.inventory.machine(intent.machine);
     const { name } = machine;
     const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.revivedInVain(name);
-    if (tried && !(await bmcAnswers(name, ports))) return refuse(needsHands(name, tried.run).message);
+    if (tried && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
     const about = concernsOf(machine, await ports.drills.of(name), ids);
     if (about.length === 0) return allow("its drill has proven its outlets");
     // Nobody waits for a sleep, so it asks nobody.

@@ -1,5 +1,6 @@
 import { type Clock, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
 import type { Ports } from "../define.ts";
+import { drillLapsed } from "../drills.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";
@@ -9,12 +10,10 @@ import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
 import { cached } from "./cached.ts";
 import { capacityGuard } from "./capacity.ts";
-import { drillLapsed } from "./drill.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";
 import { identityGuard } from "./identity.ts";
 import { lostGuard } from "./lost.ts";
-import { petGuard, repeatGuard, selfProtectionGuard } from "./machine.ts";
 import { mainsGuard } from "./mains.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { quietGuard } from "./quiet.ts";
@@ -23,10 +22,10 @@ import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
 import { trustGuard } from "./trust.ts";
 import { wattsGuard } from "./watts.ts";
+import { petGuard, repeatGuard, selfProtectionGuard } from "./workloads.ts";
 
+export { drillLapsed } from "../drills.ts";
 export { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
-export { nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
-export { drillLapsed } from "./drill.ts";
 export { judgeIdentity, judgeNode, witnessesThatAgree } from "./identity.ts";
 export { trustNow } from "./trust.ts";
 

@@ -12,7 +12,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
-import { isNamedAgain, wakesFirst } from "../rules/acts.ts";
+import { isNameConfirmed, wakesFirst } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
@@ -35,7 +35,7 @@ export function oldEtcdGuard(
     // It waits before its first act too. Later it would hold the slot for control planes, and block the rebuild of the other machine.
     if (event.type === rebuildRequested.type || event.type === installRequested.type)
       return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
-    if (event.type === powerOnRequested.type && isNamedAgain(intent)) return allow("a person has confirmed that it may start");
+    if (event.type === powerOnRequested.type && isNameConfirmed(intent)) return allow("a person has confirmed that it may start");
     if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("it is not switched on");
     return refuse(
       `${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: lightsout power on ${machine} --confirm ${machine}`,

@@ -1,6 +1,6 @@
 import type { Guard } from "#events";
 import type { Policy } from "../policy.ts";
-import { keepsQuiet } from "../rules/quiet.ts";
+import { obeysQuietHours } from "../rules/acts.ts";
 import { allow, wait } from "./verdict.ts";
 
 /**
@@ -11,7 +11,7 @@ export function quietGuard(policy: Pick<Policy, "quietUntil">, now: () => number
   return {
     name: "quiet",
     async check({ event, first }) {
-      if (!first || !keepsQuiet(event)) return allow("it does not wait for the end of quiet hours");
+      if (!first || !obeysQuietHours(event)) return allow("it does not wait for the end of quiet hours");
       const until = policy.quietUntil(now());
       if (until === undefined) return allow("outside quiet hours");
       return wait(`it begins at ${new Date(until).toISOString()}, after the quiet hours. To begin at once, order it again with --now`);

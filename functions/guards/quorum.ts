@@ -1,68 +1,11 @@
-import type { EtcdMember } from "#adapters/os/port.ts";
 import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs, reviveRequested } from "#events";
 import type { Ports } from "../define.ts";
-import { canAskEtcd, controlPlanesOf, type EtcdPicture, etcdOf, memberNameOf, pictureOf } from "../etcd-picture.ts";
-import { byOperator, isHardOrder, isNamedAgain, mayStopWork } from "../rules/acts.ts";
+import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../etcd-picture.ts";
+import { byOperator, isHardOrder, isNameConfirmed, mayStopWork } from "../rules/acts.ts";
+import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
 import { createSlot } from "./slot.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
-
-export interface QuorumAnswer {
-  readonly safe: boolean;
-  readonly why: string;
-  /** It is safe, but this machine is the etcd leader and must forfeit leadership first. */
-  readonly leads: boolean;
-}
-
-/**
- * Whether etcd keeps a healthy majority without the machine `self`. All other voters must have started, answer without errors and see the
- * same leader, and they must be more than half of all voters. Learners do not count. No alarm may be raised. A missing answer means that it
- * is not safe.
- * @param self the machine's etcd member name
- * @param consent a person has confirmed that the only control plane of this cluster may go down
- */
-export function judgeQuorum({ members, alarms, statuses }: EtcdPicture, self: string, { consent = false } = {}): QuorumAnswer {
-  const no = (why: string): QuorumAnswer => ({ safe: false, why, leads: false });
-  if (!members || members.length === 0) return no("no control plane reports the etcd members");
-  if (!alarms) return no("no control plane reports whether etcd has alarms");
-  const [alarm] = alarms;
-  if (alarm) return no(`etcd has an alarm: ${alarm.alarm} of member ${nameOf(members, alarm.member)}`);
-
-  const mine = members.filter(({ name }) => name === self);
-  if (mine.length > 1) return no(`etcd has ${mine.length} members named ${self}`);
-  const voters = members.filter(({ learner }) => !learner);
-  const others = voters.filter(({ name }) => name !== self);
-  const leaders = new Set<string>();
-  for (const { id, name } of others) {
-    if (name === "") return no(`etcd member ${id} has not started`);
-    const told = statuses.filter(({ member }) => member === id);
-    if (told.length === 0) return no(`etcd member ${name} does not answer`);
-    for (const { errors, learner, leader } of told) {
-      if (errors.length > 0) return no(`etcd member ${name} has errors: ${errors.join(", ")}`);
-      if (learner) return no(`etcd member ${name} reports that it is a learner`);
-      if (leader === undefined) return no(`etcd member ${name} knows no leader`);
-      leaders.add(leader);
-    }
-  }
-  if (leaders.size > 1) return no("etcd members see different leaders");
-
-  const unlisted = statuses.find(({ member }) => !members.some(({ id }) => id === member));
-  if (unlisted) return no(`the control planes disagree about the members of etcd: ${unlisted.member} answers, but is not listed`);
-
-  const [me] = mine;
-  if (others.length === 0) {
-    if (!me || me.learner) return no("etcd has no voters");
-    return consent
-      ? { safe: true, why: "it is the only etcd member, and a person has confirmed its name", leads: false }
-      : no(`${self} is the only etcd member: without it there is no cluster`);
-  }
-  if (others.length * 2 <= voters.length)
-    return no(`without ${self}, ${others.length} of ${voters.length} etcd voters are left, which is not a majority`);
-  const why = `without ${self}, ${others.length} of ${voters.length} etcd voters are left, all healthy`;
-  return { safe: true, why, leads: me !== undefined && leaders.has(me.id) };
-}
-
-const nameOf = (members: readonly EtcdMember[], id: string): string => members.find((member) => member.id === id)?.name || id;
 
 /** How long the control planes have to answer questions about etcd. */
 const askMs = 5000;
@@ -89,11 +32,11 @@ export function quorumGuard(options: QuorumOptions): Guard {
     const answer = await (canAskEtcd(options) ? judgeByEtcd : judgeUnknownEtcd)(intent, options);
     if (answer.says === "allow") return answer;
     const why = answer.says === "ask" ? "etcd cannot be asked" : answer.reason;
-    if (isNamedAgain(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+    if (isNameConfirmed(intent) && isHardOrder(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
     if (answer.says === "ask") return answer;
     // Refuse a person's request at once. An automatic run waits, because etcd may recover, and so does a run that has already acted.
-    const said = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
-    return intent.first && byOperator(intent) !== undefined ? refuse(said) : wait(isHardOrder(intent) ? said : why);
+    const message = `etcd could lose its majority: ${why}${hardPowerHint(intent)}`;
+    return intent.first && byOperator(intent) !== undefined ? refuse(message) : wait(isHardOrder(intent) ? message : why);
   };
 
   return {
@@ -148,7 +91,7 @@ function hardPowerHint({ event, machine }: ActIntent): string {
 /** Answers a person who wants to cut the power of one control plane while another run holds the slot. */
 function answerWhileTaken(holder: string, intent: ActIntent): Answer {
   const why = `run ${holder} is working on a control plane`;
-  if (isNamedAgain(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
+  if (isNameConfirmed(intent)) return allow(`${byOperator(intent)} has confirmed its name, although ${why}`);
   return wait(`${why}, and only one may be down at a time${hardPowerHint(intent)}`, holder);
 }
 
@@ -182,6 +125,6 @@ async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<A
   // Whatever its name is, the member that answers on this machine does not stay.
   const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
-  const { safe, why } = judgeQuorum(picture, self, { consent: isNamedAgain(intent) });
+  const { safe, why } = judgeQuorum(picture, self, { consent: isNameConfirmed(intent) });
   return safe ? allow(why) : wait(why);
 }

@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type LedgerEntry, listed } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
-import { isNamedAgain } from "../rules/acts.ts";
+import { isNameConfirmed } from "../rules/acts.ts";
 import { type Answer, allow, ask, wait } from "./verdict.ts";
 
 /** What tells about the control planes if etcd cannot be asked. */
@@ -18,14 +18,14 @@ const yesCountsMs = 30 * 60_000;
 const missing = "Lightsout cannot ask etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
 
 /**
- * Asks a person whether etcd can do without a control plane, because a Ready Node does not prove that its member is healthy. Nobody is asked
- * if too many of the others are known to be down. A yes counts for half an hour, or until another control plane goes, returns or
+ * Asks a person whether etcd can do without a control plane, because a Ready Node does not prove that its member is healthy. Nobody is
+ * asked if too many of the others are known to be down. A yes counts for half an hour, or until another control plane goes, returns or
  * restarts.
  */
 export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<Answer> {
   const { machine } = intent;
   const all = controlPlanesOf(sources);
-  if (all.length === 1 && isNamedAgain(intent)) return allow("it is the only control plane, and a person has confirmed its name");
+  if (all.length === 1 && isNameConfirmed(intent)) return allow("it is the only control plane, and a person has confirmed its name");
   const others = await Promise.all(all.filter((name) => name !== machine).map((name) => stateOf(name, sources)));
   const left = others.filter(({ down }) => !down).length;
   const states = listed(others.map(({ says }) => says)) || "there is no other";

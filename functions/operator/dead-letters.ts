@@ -1,7 +1,7 @@
 import type { DeadLetter, OperatorApi } from "#adapters/operator/port.ts";
 import { explain, LightsoutError, type LogRecord, type RuntimeContext, type RuntimeLog, readNewest } from "#events";
 
-interface Letter {
+interface StoredDeadLetter {
   readonly reason: string;
   readonly function?: string;
   readonly run?: string;
@@ -11,7 +11,7 @@ interface Letter {
 /** Reads the dead letters: events that could not be used or whose run failed, with the reason. */
 export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "store">): Pick<OperatorApi, "dead" | "deadEvent"> {
   const shown = (record: LogRecord): DeadLetter => {
-    const { reason, function: functionId, run, event } = record.data as unknown as Letter;
+    const { reason, function: functionId, run, event } = record.data as unknown as StoredDeadLetter;
     return {
       seq: record.seq,
       at: new Date(record.time).toISOString(),
@@ -30,7 +30,7 @@ export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "stor
       const [record] = await log.read("dead", ">", { after: seq - 1, limit: 1 });
       if (record?.seq !== seq)
         throw new LightsoutError("LO_DEAD_UNKNOWN", `there is no dead letter ${seq}`, { hint: "lightsout dead list" });
-      const { event } = record.data as unknown as Letter;
+      const { event } = record.data as unknown as StoredDeadLetter;
       if (typeof event?.type !== "string") {
         throw new LightsoutError("LO_DEAD_UNUSABLE", `dead letter ${seq} holds no event envelope: it cannot be replayed`);
       }
@@ -39,8 +39,8 @@ export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "stor
   };
 }
 
-const DAY = 86_400_000;
-const REFUSED_A_DAY = 100;
+const dayMs = 86_400_000;
+const mostRefusedPerDay = 100;
 
 /**
  * Stores refused events as dead letters, and logs them. Anybody can send such events, so subject and reason are shortened, and a worker
@@ -50,17 +50,17 @@ export function keepRefused({ clock, store }: Pick<RuntimeContext, "clock" | "st
   let since = Number.NEGATIVE_INFINITY;
   let refused = 0;
   return (subject: string, why: string, body: string): void => {
-    if (clock.mono() - since >= DAY) {
+    if (clock.mono() - since >= dayMs) {
       since = clock.mono();
       refused = 0;
     }
     refused += 1;
-    if (refused > REFUSED_A_DAY) {
-      if (refused > REFUSED_A_DAY + 1) return;
-      const until = new Date(clock.now() + since + DAY - clock.mono()).toISOString();
+    if (refused > mostRefusedPerDay) {
+      if (refused > mostRefusedPerDay + 1) return;
+      const until = new Date(clock.now() + since + dayMs - clock.mono()).toISOString();
       log.note(
         "warn",
-        `${REFUSED_A_DAY} messages were refused within a day: further refused messages are neither kept nor logged until ${until}`,
+        `${mostRefusedPerDay} messages were refused within a day: further refused messages are neither kept nor logged until ${until}`,
       );
       return;
     }

@@ -1,8 +1,7 @@
 import type { LostMachine, Outage } from "#adapters/operator/port.ts";
 import { createStorms } from "#events";
-import { nextStorms, type StormLimits, stormsIn } from "../guards/mod.ts";
 import { readCutOff, readOutage } from "../outage.ts";
-import { inCommon } from "../rules/storms.ts";
+import { inCommon, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 const clusterMs = 10_000;

@@ -20,7 +20,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { readReports } from "../gpus/report.ts";
-import type { StormLimits } from "../guards/mod.ts";
+import type { StormLimits } from "../rules/storms.ts";
 import { createNotes, readAudit } from "./audit.ts";
 import { explainPod, shadowOfSleep, viewCapacity } from "./capacity.ts";
 import { type ConsoleOf, createConsoles } from "./console.ts";

@@ -2,6 +2,7 @@ import {
   type ActIntent,
   batteryOffRequested,
   componentUpgradeRequested,
+  drillRequested,
   isRecovery,
   reviveRequested,
   sleepRequested,
@@ -42,7 +43,7 @@ export const isHardOrder = (intent: Pick<ActIntent, "event" | "function">): bool
   isShedding(intent) || (byOperator(intent) !== undefined && (intent.event.data as { hard?: boolean }).hard === true);
 
 /** Whether the person who requested this run has repeated the machine's name (`--confirm`). */
-export const isNamedAgain = (intent: ActIntent): boolean =>
+export const isNameConfirmed = (intent: ActIntent): boolean =>
   byOperator(intent) !== undefined && (intent.event.data as { confirm?: string }).confirm === intent.machine;
 
 /** Acts that do not interrupt the machine: they change its records in the cluster or its running configuration. */
@@ -50,7 +51,7 @@ export const isNonDisruptive = (intent: Pick<ActIntent, "verb">): boolean =>
   ["approve-serving", "settle-node", "apply-config"].includes(intent.verb);
 
 /** Acts that start a machine, or set up a machine that is not in service. */
-const brings = (intent: Pick<ActIntent, "verb">): boolean =>
+const startsOrSetsUp = (intent: Pick<ActIntent, "verb">): boolean =>
   ["power-on", "mains-on", "boot-once", "configure", "bootstrap"].includes(intent.verb);
 
 type Observed = Pick<ActIntent, "verb"> & Partial<Pick<ActIntent, "observed">>;
@@ -64,7 +65,7 @@ const isOffAlready = ({ observed, verb }: Observed): boolean =>
  * off wait for a guard's answer: it may be the control plane whose return the cluster needs.
  */
 export const disrupts = (intent: Observed): boolean =>
-  !isNonDisruptive(intent) && !brings(intent) && !isOffAlready(intent) && !intent.observed?.isNeedless;
+  !isNonDisruptive(intent) && !startsOrSetsUp(intent) && !isOffAlready(intent) && !intent.observed?.isNeedless;
 
 /** Like `disrupts`, but without the out-of-service taint: a machine that gets this taint is already off, and nothing runs on it. */
 export const mayStopWork = (intent: Observed): boolean => disrupts(intent) && intent.verb !== "taint-out-of-service";
@@ -76,3 +77,9 @@ export const takesDown = ({ verb }: Pick<ActIntent, "verb">): boolean =>
 /** The id of the incident in an event's data, if there is one. */
 export const incidentOf = ({ data }: { readonly data?: unknown }): string | undefined =>
   (data as { incident?: string } | undefined)?.incident;
+
+const heldInQuietHours: readonly string[] = [drillRequested.type, upgradeRequested.type, componentUpgradeRequested.type];
+
+/** Whether the run of this event begins only outside quiet hours. */
+export const obeysQuietHours = ({ type, data }: { readonly type: string; readonly data?: unknown }): boolean =>
+  heldInQuietHours.includes(type) && (data as { now?: boolean } | undefined)?.now !== true;

@@ -1,4 +1,6 @@
-import type { EtcdPicture } from "../etcd-picture.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { EtcdAlarm, EtcdMember, EtcdStatus } from "#adapters/os/port.ts";
+import { plainAddress } from "./addresses.ts";
 
 /** `whole`: every voter serves. `majority`: more than half of the voters serve. `none`: etcd accepts no writes. */
 export interface EtcdHealth {
@@ -22,3 +24,82 @@ export function judgeEtcd({ members, statuses }: Pick<EtcdPicture, "members" | "
   const why = `${serving.length} of ${voters.length} etcd voters serve, without ${missing.join(", ")}`;
   return { is: serving.length * 2 > voters.length ? "majority" : "none", why };
 }
+
+/**
+ * The name of a machine's etcd member. Usually it is the name of its Node. With `registerWithFQDN` the Node has the full name, and the
+ * member the short one; then its address decides, or the short name. If there is no such member, returns the name of the Node.
+ */
+export function memberNameOf({ address, node }: Pick<Machine, "address" | "node">, members: readonly EtcdMember[] = []): string {
+  const started = members.filter(({ name }) => name !== "");
+  const hostOf = (url: string) => URL.parse(url)?.hostname;
+  const found =
+    started.find(({ name }) => name === node) ??
+    started.find(({ peerUrls }) => address !== undefined && peerUrls.some((url) => hostOf(url) === (plainAddress(address) ?? address))) ??
+    started.find(({ name }) => name === node.split(".")[0]);
+  return found?.name ?? node;
+}
+
+/** The state of etcd as it was read just now. `undefined` means that no control plane answered. */
+export interface EtcdPicture {
+  readonly members: readonly EtcdMember[] | undefined;
+  readonly alarms: readonly EtcdAlarm[] | undefined;
+  /** The status that each member reports about itself. Members that did not answer are left out. */
+  readonly statuses: readonly EtcdStatus[];
+}
+
+export interface QuorumAnswer {
+  readonly safe: boolean;
+  readonly why: string;
+  /** It is safe, but this machine is the etcd leader and must forfeit leadership first. */
+  readonly leads: boolean;
+}
+
+/**
+ * Whether etcd keeps a healthy majority without the machine `self`. All other voters must have started, answer without errors and see the
+ * same leader, and they must be more than half of all voters. Learners do not count. No alarm may be raised. A missing answer means that it
+ * is not safe.
+ * @param self the machine's etcd member name
+ * @param consent a person has confirmed that the only control plane of this cluster may go down
+ */
+export function judgeQuorum({ members, alarms, statuses }: EtcdPicture, self: string, { consent = false } = {}): QuorumAnswer {
+  const no = (why: string): QuorumAnswer => ({ safe: false, why, leads: false });
+  if (!members || members.length === 0) return no("no control plane reports the etcd members");
+  if (!alarms) return no("no control plane reports whether etcd has alarms");
+  const [alarm] = alarms;
+  if (alarm) return no(`etcd has an alarm: ${alarm.alarm} of member ${nameOf(members, alarm.member)}`);
+
+  const mine = members.filter(({ name }) => name === self);
+  if (mine.length > 1) return no(`etcd has ${mine.length} members named ${self}`);
+  const voters = members.filter(({ learner }) => !learner);
+  const others = voters.filter(({ name }) => name !== self);
+  const leaders = new Set<string>();
+  for (const { id, name } of others) {
+    if (name === "") return no(`etcd member ${id} has not started`);
+    const told = statuses.filter(({ member }) => member === id);
+    if (told.length === 0) return no(`etcd member ${name} does not answer`);
+    for (const { errors, learner, leader } of told) {
+      if (errors.length > 0) return no(`etcd member ${name} has errors: ${errors.join(", ")}`);
+      if (learner) return no(`etcd member ${name} reports that it is a learner`);
+      if (leader === undefined) return no(`etcd member ${name} knows no leader`);
+      leaders.add(leader);
+    }
+  }
+  if (leaders.size > 1) return no("etcd members see different leaders");
+
+  const unlisted = statuses.find(({ member }) => !members.some(({ id }) => id === member));
+  if (unlisted) return no(`the control planes disagree about the members of etcd: ${unlisted.member} answers, but is not listed`);
+
+  const [me] = mine;
+  if (others.length === 0) {
+    if (!me || me.learner) return no("etcd has no voters");
+    return consent
+      ? { safe: true, why: "it is the only etcd member, and a person has confirmed its name", leads: false }
+      : no(`${self} is the only etcd member: without it there is no cluster`);
+  }
+  if (others.length * 2 <= voters.length)
+    return no(`without ${self}, ${others.length} of ${voters.length} etcd voters are left, which is not a majority`);
+  const why = `without ${self}, ${others.length} of ${voters.length} etcd voters are left, all healthy`;
+  return { safe: true, why, leads: me !== undefined && leaders.has(me.id) };
+}
+
+const nameOf = (members: readonly EtcdMember[], id: string): string => members.find((member) => member.id === id)?.name || id;

@@ -6,10 +6,10 @@ import { isSerious, judgeFault } from "./gpu-verdict.ts";
 import { wakesOnly } from "./ways.ts";
 
 /** The ways to restart a machine for its GPUs, from the weakest to the strongest. */
-export const rungs = ["reboot", "cold-cycle", "mains"] as const satisfies readonly GpuRepair["how"][];
-export type Rung = (typeof rungs)[number];
+export const restartLevels = ["reboot", "cold-cycle", "mains"] as const satisfies readonly GpuRepair["how"][];
+export type RestartLevel = (typeof restartLevels)[number];
 
-export const rungNames: Readonly<Record<Rung, string>> = {
+export const levelNames: Readonly<Record<RestartLevel, string>> = {
   reboot: "a reboot through the firmware",
   "cold-cycle": "a cold cycle",
   mains: "a cut of the mains",
@@ -22,16 +22,16 @@ export const repairsGpus = ({ inventory, policy }: { readonly inventory: Invento
 /** Whether the machine has a BMC that can switch it off. */
 export const hasBmcThatCuts = (machine: Machine): boolean => machine.bmc !== undefined && !wakesOnly(machine);
 
-/** The rungs that `gpuFaults` allows, and that the machine has the means for. */
-export function allowedRungs(machine: Machine, upTo: Rung, hasTalos: boolean): Rung[] {
+/** The levels that `gpuFaults` allows, and that the machine has the means for. */
+export function allowedLevels(machine: Machine, upTo: RestartLevel, hasTalos: boolean): RestartLevel[] {
   const has = { reboot: hasTalos, "cold-cycle": hasBmcThatCuts(machine), mains: machine.mains !== undefined };
-  return rungs.slice(0, rungs.indexOf(upTo) + 1).filter((rung) => has[rung]);
+  return restartLevels.slice(0, restartLevels.indexOf(upTo) + 1).filter((level) => has[level]);
 }
 
 /** What a repair does next, and what it has found. */
 export type Finding = {
   /** `prove`: the machine was restarted, and no fault has shown since. `stay-aside`: a GPU was set aside earlier. */
-  readonly next: "nothing" | "stay-aside" | "prove" | "set-aside" | Rung;
+  readonly next: "nothing" | "stay-aside" | "prove" | "set-aside" | RestartLevel;
   readonly why: string;
   /** The ids of the open faults that need a repair. */
   readonly faults: readonly string[];
@@ -46,8 +46,8 @@ export type Finding = {
 interface Case {
   readonly record: MachineGpus;
   readonly now: number;
-  /** The rungs that `gpuFaults` allows and the machine has the means for. */
-  readonly allowed: readonly Rung[];
+  /** The levels that `gpuFaults` allows and the machine has the means for. */
+  readonly allowed: readonly RestartLevel[];
   /** Absent if a person has ordered the repair. */
   readonly lemon: Rate | undefined;
   /** The ids of faults that belonged to a storm. They say nothing about the card. */
@@ -98,12 +98,12 @@ export function nextStep(given: Case): Finding {
   const isMissing = (fault: GpuFault) => record.gpus.some(({ address, missing }) => missing && address === fault.gpu);
   const certain = faults.filter((fault) => shown.includes(fault) || isMissing(fault));
   const unresolved = certain.length > 0 ? certain : faults;
-  const wanted = unresolved.map((fault) => rungFor(fault, faults, given.allowed));
+  const wanted = unresolved.map((fault) => levelFor(fault, faults, given.allowed));
   const hopeless = unresolved.filter((_, index) => wanted[index] === undefined);
-  const rung = rungs.findLast((one) => wanted.includes(one));
-  if (hopeless.length > 0 || !rung)
+  const level = restartLevels.findLast((one) => wanted.includes(one));
+  if (hopeless.length > 0 || !level)
     return finding("set-aside", whyHopeless(hopeless, faults, shown.length > 0 ? undefined : flaw), hopeless);
-  return finding(rung, faultsText(unresolved), unresolved);
+  return finding(level, faultsText(unresolved), unresolved);
 }
 
 function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): string | undefined {
@@ -118,21 +118,23 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
 }
 
 /** What was tried for any open fault of the same GPU: a fault that changes its code is no new reason. */
-const triedFor = (fault: GpuFault, open: readonly GpuFault[]): Rung[] =>
-  rungs.filter((rung) => open.some(({ gpu, repairs }) => gpu === fault.gpu && repairs.some(({ how }) => how === rung)));
+const triedFor = (fault: GpuFault, open: readonly GpuFault[]): RestartLevel[] =>
+  restartLevels.filter((level) => open.some(({ gpu, repairs }) => gpu === fault.gpu && repairs.some(({ how }) => how === level)));
 
-/** The weakest rung that is stronger than all that were tried, and as strong as the verdict asks, if that is allowed. */
-function rungFor(fault: GpuFault, open: readonly GpuFault[], allowed: readonly Rung[]): Rung | undefined {
+/** The weakest level that is stronger than all that were tried, and as strong as the verdict asks, if that is allowed. */
+function levelFor(fault: GpuFault, open: readonly GpuFault[], allowed: readonly RestartLevel[]): RestartLevel | undefined {
   const { remedy } = judgeFault(fault);
   if (remedy === "replace") return undefined;
   const tried = triedFor(fault, open);
-  const left = allowed.filter((rung) => tried.every((one) => rungs.indexOf(one) < rungs.indexOf(rung)));
-  return left.find((rung) => remedy !== "cold-cycle" || rung !== "reboot") ?? left[0];
+  const left = allowed.filter((level) => tried.every((one) => restartLevels.indexOf(one) < restartLevels.indexOf(level)));
+  return left.find((level) => remedy !== "cold-cycle" || level !== "reboot") ?? left[0];
 }
 
 function whyHopeless(faults: readonly GpuFault[], open: readonly GpuFault[], flaw: string | undefined): string {
   const causes = listed([...new Set(faults.map((fault) => judgeFault(fault).cause))]);
-  const tried = rungs.filter((rung) => faults.some((fault) => triedFor(fault, open).includes(rung))).map((rung) => rungNames[rung]);
+  const tried = restartLevels
+    .filter((level) => faults.some((fault) => triedFor(fault, open).includes(level)))
+    .map((level) => levelNames[level]);
   if (tried.length > 0) return `${causes}, and ${tried.join(" and ")} did not help${flaw === undefined ? "" : ` (${flaw})`}`;
   return `${causes}, and no restart that is allowed and possible repairs that`;
 }

@@ -19,7 +19,7 @@ type Finding = Pick<GpuVerdict, "remedy" | "cause" | "why">;
 export const needsRepair = ({ remedy }: Pick<GpuVerdict, "remedy">): boolean => remedy !== "none" && remedy !== "report";
 
 /** Whether the sign is Xid 154, with which the driver says itself what the GPU needs. */
-export const isDriversWord = ({ code, kind, source }: Sign): boolean => source === "kernel" && kind === "xid" && code === 154;
+export const isRecoveryAction = ({ code, kind, source }: Sign): boolean => source === "kernel" && kind === "xid" && code === 154;
 
 /** Such as `Xid 48 (double-bit ECC error)`. Signs with the same cause belong to one fault. */
 export function causeOf({ code, kind }: Sign): string {
@@ -35,7 +35,7 @@ export function judgeSign(sign: Sign): Finding {
   const says = (remedy: Remedy, why: string): Finding => ({ remedy, cause: causeOf(sign), why });
   const restarts = asks === "reset" || asks === "reboot";
   if (kind === "sxid") return restarts ? says("reboot", "it is fatal to the NVSwitch") : says("report", "it is not fatal");
-  if (isDriversWord(sign)) {
+  if (isRecoveryAction(sign)) {
     if (restarts) return says("reboot", `the driver asks for a ${asks === "reset" ? "reset of the GPU" : "reboot"} (Xid 154)`);
     return asks === "nothing"
       ? says("none", "the driver asks for nothing any more (Xid 154)")
@@ -70,17 +70,17 @@ function besideCount(sign: GpuSign, missing: GpuSign): Finding[] {
  * does a lower count of GPUs, unless a second sign stands beside it.
  */
 export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
-  const others = signs.filter((sign) => !isDriversWord(sign));
-  const last = signs.filter(isDriversWord).at(-1);
+  const others = signs.filter((sign) => !isRecoveryAction(sign));
+  const last = signs.filter(isRecoveryAction).at(-1);
   // The driver cannot have withdrawn its demand for an Xid that came later.
-  const isOvertaken = (word: GpuSign) =>
-    others.some((sign) => sign.source === "kernel" && sign.lastAt > word.lastAt && needsRepair(judgeSign(sign)));
-  const word = last && (needsRepair(judgeSign(last)) || !isOvertaken(last)) ? last : undefined;
+  const isOvertaken = (action: GpuSign) =>
+    others.some((sign) => sign.source === "kernel" && sign.lastAt > action.lastAt && needsRepair(judgeSign(sign)));
+  const action = last && (needsRepair(judgeSign(last)) || !isOvertaken(last)) ? last : undefined;
   const table = worst(others.filter(({ source }) => source !== "hint").map(judgeSign));
-  const fatalToAll = word?.asks === "reboot" || signs.some(({ asks, kind, source }) => source === "kernel" && kind === "sxid" && asks);
+  const fatalToAll = action?.asks === "reboot" || signs.some(({ asks, kind, source }) => source === "kernel" && kind === "sxid" && asks);
   // The driver has no word for a cut of the power or for a new card.
   if (table?.remedy === "cold-cycle" || table?.remedy === "replace") return { ...table, fatalToAll };
-  if (word?.asks) return { ...judgeSign(word), ...(table && { cause: table.cause }), fatalToAll };
+  if (action?.asks) return { ...judgeSign(action), ...(table && { cause: table.cause }), fatalToAll };
   if (table && needsRepair(table)) return { ...table, fatalToAll };
 
   const missing = others.find(({ kind }) => kind === "missing");
@@ -92,7 +92,7 @@ export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
     cause: hinted?.cause ?? "unknown",
     why: "only another program says so, or the sign is old",
   };
-  return { ...(table ?? (word && judgeSign(word)) ?? unproven), fatalToAll };
+  return { ...(table ?? (action && judgeSign(action)) ?? unproven), fatalToAll };
 }
 
 /** Whether the fault needs a repair. */

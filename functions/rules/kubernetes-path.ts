@@ -1,5 +1,4 @@
-import { kubernetesOf } from "./upgrade-path.ts";
-import { isOlder } from "./versions.ts";
+import { isOlder, kubernetesOf } from "./upgrade-path.ts";
 
 export interface KubernetesUpgrade {
   /** The oldest version that the control planes run, and the version to upgrade to, both with `v`. */

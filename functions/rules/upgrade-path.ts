@@ -1,5 +1,3 @@
-import { isOlder } from "./versions.ts";
-
 /**
  * The minor versions of Talos 1 that a release can be installed over, and the minor versions of Kubernetes 1 that it runs. Both ends are
  * included.
@@ -63,4 +61,16 @@ export const kubernetesOf = (talos: string): readonly [number, number] | undefin
 function minorOf(version: string): number | undefined {
   const match = /^v?1\.(\d+)(?:\.|$)/.exec(version);
   return match ? Number(match[1]) : undefined;
+}
+
+/** `localeCompare` with options would create one of these for each comparison. */
+const byNumbers = new Intl.Collator("en", { numeric: true });
+
+/** Whether a version of Talos or Kubernetes is older than another. A pre-release is older than its release. False if one is no version. */
+export function isOlder(one: string, other: string): boolean {
+  const [a, b] = [one, other].map((version) => /^v?(\d+\.\d+\.\d+)(?:-((?:alpha|beta|rc)\.\d+))?/.exec(version));
+  if (!a || !b) return false;
+  // The word "release" sorts after alpha, beta and rc.
+  const textOf = ([, numbers, stage = "release"]: RegExpExecArray) => `${numbers} ${stage}`;
+  return byNumbers.compare(textOf(a), textOf(b)) < 0;
 }

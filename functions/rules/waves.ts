@@ -1,12 +1,12 @@
 /** One machine of a rollout. */
-export interface Member {
+export interface RolloutMachine {
   readonly machine: string;
   readonly role: "worker" | "control-plane";
   readonly profile: string;
 }
 
 /** A machine with its role in the rollout. A canary goes first, and tests the version for the machines like it. */
-export interface Placed extends Member {
+export interface Placed extends RolloutMachine {
   readonly canary: boolean;
   /** The machines like it wait until it has been healthy for a while. */
   readonly soaks: boolean;
@@ -17,8 +17,8 @@ export interface Placed extends Member {
  * for a control plane, so the first control plane of each profile is a canary too. Control planes come before most workers, so that
  * problems that only show in etcd or an API server are found while most machines still run the old version.
  */
-export function wavesOf(members: readonly Member[]): Placed[] {
-  const like = (one: Member) => members.filter(({ profile, role }) => profile === one.profile && role === one.role);
+export function wavesOf(members: readonly RolloutMachine[]): Placed[] {
+  const like = (one: RolloutMachine) => members.filter(({ profile, role }) => profile === one.profile && role === one.role);
   const placed = members.map((one) => {
     const canary = like(one)[0] === one;
     return { ...one, canary, soaks: canary && like(one).length > 1 };

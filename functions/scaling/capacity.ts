@@ -12,7 +12,7 @@ import {
   type Watts,
   wattsKey,
 } from "#events";
-import { drillLapsed } from "../guards/drill.ts";
+import { drillLapsed } from "../drills.ts";
 import type { Fleet } from "./fleet.ts";
 import { createPlanner, type Planner, type PlannerSources } from "./planner.ts";
 import { readFleet } from "./read-fleet.ts";

@@ -80,7 +80,7 @@ function createWakeJudge(records: ScaleRecords, clock: Clock, selects: Selects) 
       if (age(run) < (servesSince === undefined ? orphanMs : schedulerMs)) continue;
       for (const cause of servesSince === undefined ? [] : causes) {
         const pods = pending.get(cause) ?? [];
-        const why = whyUnhelped(cause, pods, members.get(machine), selects);
+        const why = whyWakeDidNotHelp(cause, pods, members.get(machine), selects);
         if (why === undefined) continue;
         const shapes = [...new Set(pods.map(({ shape }) => shape.id))];
         await records.changeDemand(cause, (demand) => demand && { ...demand, stopped: { at: now, why, shapes, machine } });
@@ -98,7 +98,7 @@ const anyFits = (pods: readonly PendingPod[], template: Template, room: Room, se
 const runs = (member: Member | undefined, cause: string): boolean => member?.node?.pods.some(({ workload }) => workload === cause) ?? false;
 
 /** Why a wake did not help the pending pods of its cause. `undefined` if it did, or if other pods have taken the room. */
-function whyUnhelped(cause: string, pods: readonly PendingPod[], member: Member | undefined, selects: Selects): string | undefined {
+function whyWakeDidNotHelp(cause: string, pods: readonly PendingPod[], member: Member | undefined, selects: Selects): string | undefined {
   if (!pods[0] || !takesPods(member?.node) || runs(member, cause)) return undefined;
   const { free, template } = member.node;
   const woken = `${member.name} was woken for it`;
@@ -109,8 +109,8 @@ function whyUnhelped(cause: string, pods: readonly PendingPod[], member: Member 
 }
 
 /**
- * Whether the reason is over for which a cause was stopped: a machine that had failed serves, a pod has come to the woken machine after all,
- * its pods have changed, or they fit a template that has changed.
+ * Whether the reason is over for which a cause was stopped: a machine that had failed serves, a pod has come to the woken machine after
+ * all, its pods have changed, or they fit a template that has changed.
  */
 function mayWakeAgain({ cause, failed = [], stopped }: Demand, { members }: Fleet, pods: readonly PendingPod[], selects: Selects): boolean {
   if (!stopped) return false;

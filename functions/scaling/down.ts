@@ -2,14 +2,14 @@ import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
 import { type Clock, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { cached } from "../guards/cached.ts";
-import { whyLapsed } from "../guards/drill.ts";
+import { whyLapsed } from "../rules/drill.ts";
 import { createAges } from "./ages.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "./fleet.ts";
 import { backoffOf, openRequests, wornBy } from "./records.ts";
 import { cheapestFirst, placeOnServing } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */
-export type Verdict = { readonly stays: string } | { readonly inMs: number; readonly why: string; readonly drain: boolean };
+export type IdleVerdict = { readonly stays: string } | { readonly inMs: number; readonly why: string; readonly drain: boolean };
 
 /** How many machines are drained for sleep together, and how many fall asleep together. */
 const mostAtOnce = 10;
@@ -36,9 +36,9 @@ export function createIdleJudge(ports: Pick<Ports, "scheduling" | "storage">, cl
   const readStorage = createStorageReader(ports, clock);
   let drainable = { at: Number.NEGATIVE_INFINITY, names: new Set<string>() };
 
-  return (fleet: Fleet, load: Load): ReadonlyMap<string, Verdict> => {
+  return (fleet: Fleet, load: Load): ReadonlyMap<string, IdleVerdict> => {
     const storage = readStorage();
-    const verdicts = new Map<string, Verdict>();
+    const verdicts = new Map<string, IdleVerdict>();
     const serving = [...fleet.members.values()].filter(({ scale, state }) => scale && state === "serving");
     const requested = requestedByName(fleet);
     for (const member of serving) {
@@ -133,7 +133,7 @@ function chooseDrainable(
 }
 
 /** Lets as many of a pool's idle machines sleep as its minimum allows. */
-function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], inMs: (member: Member) => number): [string, Verdict][] {
+function keepMinimum({ members, minimum, name }: Pool, idle: readonly Member[], inMs: (member: Member) => number): [string, IdleVerdict][] {
   const spare = members.filter(({ state }) => state === "serving").length - minimum;
   // Observed machines do not really sleep. They come last, so that they keep no other one awake.
   const inOrder = cheapestFirst(idle)

@@ -2,7 +2,7 @@ import type { Template } from "#adapters/scheduling/port.ts";
 import { type Clock, forEachConcurrently } from "#events";
 import type { Ports } from "../define.ts";
 import { createAges } from "./ages.ts";
-import type { Verdict } from "./down.ts";
+import type { IdleVerdict } from "./down.ts";
 import { type Fleet, isSwitchedOn, type Member } from "./fleet.ts";
 import { dayMs, type Learned, type ScaleRecords, withTemplate } from "./records.ts";
 
@@ -42,13 +42,13 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
     remembered.add(node.template);
   };
 
-  const noteVerdict = async (member: Member, verdict: Verdict | undefined, now: number) => {
+  const noteVerdict = async (member: Member, verdict: IdleVerdict | undefined, now: number) => {
     const { sleepsAt, stays, wouldSleep } = member.learned;
     const next = shown(member, verdict, now);
     if (next.stays !== stays || next.sleepsAt !== sleepsAt || next.wouldSleep !== wouldSleep) await records.learn(member.name, () => next);
   };
 
-  return async (fleet: Fleet, verdicts: ReadonlyMap<string, Verdict>): Promise<void> => {
+  return async (fleet: Fleet, verdicts: ReadonlyMap<string, IdleVerdict>): Promise<void> => {
     const members = [...fleet.members.values()].filter(({ learned, scale }) => scale ?? learned.sleep);
     const steadyFor = templates(members.map(({ node }) => node?.template));
     await forEachConcurrently(members, 16, async (member) => {
@@ -66,7 +66,7 @@ const mostShadows = 300;
 const mostPods = 10;
 
 /** What people are shown of a verdict. What has not changed is the same value as before. */
-function shown(member: Member, verdict: Verdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
+function shown(member: Member, verdict: IdleVerdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
   const { learned } = member;
   const inMs = verdict && "inMs" in verdict ? verdict.inMs : undefined;
   const isKnown =

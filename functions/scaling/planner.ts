@@ -73,7 +73,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
   return {
     async preview(cause, asked) {
       const seen = await readFleet(sourcesOf());
-      if (!seen.load) throw unseen();
+      if (!seen.load) throw clusterUnknownError();
       const demands = new Map(seen.demands);
       const request = cause !== undefined && asked ? requestOf(seen, cause, "plan", asked) : undefined;
       if (cause !== undefined) {
@@ -118,7 +118,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
         const own = Object.entries(planned).filter(([, { planner }]) => planner === run);
         if (own.length > 0) return own.map(([machine, { causes, why }]) => ({ machine, causes, why }));
         const fleet = await readFleet(sourcesOf(), planned);
-        if (!fleet.load) throw unseen();
+        if (!fleet.load) throw clusterUnknownError();
         const { wakes } = planWakes(fleet, fleet.load, ports, only);
         const added = wakes.map(({ machine, ...wake }): [string, PlannedWake] => [
           machine,
@@ -183,7 +183,7 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
   if (pool.scale.by === "autoscaler") {
     throw new RefusedError(`cluster-autoscaler scales pool ${name}`, { hint: "To wake one machine anyway: lightsout wake <machine>" });
   }
-  if (!load) throw unseen();
+  if (!load) throw clusterUnknownError();
   const isOfItsKind = (other: Demand) => other.request && isAnonymous(other.cause) === isAnonymous(cause);
   if (!demands.has(cause) && [...demands.values()].filter(isOfItsKind).length >= mostRequests) {
     throw new RefusedError(`${mostRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
@@ -221,7 +221,7 @@ const whyNotAwake = (members: readonly Member[], vetoed: ReadonlyMap<string, str
 const noCause = (cause: string) => new RefusedError(`no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
 
 /** The error while the watch knows nothing. */
-export const unseen = () =>
+export const clusterUnknownError = () =>
   new LightsoutError("LO_CAPACITY_UNKNOWN", "the cluster's pods and Nodes cannot be read, so nothing can be planned", {
     hint: "lightsout doctor",
   });

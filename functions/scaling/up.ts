@@ -41,8 +41,8 @@ export function heldCauses({ demands, members }: Fleet): ReadonlyMap<string, str
 }
 
 /**
- * Decides which machines to wake: those that are requested by name, then those for pending pods, then those that pools still lack. Reads and
- * changes nothing.
+ * Decides which machines to wake: those that are requested by name, then those for pending pods, then those that pools still lack. Reads
+ * and changes nothing.
  *
  * @param only plans for this cause alone
  */
@@ -89,7 +89,7 @@ function chooseRequested({ requests, wake }: Choice, { members }: Fleet): void {
 
 function chooseUnableToSleep({ members, wake }: Choice, { now }: Fleet): void {
   for (const member of members) {
-    const why = whyItCannotSleepOn(member, now);
+    const why = whyItMustWake(member, now);
     if (why !== undefined) wake(member, [], why);
   }
 }
@@ -180,7 +180,7 @@ export const airingAt = ({ entry, learned: { sleep }, scale }: Member): number =
 /** A Node that was not deleted stays Ready for about a minute after its machine's shutdown. */
 const staysReadyMs = 5 * 60_000;
 
-function whyItCannotSleepOn({ learned: { sleep }, machine, node, power, run, scale, state }: Member, now: number): string | undefined {
+function whyItMustWake({ learned: { sleep }, machine, node, power, run, scale, state }: Member, now: number): string | undefined {
   if (state !== "asleep" || run) return undefined;
   const isUp =
     node?.ready && power?.state === "on" && (sleep?.disturbed !== undefined || now - (sleep?.off?.at ?? sleep?.at ?? 0) > staysReadyMs);
@@ -206,7 +206,9 @@ export function asHost({ entry, learned, name, node, state }: Member): Host[] {
 export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
   template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
 
-/** Labels and devices may come some time after a wake. Until that wake is judged, its pods wait for them instead of waking more machines. */
+/**
+ * Labels and devices may come some time after a wake. Until that wake is judged, its pods wait for them instead of waking more machines.
+ */
 function asPromised({ learned: { template }, name, node, planned, state }: Member): Host | undefined {
   if (state !== "serving" || !node || !template || isAlike(template, node.template)) return undefined;
   return node.pods.some(({ workload }) => planned?.causes.includes(workload))

@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActVerb } from "#events";
 import { install, type Starting, type Surroundings, start } from "./boot.ts";
-import { honestBmc, honestHost } from "./faults.ts";
+import { healthyBmc, healthyHost } from "./faults.ts";
 import { createFakeGpus } from "./gpus.ts";
 import { type FakeMachine, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
 import { createFakeSystem } from "./system.ts";
@@ -19,8 +19,8 @@ const longAgoMs = 3_600_000;
 export function createFakeMachine(facts: Machine, around: Surroundings, how: "on" | "off" | "blank"): FakeMachine {
   const { timeline, etcd, configs } = around;
   const { name } = facts;
-  const bmc = honestBmc();
-  const host = honestHost();
+  const bmc = healthyBmc();
+  const host = healthyHost();
   const writes: { verb: ActVerb; at: number; run: string }[] = [];
   const did = nothingDone();
   const violations: string[] = [];

@@ -12,7 +12,9 @@ import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";
 import { createFakeConfigs, type FakeConfigs } from "./configs.ts";
 import { createFakeEtcd, type FakeEtcd } from "./etcd.ts";
-import type { FakeApi } from "./faults.ts";
+import { createFakeApi, type FakeApi } from "./faults.ts";
+import { type FakeMachine, factsOf } from "./machine.ts";
+import { createFakeMains } from "./mains.ts";
 import {
   createFakeDrills,
   createFakeHistory,
@@ -28,15 +30,13 @@ import {
   type FakeStorage,
   noCapacity,
   noChildRuns,
-} from "./keeping.ts";
-import type { FakeMachine } from "./machine.ts";
-import { createFakeMains } from "./mains.ts";
+} from "./memory-ports.ts";
 import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
-import { createFakePower, lesserWays } from "./power.ts";
+import { createFakePower, limitedBmcs } from "./power.ts";
 import { createFakeScheduling } from "./scheduling.ts";
 import { createFakeTalos } from "./talos.ts";
-import { createTalosScene } from "./talos-scene.ts";
+import { createTalosContext } from "./talos-context.ts";
 import { createTimeline } from "./timeline.ts";
 import type { FakeWorkloads } from "./workloads.ts";
 
@@ -109,7 +109,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const all = given.map(({ off: _off, blank: _blank, talos: _talos, withoutBmc, switchedBy, outlets, ...machine }, index) => {
     const mains = Array.from({ length: outlets ?? 0 }, (_, pdu) => ({ kind: "apc", name: `apc 10.0.3.${pdu + 1} outlet ${index + 1}` }));
     const { bmc, ...facts } = factsOf(
-      { ...(switchedBy && lesserWays[switchedBy]), ...(mains.length > 0 && { mains }), ...machine },
+      { ...(switchedBy && limitedBmcs[switchedBy]), ...(mains.length > 0 && { mains }), ...machine },
       index + 1,
     );
     return withoutBmc || !bmc ? facts : { ...facts, bmc };
@@ -123,7 +123,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     runs: (name) => find(name).serves(),
     controlPlanes: () => all.filter(({ role }) => role === "control-plane").map(({ name }) => name),
   });
-  const api = createApi(() => {
+  const api = createFakeApi(() => {
     timeline.catchUp();
     return options.etcd !== true || etcd.quorate();
   });
@@ -153,7 +153,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const powers = new Map(machines.map((machine) => [machine.name, createFakePower(machine, clock, reached)]));
   const sleep = (ms: number, signal?: AbortSignal) => clock.sleep(ms, signal);
   const talosAt = (machine: FakeMachine, at?: string) =>
-    createFakeTalos(createTalosScene({ machine, at, around, sleep, machines: () => machines }));
+    createFakeTalos(createTalosContext({ machine, at, around, sleep, machines: () => machines }));
   const systems = new Map(machines.map((machine) => [machine.name, talosAt(machine)]));
   const inventory: Inventory = {
     site,
@@ -260,50 +260,5 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       timeline.catchUp();
       return [...machines.flatMap((machine) => machine.violations), ...etcd.violations];
     },
-  };
-}
-
-/** @param able whether there is a cluster that can answer */
-function createApi(able: () => boolean): FakeApi {
-  let reachable = true;
-  return {
-    get reachable() {
-      return reachable && able();
-    },
-    set reachable(set) {
-      reachable = set;
-    },
-    watchMs: 1000,
-    drainMs: 20_000,
-    reports: [],
-    needsCni: false,
-    hasCni: false,
-    applied: [],
-    load: { pending: [], nodes: new Map() },
-    requests: [],
-    approved: [],
-  };
-}
-
-function factsOf(given: Partial<Machine> & { readonly name: string }, number: number): Machine {
-  const hex = number.toString(16).padStart(2, "0");
-  return {
-    uuid: `4c4c4544-0033-4a10-8051-c7c04f5a32${hex}`,
-    serial: `SN7K3Q${hex}`,
-    macs: [`52:54:00:00:00:${hex}`],
-    role: "worker",
-    pool: "workers",
-    domains: [],
-    bmc: { kind: "redfish", address: `10.0.1.${number}` },
-    node: given.name,
-    gpus: 0,
-    bootTime: "60s",
-    offFor: "10s",
-    trust: "auto",
-    disposable: false,
-    pet: false,
-    carriesLightsout: false,
-    foundOff: "ask",
-    ...given,
   };
 }

@@ -132,7 +132,7 @@ export interface FakePod {
   readonly blockedBy?: string;
 }
 
-export const honestBmc = (): BmcFaults => ({
+export const healthyBmc = (): BmcFaults => ({
   latencyMs: 2000,
   answerMs: 0,
   silent: false,
@@ -153,7 +153,7 @@ export const honestBmc = (): BmcFaults => ({
   refuses: () => undefined,
 });
 
-export const honestHost = (): HostFaults => ({
+export const healthyHost = (): HostFaults => ({
   bootMs: 30_000,
   readyMs: 5000,
   shutdownMs: 10_000,
@@ -167,3 +167,25 @@ export const honestHost = (): HostFaults => ({
   volumesStuck: false,
   watts: { standby: 6, idle: 180, busy: 420 },
 });
+
+/** @param able whether there is a cluster that can answer */
+export function createFakeApi(able: () => boolean): FakeApi {
+  let reachable = true;
+  return {
+    get reachable() {
+      return reachable && able();
+    },
+    set reachable(set) {
+      reachable = set;
+    },
+    watchMs: 1000,
+    drainMs: 20_000,
+    reports: [],
+    needsCni: false,
+    hasCni: false,
+    applied: [],
+    load: { pending: [], nodes: new Map() },
+    requests: [],
+    approved: [],
+  };
+}

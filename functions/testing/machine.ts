@@ -130,3 +130,27 @@ export const unmarked = () => ({
   labels: {},
   taints: {},
 });
+
+/** The inventory's entry for the machine with this number: a default worker, except for what is given. */
+export function factsOf(given: Partial<Machine> & { readonly name: string }, number: number): Machine {
+  const hex = number.toString(16).padStart(2, "0");
+  return {
+    uuid: `4c4c4544-0033-4a10-8051-c7c04f5a32${hex}`,
+    serial: `SN7K3Q${hex}`,
+    macs: [`52:54:00:00:00:${hex}`],
+    role: "worker",
+    pool: "workers",
+    domains: [],
+    bmc: { kind: "redfish", address: `10.0.1.${number}` },
+    node: given.name,
+    gpus: 0,
+    bootTime: "60s",
+    offFor: "10s",
+    trust: "auto",
+    disposable: false,
+    pet: false,
+    carriesLightsout: false,
+    foundOff: "ask",
+    ...given,
+  };
+}

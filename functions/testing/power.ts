@@ -23,7 +23,7 @@ const everything: readonly Capability[] = [
 const darkLed: PowerStatus = { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
 
 /** What the inventory has for ways that cannot prove off. */
-export const lesserWays = {
+export const limitedBmcs = {
   wol: { bmc: { kind: "wol", address: "10.0.20.255", can: ["on"] }, offFor: "1m" },
   kvm: { bmc: { kind: "redfish", address: "10.0.10.9", can: ["on", "off", "graceful-off", "reset"] } },
 } as const satisfies Record<string, Partial<Machine>>;

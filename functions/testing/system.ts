@@ -95,7 +95,7 @@ export interface TalosFaults {
   rebootsTakenOver: boolean;
 }
 
-const honestTalos = (): TalosFaults => ({
+const healthyTalos = (): TalosFaults => ({
   badVersions: new Map(),
   installerExit: 0,
   installMs: 20_000,
@@ -117,7 +117,7 @@ const honestTalos = (): TalosFaults => ({
 /** @param installed what is on the disk; `undefined` for a blank machine */
 export function createFakeSystem(name: string, installed: { slot: FakeSlot; configuration: string } | undefined): FakeSystem {
   return {
-    faults: honestTalos(),
+    faults: healthyTalos(),
     disks: [{ device: "/dev/nvme0n1", serial: `S-${name}`, size: 480_103_981_056, found: [], system: installed !== undefined }],
     slots: { a: installed?.slot, b: undefined },
     unbootable: false,

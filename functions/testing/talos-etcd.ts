@@ -1,7 +1,7 @@
 import type { Talos } from "#adapters/os/port.ts";
 import { DeviceError, UnsupportedError } from "#events";
 import type { FakeMember } from "./etcd.ts";
-import type { TalosScene } from "./talos-scene.ts";
+import type { TalosContext } from "./talos-context.ts";
 
 /** The end marker of a complete snapshot of the fake etcd. */
 const snapshotEnd = "\nwhole";
@@ -13,22 +13,22 @@ export const isWholeSnapshot = (bytes: Uint8Array): boolean => Buffer.from(bytes
 const deadlineMs = 5000;
 
 /** The etcd API of one fake control plane. */
-export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bootstrap"> {
-  const { machine, around, act, fail } = scene;
+export function createFakeTalosEtcd(context: TalosContext): Pick<Talos, "etcd" | "bootstrap"> {
+  const { machine, around, act, fail } = context;
   const { name, facts, system, did } = machine;
   const { faults } = system;
   const { etcd } = around;
   const read = <T>(operation: string, work: () => T) =>
-    scene.read(operation, work).catch(async (error: unknown) => {
-      if (error instanceof DeviceError && error.code === "LO_TALOS_TIMEOUT") await scene.sleep(deadlineMs);
+    context.read(operation, work).catch(async (error: unknown) => {
+      if (error instanceof DeviceError && error.code === "LO_TALOS_TIMEOUT") await context.sleep(deadlineMs);
       throw error;
     });
   const noAnswer = (operation: string) => fail(operation, "LO_TALOS_TIMEOUT", "none", `no answer within ${deadlineMs} ms`);
-  const demandControlPlane = (operation: string) => {
+  const requireControlPlane = (operation: string) => {
     if (facts.role !== "control-plane") throw fail(operation, "LO_TALOS_REFUSED", "none", "it is not a control plane");
   };
   const own = (operation: string): FakeMember => {
-    demandControlPlane(operation);
+    requireControlPlane(operation);
     const member = etcd.of(name);
     if (member) return member;
     throw noAnswer(operation);
@@ -40,7 +40,7 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
   };
   /** A member shows its name only after it has started once. */
   const nameOf = ({ machine: on, started }: FakeMember) =>
-    started ? (scene.machines().find((one) => one.name === on)?.facts.node ?? on) : "";
+    started ? (context.machines().find((one) => one.name === on)?.facts.node ?? on) : "";
 
   return {
     etcd: {
@@ -83,7 +83,7 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
         const chunks: Uint8Array[] = [];
         for await (const chunk of snapshot) chunks.push(chunk);
         await read("etcd recover", () => {
-          demandControlPlane("etcd recover");
+          requireControlPlane("etcd recover");
           system.uploaded = Buffer.concat(chunks);
         });
       },
@@ -109,7 +109,7 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
             const member = etcd.members.find((one) => one.id === dead.id);
             if (!member) return { did: "already", answer: `there is no member ${dead.id}` };
             if (nameOf(member) !== dead.name) throw fail("etcd remove-member", "LO_TALOS_REFUSED", "none", `it is ${nameOf(member)}`);
-            const box = scene.machines().find((one) => one.name === dead.machine);
+            const box = context.machines().find((one) => one.name === dead.machine);
             if (box) box.did.etcdRemove += 1;
             etcd.remove(member, "remove");
             return { did: "sent", answer: `removed member ${dead.id}` };
@@ -121,7 +121,7 @@ export function createFakeTalosEtcd(scene: TalosScene): Pick<Talos, "etcd" | "bo
     bootstrap: (permit, { recover = false } = {}) =>
       act(permit, "bootstrap", () => {
         const refuse = (why: string) => fail("bootstrap", "LO_TALOS_REFUSED", "none", why);
-        demandControlPlane("bootstrap");
+        requireControlPlane("bootstrap");
         if (faults.notReadyToBootstrap-- > 0) throw refuse("bootstrap is not available yet");
         if (etcd.of(name)) {
           if (recover) throw refuse("etcd data directory is not empty");

@@ -1,35 +1,35 @@
 import type { Talos } from "#adapters/os/port.ts";
 import { UnsupportedError } from "#events";
 import { installBeside, minorOf, slotOf } from "./system.ts";
-import type { TalosScene } from "./talos-scene.ts";
+import type { TalosContext } from "./talos-context.ts";
 
 /** Upgrades of one fake machine: through the lifecycle service from Talos 1.13 on, through the legacy call before that. */
-export function createFakeUpgrades(scene: TalosScene): Pick<Talos, "pullImage" | "upgrade" | "rollback"> {
-  const { machine, around, act, read, begin, fail, sleep } = scene;
+export function createFakeUpgrades(context: TalosContext): Pick<Talos, "pullImage" | "upgrade" | "rollback"> {
+  const { machine, around, act, read, begin, fail, sleep } = context;
   const { name, system, did } = machine;
   const { faults } = system;
   const running = () => system.running?.version ?? "";
-  const demandSlot = (image: string) => {
+  const requireSlot = (image: string) => {
     const slot = slotOf(image);
     if (slot) return slot;
     throw fail("upgrade", "LO_TALOS_REFUSED", "none", `failed to pull ${image}: not found`);
   };
   /** The installer's own check: the running version may be at most two minor versions older than the new one, or one newer. */
   const fits = (version: string) => minorOf(running()) >= minorOf(version) - 2 && minorOf(running()) <= minorOf(version) + 1;
-  const exitOf = (image: string) => (fits(demandSlot(image).version) ? faults.installerExit : 1);
+  const exitOf = (image: string) => (fits(requireSlot(image).version) ? faults.installerExit : 1);
 
   return {
     pullImage: (image) =>
       read("image pull", () => {
         if (faults.pullFails !== undefined) throw fail("image pull", "LO_TALOS_REFUSED", "none", faults.pullFails);
-        demandSlot(image);
+        requireSlot(image);
         system.pulled.add(image);
         return image;
       }),
     async upgrade(permit, image, { reboot = "default", stage = false } = {}) {
       if (minorOf(running()) < 13) {
         return await act(permit, "upgrade", () => {
-          const slot = demandSlot(image);
+          const slot = requireSlot(image);
           if (around.etcd.of(name) && (around.etcd.members.length === 2 || !around.etcd.quorate()))
             throw fail("upgrade", "LO_TALOS_REFUSED", "none", "etcd is not healthy enough for an upgrade");
           did.upgrade += 1;
@@ -45,7 +45,7 @@ export function createFakeUpgrades(scene: TalosScene): Pick<Talos, "pullImage" |
       const slot = await act(permit, "upgrade", () => {
         if (!system.pulled.has(image)) throw fail("upgrade", "LO_TALOS_REFUSED", "none", `image ${image} is not in the store`);
         did.upgrade += 1;
-        const found = demandSlot(image);
+        const found = requireSlot(image);
         const kernel = machine.kernel();
         around.timeline.after(faults.installMs, () => {
           if (machine.kernel() === kernel && machine.answers() && exitOf(image) === 0) installBeside(system, found);

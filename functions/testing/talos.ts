@@ -4,19 +4,19 @@ import { wipeSystem } from "./boot.ts";
 import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
 import { type FakeDisk, type FakeSystem, minorOf } from "./system.ts";
+import type { TalosContext } from "./talos-context.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
-import type { TalosScene } from "./talos-scene.ts";
 import { createFakeUpgrades } from "./talos-upgrade.ts";
 
 /** How long `follow` takes to report how a sequence ended. */
 const followMs = 3000;
 
 /** The Talos API of one fake machine. Like the real one, it requires a permit, checks who answers, and passes the gate last. */
-export function createFakeTalos(scene: TalosScene): Talos {
-  const { machine, around, read, act, begin, fail, who } = scene;
+export function createFakeTalos(context: TalosContext): Talos {
+  const { machine, around, read, act, begin, fail, who } = context;
   const { name, facts, system, did, host } = machine;
   const { faults } = system;
-  const etcd = createFakeTalosEtcd(scene);
+  const etcd = createFakeTalosEtcd(context);
 
   const status = (): MachineStatus => {
     const ready = system.stage !== "running" || machine.isReady();
@@ -51,7 +51,7 @@ export function createFakeTalos(scene: TalosScene): Talos {
   return {
     machine: name,
     async presence() {
-      const answers = faults.silent ? undefined : scene.answers();
+      const answers = faults.silent ? undefined : context.answers();
       if (answers === undefined) return { is: "silent", seen: "no answer in 5s" };
       if (faults.foreign) return { is: "foreign", seen: "TLS, issued by another cluster" };
       return answers === "running"
@@ -79,7 +79,7 @@ export function createFakeTalos(scene: TalosScene): Talos {
     node: () => read("node", () => nodeOf(machine)),
     members: () =>
       read("members", () =>
-        scene
+        context
           .machines()
           .filter((one) => one.up())
           .map(memberOf),
@@ -88,8 +88,8 @@ export function createFakeTalos(scene: TalosScene): Talos {
       yield { id: "", fact: { kind: "other", type: "" } };
     },
     async follow(actor, signal) {
-      await scene.sleep(followMs, signal);
-      return scene.endOf(actor) ?? { end: "lost", seen: "its sequence reported nothing" };
+      await context.sleep(followMs, signal);
+      return context.endOf(actor) ?? { end: "lost", seen: "its sequence reported nothing" };
     },
     async *dmesg({ follow = false, tail = false } = {}, signal) {
       const [kernel, known] = await read("dmesg", () => [machine.kernel(), system.dmesg.length] as const);
@@ -148,7 +148,7 @@ export function createFakeTalos(scene: TalosScene): Talos {
         return "apiVersion: v1\nkind: Config\n";
       });
     },
-    ...createFakeUpgrades(scene),
+    ...createFakeUpgrades(context),
     maintenance: {
       version: () => read("version", () => system.running && { tag: system.running.version }, "maintenance"),
       system: () => read("system information", who, "maintenance"),

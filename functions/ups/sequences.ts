@@ -11,7 +11,7 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import { batteryReason, dueSince, type UpsSeen } from "../rules/battery.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";
@@ -91,7 +91,7 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
       const boots = (name: string) => {
         const order = orders.of(name);
         // Before the control planes run, no machine can be seen to serve. It only gets the time to boot.
-        const within = index < etcdAt ? inventory.machine(name).bootTime : bootPatience(name, ports);
+        const within = index < etcdAt ? inventory.machine(name).bootTime : bootTimeout(name, ports);
         return order?.attempt === 0 && !hasEnded(order) && !obstacle(order) && clock.mono() - order.at < milliseconds(within);
       };
       if (stage.machines.some(boots)) return undefined;
@@ -107,7 +107,7 @@ export function createReturn(worker: Worker, ports: Pick<Ports, "inventory" | "p
       if (!order) continue;
       // Otherwise all machines would start at once when the freeze ends.
       if (isFrozen(order)) lastAt = clock.mono();
-      const isLate = order.attempt > 0 || clock.mono() - order.at > 2 * milliseconds(bootPatience(machine, ports));
+      const isLate = order.attempt > 0 || clock.mono() - order.at > 2 * milliseconds(bootTimeout(machine, ports));
       stuck.push(...stuckOf(machine, order, isLate));
     }
     if (causes.size === 0 || clock.mono() - lastAt < milliseconds(policy.coldStart.stagger)) return stuck;

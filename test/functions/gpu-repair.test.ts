@@ -6,7 +6,7 @@ import gpuRelease from "#functions/gpu-release.ts";
 import gpuRepair from "#functions/gpu-repair.ts";
 import gpuRepairNow from "#functions/gpu-repair-now.ts";
 import nodeLost from "#functions/node-lost.ts";
-import { stepsToCome } from "#functions/operator/screen/to-come.ts";
+import { stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
@@ -42,7 +42,7 @@ async function start({ count = 2, each, isWithoutTalos, rig: more, ...own }: Opt
   const { clock, ports, world } = rig;
   world.api.watchMs = 5000;
   if (isWithoutTalos) Object.assign(ports.talos, { absent: true });
-  for (const name of names) await ports.gpus.look(name);
+  for (const name of names) await ports.gpus.inspect(name);
   await clock.sleep(minute);
   const box = world.machine(machine);
   const runs = async (name = machine, id = "gpu-repair") => (await rig.runsOf(name)).filter((run) => run.function === id);
@@ -54,7 +54,7 @@ async function start({ count = 2, each, isWithoutTalos, rig: more, ...own }: Opt
     ...{ rig, clock, ports, world, box, runs, nth },
     async fail(failure?: GpuFailure, name = machine) {
       world.machine(name).gpus.fail(failure);
-      await ports.gpus.look(name);
+      await ports.gpus.inspect(name);
     },
     /** Changes what the cluster says about Nodes. */
     showing(change: (node: NodeView) => Partial<NodeView>) {
@@ -145,7 +145,7 @@ describe("the ladder", () => {
     const { box, end, listed, nth, ports, restarts, runs, clock, state } = await start({ isWithoutTalos: true });
     box.gpus.fail({ curedBy: "never" });
     box.gpus.conditions.push({ key: "nvsentinel/SysLogsXIDError", kind: "xid", code: 79, text: "[79] fallen off the bus" });
-    await ports.gpus.look(machine);
+    await ports.gpus.inspect(machine);
     expect(await end(nth())).toMatch(/^failed: A GPU of gpu-02 is set aside/);
     await clock.sleep(10 * minute);
     expect([restarts(), state(), (await runs()).length, await listed()]).toMatchObject([
@@ -164,7 +164,7 @@ describe("the ladder", () => {
     const { box, clock, end, fail, ports, rig } = await start({ rig: { machines } });
     await fail({}, "gpu-01");
     box.gpus.logXid(31);
-    await ports.gpus.look(machine, undefined, { xid: 79 });
+    await ports.gpus.inspect(machine, undefined, { xid: 79 });
     await clock.sleep(5 * minute);
     expect([...(await rig.runsOf("gpu-01")), ...(await rig.runsOf(machine))]).toEqual([]);
     expect(await end(rig.say("gpu-repair-requested", { machine: "gpu-01" }))).toMatch(/^refused: .*only reported/);
@@ -236,7 +236,7 @@ describe("the proof", () => {
     const boot = box.kernel();
     showing(({ bootID }) => offers(bootID === boot ? before : after));
     await clock.sleep(5 * minute);
-    await ports.gpus.look(machine);
+    await ports.gpus.inspect(machine);
     await fail();
     await end(nth());
     expect([state(), keepsAllPodsOff(await ports.cluster.node(machine))]).toEqual([ends, ends === aside]);
@@ -263,7 +263,7 @@ describe("the proof", () => {
     showing(() => ({ readySince }));
     box.gpus.logXid(63);
     box.gpus.conditions.push({ key: "a", kind: "xid", code: 48, text: "SysLogsXIDError", written });
-    await ports.gpus.look(machine);
+    await ports.gpus.inspect(machine);
     expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(/^ok: repaired/), { ...none, reboot: 1 }]);
   });
 });
@@ -274,10 +274,10 @@ describe("other machines", () => {
     box.host.hasDra = true;
     box.hang();
     expect(await end(nth(1, machine, "node-lost"))).toBe("ok");
-    await ports.gpus.look(machine);
+    await ports.gpus.inspect(machine);
     expect((await operatorOf(rig).machines({ names: [machine], limit: 1 })).machines[0]?.gpus).toBe("4 (DRA)");
     box.gpus.taints.push({ key: "a", kind: "xid", code: 48, text: "tainted" });
-    await ports.gpus.look(machine);
+    await ports.gpus.inspect(machine);
     ports.cluster.draGpus = async () => (box.did.off > 1 ? 4 : 3);
     expect(await end(nth())).toMatch(/^ok: repaired Xid 48/);
     expect([restarts(), state()]).toEqual([{ reboot: 1, off: 2, on: 2 }, serves]);
@@ -331,7 +331,7 @@ describe("other machines", () => {
       expect(state()).toEqual(aside);
       box.goDown(how);
       await clock.sleep(minute);
-      await ports.gpus.look(machine);
+      await ports.gpus.inspect(machine);
     }
     await clock.sleep(4 * minute);
     expect([state(), box.did.cordon]).toEqual([serves, 0]);
@@ -347,12 +347,12 @@ describe("old signs", () => {
     const { box, ports } = await start({ rig: { watch: false } });
     const line = `kern: warning: [2025-12-01T00:00:00Z]: NVRM: Xid (PCI:0000:10:00): ${xid}, Ch 00000008`;
     box.system.dmesg = [line, "kern: info: [2026-01-01T00:00:00Z]: eth0: link up"];
-    expect((await ports.gpus.look(machine)).faults).toMatchObject([{ verdict: { remedy } }]);
+    expect((await ports.gpus.inspect(machine)).faults).toMatchObject([{ verdict: { remedy } }]);
   });
 
   test("a power cycle after mere news is no attempt to repair the fault that follows", async () => {
     const { end, fail, nth, ports, restarts, rig } = await start();
-    await ports.gpus.look(machine, undefined, { xid: 79 });
+    await ports.gpus.inspect(machine, undefined, { xid: 79 });
     await end(rig.say("power-cycle", { machine }));
     await fail();
     expect([await end(nth()), restarts().off]).toEqual([expect.stringMatching(/^ok: repaired/), 2]);
@@ -507,7 +507,7 @@ describe("a lemon", () => {
 
     box.gpus.cards[0] = { ...card, uuid: `${card.uuid.slice(0, -4)}0000`, serial: "1650000000001" };
     await end(rig.say("power-cycle", { machine }));
-    await ports.gpus.look(machine);
+    await ports.gpus.inspect(machine);
     await end(nth(5));
     expect([state(), await listed()]).toEqual([serves, []]);
     await fail();
@@ -554,7 +554,7 @@ describe("storms and budgets", () => {
   test("sixty machines with one driver are one entry, none is touched, and a person can go on", async () => {
     const { end, listed, ports, rig, world } = await start({ count: 60 });
     for (const { gpus } of world.machines()) gpus.fail({ xid: 119, curedBy: "reboot" });
-    await Promise.all(world.machines().map(({ name }) => ports.gpus.look(name)));
+    await Promise.all(world.machines().map(({ name }) => ports.gpus.inspect(name)));
     const [entry, ...others] = await listed();
     expect([entry?.machines.length, others]).toEqual([60, []]);
     expect(entry?.what).toMatch(/60 machines have GPU faults at once \(60 with driver 580.95.05, 60 with Xid 119/);
@@ -573,7 +573,7 @@ describe("storms and budgets", () => {
     for (const box of some) {
       if (shares === "driver") box.gpus.driver = "590.10";
       if (shares === "workload") box.pods = [job];
-      await ports.gpus.look(box.name);
+      await ports.gpus.inspect(box.name);
     }
     for (const { name } of some.slice(0, count)) await fail({}, name);
     await clock.sleep(20_000);

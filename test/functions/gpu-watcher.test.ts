@@ -131,7 +131,7 @@ test("an unknown code is news, and ends after a quiet day", async () => {
       signs: fault.signs.map((sign) => ({ ...sign, lastAt: sign.lastAt - 1438 * minutes })),
     })),
   }));
-  expect((await ports.gpus.look("gpu")).faults).toHaveLength(1);
+  expect((await ports.gpus.inspect("gpu")).faults).toHaveLength(1);
   expect(await open(6 * minutes)).toEqual([]);
 });
 
@@ -148,7 +148,7 @@ test("no line is lost or counted twice across a broken connection, a restart of 
   await stopWatching();
   box.gpus.logXid(119);
   watch();
-  await Promise.all([ports.gpus.look("gpu"), ports.gpus.look("gpu")]);
+  await Promise.all([ports.gpus.inspect("gpu"), ports.gpus.inspect("gpu")]);
   expect(await count(2 * minutes)).toEqual([3]);
 });
 
@@ -156,11 +156,11 @@ test("a flood costs one reading of the log a minute, and hides no other fault", 
   const { box, clock, open, ports, runtime, stopWatching, watch } = await start();
   await stopWatching();
   let looks = 0;
-  const look: typeof ports.gpus.look = (...given) => {
+  const inspect: typeof ports.gpus.inspect = (...given) => {
     looks += 1;
-    return ports.gpus.look(...given);
+    return ports.gpus.inspect(...given);
   };
-  watch(runtime, { ...ports, gpus: { ...ports.gpus, look } });
+  watch(runtime, { ...ports, gpus: { ...ports.gpus, inspect } });
   for (let second = 0; second < 300; second += 1) {
     for (let count = 0; count < 5; count += 1) box.gpus.logXid(119);
     await clock.sleep(1000);
@@ -195,7 +195,7 @@ test("a GPU that a restart does not bring back stays the same fault, and is reme
   const [before] = await open();
   await cycle();
   expect(await open(20 * minutes)).toMatchObject([{ id: before?.id, bootId: box.kernel(), remedy: "cold-cycle" }]);
-  expect((await ports.gpus.look("gpu")).missing).toMatchObject([box.gpus.cards[3]]);
+  expect((await ports.gpus.inspect("gpu")).missing).toMatchObject([box.gpus.cards[3]]);
 });
 
 test("another card at the address is no lemon, and has none of the faults of the old one", async () => {
@@ -204,13 +204,13 @@ test("another card at the address is no lemon, and has none of the faults of the
   await open();
   await ports.gpus.setLemon("gpu", "0000:10:00.0", "it fails too often");
   await cycle();
-  expect((await ports.gpus.look("gpu")).gpus[0]).toHaveProperty("lemon");
+  expect((await ports.gpus.inspect("gpu")).gpus[0]).toHaveProperty("lemon");
   expect(await told()).toEqual([]);
   const card = { address: "0000:10:00.0", model: "NVIDIA L40S", uuid: "GPU-new" };
   box.gpus.cards[0] = { ...card, serial: "1" };
   await cycle();
   expect(await open()).toEqual([]);
-  expect((await ports.gpus.look("gpu")).gpus[0]).toEqual(card);
+  expect((await ports.gpus.inspect("gpu")).gpus[0]).toEqual(card);
 });
 
 test("a lower count alone is only news, and leaves no trace when it is whole again", async () => {
@@ -244,7 +244,7 @@ test("an alert about a healthy machine repairs nothing, and alerts cannot fill t
   await ended(run);
   expect((await summary(run))?.reason).toContain("only another program says so");
   for (let xid = 200; xid < 300; xid += 1) {
-    await ports.gpus.look("gpu", undefined, { xid, gpu: `0000:${xid.toString(16).slice(-2)}:01.0` });
+    await ports.gpus.inspect("gpu", undefined, { xid, gpu: `0000:${xid.toString(16).slice(-2)}:01.0` });
     if (xid > 295) await clock.sleep(4 * minutes);
   }
   box.gpus.logXid(48);

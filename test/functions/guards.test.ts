@@ -4,7 +4,7 @@ import type { Machine } from "#adapters/inventory/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, parseRate, type Rate, type Storm, sameUuid, uuidByteOrders } from "#events";
 import { freeAgain } from "#functions/guards/budget.ts";
 import { judgeLedger } from "#functions/guards/holds.ts";
-import { judgeIdentity } from "#functions/guards/mod.ts";
+import { judgeIdentity } from "#functions/guards/identity.ts";
 import nodeLost from "#functions/node-lost.ts";
 import { nextStorms, stormsIn } from "#functions/rules/storms.ts";
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import csrApprover from "#functions/csr-approver.ts";
-import { memberNameOf } from "#functions/etcd-picture.ts";
 import powerOff from "#functions/power-off.ts";
 import rebuild from "#functions/rebuild.ts";
+import { memberNameOf } from "#functions/rules/etcd.ts";
 import { cluster, controlPlanes, endOf } from "./clusters.ts";
 import { type Rig, startRig } from "./rig.ts";
 

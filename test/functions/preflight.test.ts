@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { witnessesThatAgree } from "#functions/guards/mod.ts";
+import { witnessesThatAgree } from "#functions/guards/identity.ts";
 import { createPreflight } from "#functions/preflight.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
 

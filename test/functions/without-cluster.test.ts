@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { clusterless } from "#config/clusterless.ts";
 import coldStart from "#functions/cold-start.ts";
 import drill from "#functions/drill.ts";
-import { drillLapsed } from "#functions/guards/mod.ts";
+import { drillLapsed } from "#functions/drills.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";

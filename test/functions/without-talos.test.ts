@@ -4,11 +4,11 @@ import { parseConfig } from "#config/load.ts";
 import { openTalos } from "#config/os.ts";
 import coldStart from "#functions/cold-start.ts";
 import { etcdOf, pictureOf } from "#functions/etcd-picture.ts";
-import { judgeQuorum } from "#functions/guards/quorum.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
+import { judgeQuorum } from "#functions/rules/etcd.ts";
 import { lastOf, lost, type Rig, rack, shows, startRig } from "./rig.ts";
 
 const config = parseConfig("site: test", { file: "lightsout.yaml", folder: "/", env: {} });

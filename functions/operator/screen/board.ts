@@ -24,11 +24,11 @@ import { inCommon } from "../../rules/storms.ts";
 import { type Fleet, waitsForPerson } from "../../scaling/fleet.ts";
 import { byMachine, type FleetSources } from "../fleet-view.ts";
 import { siteHistory } from "./history.ts";
-import { pendingWork, shortened, upcoming } from "./outlook.ts";
 import { cardOf } from "./question.ts";
 import { lineOf } from "./run.ts";
+import { type PlanSources, stepsToCome } from "./steps-to-come.ts";
 import { tileOf } from "./tiles.ts";
-import { type PlanSources, stepsToCome } from "./to-come.ts";
+import { capacityForBoard, pendingWork, upcoming } from "./upcoming.ts";
 
 /** What the screen is read from. */
 export interface ScreenSources extends FleetSources, PlanSources {
@@ -42,7 +42,7 @@ export interface ScreenSources extends FleetSources, PlanSources {
 export function createBoard(sources: ScreenSources): () => Promise<Board> {
   const { clusterHealth, operator, ports, runtime, scheduled } = sources;
   const { clock, picture, site, store } = runtime;
-  const readCapacity = cached(clock, async () => shortened(await operator.capacity()), 5000);
+  const readCapacity = cached(clock, async () => capacityForBoard(await operator.capacity()), 5000);
   const [readFinished, readCards, lastLoad] = [finishedRuns(sources), questionCards(sources), loadOfSmallFleet(sources)];
   return async () => {
     const [health, frozen, finished, memory] = await Promise.all([store.health(), operator.frozen(), readFinished(), picture.read()]);

@@ -3,16 +3,16 @@ import { type Entry, humanDuration, openObligations, type RunStatus, type RunSum
 import { isFulfilled } from "../../fragments/restarted.ts";
 import { unneeded } from "../../fragments/waking.ts";
 import { evidenceOf, fieldsOf } from "./question.ts";
+import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";
-import { actWords } from "./to-come.ts";
 
 /** A run as lists show it. */
 export function lineOf({ function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt }: RunSummary): RunLine {
   const about = { id: run, function: name, key, startedAt: Date.parse(startedAt), updatedAt: Date.parse(updatedAt) };
   if (status !== "finished") return { ...about, open: true, status, reason, nextWake: timeOf(nextWake), heldBack: guard !== undefined };
   const [ended, ...why] = reason.split(": ");
-  const said = why.join(": ");
-  return { ...about, open: false, status: ended as RunStatus, reason: said, needless: said === unneeded || isFulfilled(said) };
+  const detail = why.join(": ");
+  return { ...about, open: false, status: ended as RunStatus, reason: detail, needless: detail === unneeded || isFulfilled(detail) };
 }
 
 /** A rollout has several steps for each machine. */

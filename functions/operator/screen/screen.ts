@@ -6,7 +6,7 @@ import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
 import { machineHistory } from "./history.ts";
 import { lineOf, storyOf } from "./run.ts";
-import { stepsToCome } from "./to-come.ts";
+import { stepsToCome } from "./steps-to-come.ts";
 
 /** Keeps a board until a record changes. Nodes and the STOP file are no records, so it is kept for five seconds at most. */
 function untilChanged({ clock, picture }: RuntimeContext, read: ScreenApi["board"]): ScreenApi["board"] {

@@ -32,7 +32,7 @@ test("an alert of dcgm-exporter names its GPU and its Xid, and is only a hint", 
   const { address, uuid: UUID } = rig.world.machine("gpu-02").gpus.cards[1] ?? expect.unreachable();
   await fire(firing({ alertname: "GpuFellOffBus", Hostname: "gpu-02", gpu: "0", UUID, err_code: "79" }));
   await rig.clock.sleep(10_000);
-  const { faults } = await rig.ports.gpus.look("gpu-02");
+  const { faults } = await rig.ports.gpus.inspect("gpu-02");
   expect(faults).toMatchObject([{ gpu: address, signs: [{ source: "hint", code: 79 }], verdict: { remedy: "report" } }]);
 });
 

@@ -14,7 +14,8 @@ async function start(roles?: readonly string[]) {
     clock: systemClock,
     ports: { ...ports, cluster, talos: rig.talos },
   });
-  const counts = async () => (await gpus.look("m1")).faults.flatMap(({ signs }) => signs.map(({ code, count }) => `${count} of ${code}`));
+  const counts = async () =>
+    (await gpus.inspect("m1")).faults.flatMap(({ signs }) => signs.map(({ code, count }) => `${count} of ${code}`));
   return { ...rig, gpus, counts };
 }
 

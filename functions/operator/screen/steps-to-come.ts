@@ -13,7 +13,7 @@ import {
 import type { Ports } from "../../define.ts";
 import { cutQuestion } from "../../fragments/mains.ts";
 import { isOfWake } from "../../fragments/wake-first.ts";
-import { allowedRungs, type Rung, rungs } from "../../rules/gpu-repair.ts";
+import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/gpu-repair.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import type { Member } from "../../scaling/fleet.ts";
@@ -43,7 +43,7 @@ export const actWords: Readonly<Record<ActVerb, string>> = {
   "settle-node": "Set its declared labels and taints",
 };
 
-const switchesOff: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off", "mains-off"];
+const offVerbs: readonly ActVerb[] = ["os-shutdown", "power-off", "force-off", "mains-off"];
 const optional: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "approve-serving"];
 const throughBmc: readonly ActVerb[] = ["power-off", "force-off", "boot-once", "power-on"];
 /** The functions that wake a sleeper before their own work. */
@@ -103,7 +103,7 @@ function actsOf(run: Run): StepToCome[] {
   });
 }
 
-const rungWords: Readonly<Record<Rung, string>> = {
+const levelWords: Readonly<Record<RestartLevel, string>> = {
   reboot: "Reboot it through its firmware",
   "cold-cycle": "Shut it down, cut its power if that hangs, and switch it on",
   mains: "Switch its outlets off and on, with a person’s yes",
@@ -114,10 +114,12 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
   const { journal, member, spec } = run;
   const { gpuFaults, gpus = 0 } = member?.machine ?? {};
   const isRequest = spec.on.type === rebootLabelled.type;
-  const reached = rungs.findLastIndex((rung) => journal.some((entry) => "step" in entry && entry.step.startsWith(`${rung}: `)));
-  const allowed = member ? allowedRungs(member.machine, gpuFaults?.upTo ?? "reboot", hasTalos) : [];
-  const left = allowed.filter((rung) => rungs.indexOf(rung) >= reached && !(isRequest && rung === "mains"));
-  const restarts = left.map((rung, index) => act(`${rungWords[rung]}${index === 0 && (isRequest || reached >= 0) ? "" : ", if needed"}`));
+  const reached = restartLevels.findLastIndex((level) => journal.some((entry) => "step" in entry && entry.step.startsWith(`${level}: `)));
+  const allowed = member ? allowedLevels(member.machine, gpuFaults?.upTo ?? "reboot", hasTalos) : [];
+  const left = allowed.filter((level) => restartLevels.indexOf(level) >= reached && !(isRequest && level === "mains"));
+  const restarts = left.map((level, index) =>
+    act(`${levelWords[level]}${index === 0 && (isRequest || reached >= 0) ? "" : ", if needed"}`),
+  );
   const emptying = reached >= 0 ? [] : outOfService(run);
   const back = act("Put it back into scheduling");
   if (isRequest) return [...emptying, ...restarts, look("See it Ready"), act("Remove NVSentinel’s label"), back];
@@ -148,7 +150,7 @@ function needlessActs({ member, order, spec }: Run): ActVerb[] {
   if (order.hard === true) needless.push("os-shutdown", "power-off");
   if (order.hard === false) needless.push("force-off");
   const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(spec.id);
-  if (isOnByThen && !spec.acts.some((verb) => switchesOff.includes(verb))) needless.push("power-on");
+  if (isOnByThen && !spec.acts.some((verb) => offVerbs.includes(verb))) needless.push("power-on");
   return needless;
 }
 
@@ -171,6 +173,6 @@ function pastActs({ journal, spec: { acts } }: Run): ActVerb[] {
   if (acts.includes("configure") && !past.includes("configure")) return [];
   const wentOff = (entry: Entry) => entry.is === "outcome" && entry.step === "power off" && ["already", "done"].includes(entry.result);
   if (journal.some(wentOff) || past.includes("force-off") || past.includes("mains-off")) past.push("os-shutdown", "power-off", "force-off");
-  if (past.includes("power-on") || past.includes("mains-on")) past.push(...switchesOff, "taint-out-of-service", "boot-once", "os-reset");
+  if (past.includes("power-on") || past.includes("mains-on")) past.push(...offVerbs, "taint-out-of-service", "boot-once", "os-reset");
   return past;
 }

@@ -31,7 +31,7 @@ const ranks: readonly CapacityRow["state"][] = ["waking", "leaving", "returning"
 const rankOf = ({ next, sleepsAt, state }: CapacityRow) => ranks.indexOf(sleepsAt || next === "next to wake" ? "returning" : state);
 
 /** The capacity with the machines that change soonest, so that its size does not grow with the fleet. */
-export const shortened = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({
+export const capacityForBoard = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({
   ...rest,
   causes: causes.slice(0, mostRows),
   machines: machines.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.sleepsAt ?? "").localeCompare(b.sleepsAt ?? "")).slice(0, mostRows),

@@ -13,10 +13,10 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd } from "../etcd-picture.ts";
-import { bootPatience } from "../lost.ts";
+import { bootTimeout } from "../lost.ts";
 import type { EtcdHealth } from "../rules/etcd.ts";
 import { type Stage, stagesOf } from "../rules/stages.ts";
-import { bootsUnseen } from "./alive.ts";
+import { hasNoProofOfBoot } from "./alive.ts";
 import { endsOf } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 import { sleepNow } from "./sleeper.ts";
@@ -56,7 +56,7 @@ export async function planColdStart(ports: ColdStartPorts, signal: AbortSignal):
 type Found = { readonly is: "off" | "on" | "left"; readonly why: string };
 
 async function stateOf(machine: string, ports: ColdStartPorts, signal: AbortSignal): Promise<Found> {
-  const against = await ports.restrictions.against(machine);
+  const against = await ports.restrictions.whyLeftAlone(machine);
   if (against !== undefined) return { is: "left", why: against };
   try {
     const { raw, state } = await ports.power.of(machine).state(signal);
@@ -85,7 +85,7 @@ export async function wakeSleepers(asleep: readonly string[], step: Step, ports:
   const answers = (signal: AbortSignal) => ports.cluster.version(signal);
   // If it never answers, each wake fails before it switches anything, and says why.
   await step.until("the cluster's API answers", answers, { every: "15s", within: "2h", planned: "planned" });
-  const isFree = async (machine: string) => (await ports.restrictions.against(machine)) === undefined;
+  const isFree = async (machine: string) => (await ports.restrictions.whyLeftAlone(machine)) === undefined;
   const free = await step.read("which sleepers may wake", () => filterAsync(asleep, isFree));
   for (const machine of free) await step.emit(wakeOf(machine), wakeRequested, { machine, reason: "cold start" });
   return free;
@@ -95,10 +95,10 @@ export async function wakeSleepers(asleep: readonly string[], step: Step, ports:
  * Starts a power-on run for each machine of a stage, one after another. Skips machines that were restricted in the meantime, and returns
  * the others.
  */
-export async function switchOn(machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<string[]> {
+export async function startStage(machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<string[]> {
   const started: string[] = [];
   for (const machine of machines) {
-    const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.against(machine)) ?? null);
+    const against = await step.read(`what speaks against ${machine}`, async () => (await ports.restrictions.whyLeftAlone(machine)) ?? null);
     if (against !== null) continue;
     await step.emit(childOf(machine), powerOnRequested, { machine, reason: "cold start" });
     await step.sleep(`let ${machine} draw its inrush current`, ports.policy.coldStart.stagger);
@@ -113,9 +113,7 @@ export async function switchOn(machines: readonly string[], step: Step, ports: C
  */
 export async function waitForStage(stage: Stage, machines: readonly string[], step: Step, ports: ColdStartPorts): Promise<void> {
   if (machines.length === 0) return;
-  const within = longest(
-    machines.map((machine) => (stage.etcd ? bootPatience(machine, ports) : ports.inventory.machine(machine).bootTime)),
-  );
+  const within = longest(machines.map((machine) => (stage.etcd ? bootTimeout(machine, ports) : ports.inventory.machine(machine).bootTime)));
   const look = async (signal: AbortSignal) =>
     Object.fromEntries(
       await Promise.all(machines.map(async (machine) => [machine, await progressOf(machine, step, ports, signal)] as const)),
@@ -133,7 +131,7 @@ type Progress = { readonly settled: boolean; readonly seen: string };
 async function progressOf(machine: string, step: Step, ports: ColdStartPorts, signal: AbortSignal): Promise<Progress> {
   const ended = await ports.childRuns.ended(step.self.run, childOf(machine), powerOnRequested);
   if (ended && ended.status !== "ok") return { settled: true, seen: `${ended.status}: ${ended.reason}` };
-  if (ended && ports.cluster.absent && !bootsUnseen(machine, ports)) return { settled: true, seen: `${ended.reason}` };
+  if (ended && ports.cluster.absent && !hasNoProofOfBoot(machine, ports)) return { settled: true, seen: `${ended.reason}` };
   const answering = (await ports.os.signsOfLife(machine, signal)).find(({ answered }) => answered);
   if (answering) return { settled: true, seen: `${answering.service} answers` };
   const power = ports.power.of(machine).state(signal);
@@ -148,7 +146,7 @@ export async function etcdServes(step: Step, ports: ColdStartPorts): Promise<voi
   const isAsked = canAskEtcd(ports);
   if (!isAsked && ports.cluster.absent) return;
   const within = longest(
-    ports.inventory.machines().flatMap(({ name, role }) => (role === "control-plane" ? bootPatience(name, ports) : [])),
+    ports.inventory.machines().flatMap(({ name, role }) => (role === "control-plane" ? bootTimeout(name, ports) : [])),
   );
   const health = async (signal: AbortSignal) => ({ ...(await (isAsked ? etcdNow : etcdByApi)(ports, signal)) });
   const serves = (name: string, enough: readonly string[]) => {

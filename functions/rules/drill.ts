@@ -1,18 +1,15 @@
-import type { Cluster } from "#adapters/cluster/port.ts";
-import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import type { Powers } from "#adapters/power/port.ts";
-import { type BmcIdentity, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
-import { describeHardware } from "../drills.ts";
-import { isCutByOutlets, whyUnproven } from "../rules/mains.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { BmcIdentity, Drill } from "#events";
+import { isCutByOutlets, whyUnproven } from "./mains.ts";
 
-/** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
-export async function drillLapsed(
-  machine: string,
-  settings: Settings,
-  ports: { readonly inventory: Inventory; readonly power: Powers; readonly cluster: Cluster },
-): Promise<string | undefined> {
-  const drill = await settings.drill(machine);
-  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)), !ports.cluster.absent);
+/** Like `hardwareOf`, for an identity that was read before. */
+export function describeHardware(
+  { uuids, serial, firmware, configured }: BmcIdentity,
+  bmc: Machine["bmc"],
+): Readonly<Record<string, string>> {
+  const address = bmc && `${bmc.address}${bmc.port === undefined ? "" : `:${bmc.port}`}`;
+  const parts = { uuid: uuids[0], serial, firmware, address, target: configured };
+  return Object.fromEntries(Object.entries(parts).flatMap(([key, value]) => (value === undefined ? [] : [[key, value]])));
 }
 
 /**
@@ -38,13 +35,4 @@ export function whyLapsed(
   const changed = Object.keys({ ...drill.hardware, ...now }).find((key) => drill.hardware[key] !== now[key]);
   if (changed === undefined) return undefined;
   return `its ${changed} was ${drill.hardware[changed] ?? "unknown"} at its drill, but is ${now[changed] ?? "unknown"} now: lightsout drill ${name}`;
-}
-
-async function identityNow(machine: string, power: Powers): Promise<BmcIdentity | undefined> {
-  try {
-    return await power.of(machine).identity();
-  } catch (error) {
-    if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
-    throw error;
-  }
 }

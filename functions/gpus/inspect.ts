@@ -1,14 +1,14 @@
 import type { Talos } from "#adapters/os/port.ts";
 import { type Clock, createGpuRecords, DeviceError, type EventStore, isSameJson, type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
-import { isDriversWord, judgeFault, judgeSign } from "../rules/gpu-verdict.ts";
+import { isRecoveryAction, judgeFault, judgeSign } from "../rules/gpu-verdict.ts";
 import { addSign, changeFaults, endByThemselves, lastAtOf, rememberGpus, withNames, withReports } from "./faults.ts";
 import { type LoggedSign, marksOf, readKernelLog, signsAfter } from "./kernel-log.ts";
 import { withOffered } from "./offered.ts";
 import type { Gpus } from "./port.ts";
 import { bmcMs, countSigns, hintedSign, readBmc, readCluster } from "./reports.ts";
 
-export type LookPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
+export type InspectPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talos">;
 
 const unread = (target: string, why: string) => new DeviceError("LO_TALOS_UNREACHABLE", { target, operation: "GPUs", effect: "none" }, why);
 
@@ -39,7 +39,7 @@ const dayMs = 86_400_000;
  * driver asks for, and what needs more than a reset, stays true until the machine restarts.
  */
 const dated = ({ ageMs, sign }: LoggedSign, now: number) =>
-  ageMs > dayMs && !isDriversWord(sign) && judgeSign(sign).remedy === "reboot"
+  ageMs > dayMs && !isRecoveryAction(sign) && judgeSign(sign).remedy === "reboot"
     ? { ...sign, source: "hint" as const, at: now }
     : { ...sign, at: now - ageMs };
 
@@ -57,8 +57,8 @@ function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalo
   return fresh.reduce((sum, logged) => addSign(sum, { ...dated(logged, now), bootId: boot.id }), withNames(record));
 }
 
-/** Implements `Gpus.look`. Runs and watchers may look at the same time: each line of the kernel is counted by one of them. */
-export function createLook({ clock, ports, store }: { store: EventStore; clock: Clock; ports: LookPorts }): Gpus["look"] {
+/** Implements `Gpus.inspect`. Runs and watchers may look at the same time: each line of the kernel is counted by one of them. */
+export function createInspect({ clock, ports, store }: { store: EventStore; clock: Clock; ports: InspectPorts }): Gpus["inspect"] {
   const records = createGpuRecords(store);
 
   /** Records nothing if somebody else has counted lines meanwhile, because that reading may be newer than this one. */

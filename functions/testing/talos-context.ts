@@ -11,7 +11,7 @@ interface ActHow {
 }
 
 /** What the parts of a fake Talos port share. */
-export interface TalosScene {
+export interface TalosContext {
   readonly machine: FakeMachine;
   /** The address to call, if it is not the machine's usual one. */
   readonly at?: string | undefined;
@@ -42,12 +42,12 @@ export interface TalosScene {
 }
 
 /** Passes calls to the Talos API of one fake machine, and applies the machine's faults to them. */
-export function createTalosScene(options: Pick<TalosScene, "machine" | "at" | "around" | "sleep" | "machines">): TalosScene {
+export function createTalosContext(options: Pick<TalosContext, "machine" | "at" | "around" | "sleep" | "machines">): TalosContext {
   const { at, machine } = options;
   const { name, facts, system } = machine;
   const { faults } = system;
   const ends = new Map<string, SequenceEnd>();
-  const fail: TalosScene["fail"] = (operation, code, effect, why) => new DeviceError(code, { target: name, operation, effect }, why);
+  const fail: TalosContext["fail"] = (operation, code, effect, why) => new DeviceError(code, { target: name, operation, effect }, why);
 
   /** In every boot a worker gets its certificate from a control plane. A world without control planes has them somewhere else. */
   const listens = () => {

@@ -18,7 +18,7 @@ const isRefusalByBattery = (entry: Entry): boolean =>
 type Kind = Backoff["of"];
 
 /** Returns a function that updates the records after a wake or a sleep, however it ended. It says which of the two the run was, if any. */
-export function createEndings({ clock, ledger, store }: GuardSources["runtime"], ports: Pick<Ports, "capacity">) {
+export function createOutcomeRecorder({ clock, ledger, store }: GuardSources["runtime"], ports: Pick<Ports, "capacity">) {
   const records = createScaleRecords(store);
 
   const backOff = async (machine: string, run: string, of: Kind, { at, reason = "", status }: Extract<Entry, { is: "finished" }>) => {

@@ -24,7 +24,7 @@ export function targetOf(machine: string, version: string | undefined, { configs
   return { version: to, schematic: declared.schematic, image: declared.installerOf(to) };
 }
 
-export const isThere = (now: Running, { version, schematic }: Target): boolean =>
+export const runsTarget = (now: Running, { version, schematic }: Target): boolean =>
   now.version === version && now.schematic === schematic && !now.pending;
 
 interface UpgradeRequest {
@@ -41,9 +41,9 @@ const notUpgraded = (machine: string, { version }: Target, why: string, hint: st
   new RefusedError(`${machine} is not upgraded to ${version}: ${why}`, { hint });
 
 /**
- * Refuses the upgrade if Talos would refuse it to our login, if the machine is not fit for it (`demandFit`), or if storage is not healthy.
+ * Refuses the upgrade if Talos would refuse it to our login, if the machine is not fit for it (`requireFit`), or if storage is not healthy.
  */
-export async function demandUpgradable(
+export async function requireUpgradable(
   machine: string,
   now: Running,
   request: UpgradeRequest,
@@ -55,7 +55,7 @@ export async function demandUpgradable(
     const why = `Talos allows upgrades only to os:admin, and the talosconfig has ${roles.join(", ") || "no role"}`;
     throw notUpgraded(machine, request.target, why, "Create a talosconfig with that role: talosctl config new --roles os:admin");
   }
-  await demandFit(machine, now, request, ports, signal);
+  await requireFit(machine, now, request, ports, signal);
   const { healthy, why } = await ports.storage.health(signal);
   if (!healthy) throw notUpgraded(machine, request.target, `storage is not healthy: ${why}`, "Try again when it is");
   return `${now.version} to ${request.target.version}; ${why}`;
@@ -65,7 +65,7 @@ export async function demandUpgradable(
  * Refuses another schematic than the planned one, an upgrade path that Talos does not support, a version that the machine did not come up
  * with before, and a machine that is not healthy.
  */
-export async function demandFit(
+export async function requireFit(
   machine: string,
   now: Running,
   { again, sleep, target, schematic = target.schematic }: UpgradeRequest,
@@ -152,7 +152,7 @@ async function whyNot(machine: string, before: Running, ports: Upgrading, signal
 }
 
 /** Throws unless the machine was upgraded. A rollback is also reported as an event; the machine then serves again with its old version. */
-export async function demandUpgraded(machine: string, outcome: Outcome, target: Target, step: Step): Promise<void> {
+export async function requireUpgraded(machine: string, outcome: Outcome, target: Target, step: Step): Promise<void> {
   const { is, seen, bootId } = outcome;
   if (is === "upgraded") return;
   if (is === "interrupted")
@@ -175,7 +175,7 @@ export async function demandUpgraded(machine: string, outcome: Outcome, target: 
 }
 
 /** Waits until the Node is Ready again, with its GPUs. */
-export async function demandServing(machine: string, step: Step, ports: Upgrading): Promise<void> {
+export async function requireServing(machine: string, step: Step, ports: Upgrading): Promise<void> {
   if (await untilItServes(machine, step, ports, "5s")) return;
   const { gpus, node } = ports.inventory.machine(machine);
   throw new TerminalError(`${machine} is up, but its Node is not Ready with ${gpus} GPUs in time. It stays cordoned`, {

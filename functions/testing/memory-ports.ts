@@ -25,7 +25,7 @@ export function createFakeSnapshots(clock: Clock): FakeSnapshots {
   const fail = (operation: string, effect: "none" | "unknown", why: string) =>
     new DeviceError("LO_SNAPSHOT", { target: "snapshots", operation, effect }, why);
   const newest = () => [...snapshots.kept.values()].map(({ record }) => record).toSorted((a, b) => b.at - a.at);
-  const demand = (operation: string, effect: "none" | "unknown" = "none") => {
+  const requireAnswer = (operation: string, effect: "none" | "unknown" = "none") => {
     if (snapshots.fails !== undefined) throw fail(operation, effect, snapshots.fails);
   };
   const snapshots: FakeSnapshots = {
@@ -37,7 +37,7 @@ export function createFakeSnapshots(clock: Clock): FakeSnapshots {
       const chunks: Uint8Array[] = [];
       for await (const chunk of given) chunks.push(chunk);
       const bytes = Buffer.concat(chunks);
-      demand("store", "unknown");
+      requireAnswer("store", "unknown");
       if (snapshots.broken || !isWholeSnapshot(bytes)) throw fail("store", "none", `${name} is incomplete: nothing was stored`);
       const sha256 = createHash("sha256").update(bytes).digest("hex");
       const known = snapshots.kept.get(name);
@@ -47,18 +47,18 @@ export function createFakeSnapshots(clock: Clock): FakeSnapshots {
       return record;
     },
     async list() {
-      demand("list");
+      requireAnswer("list");
       return newest();
     },
     async *read(name) {
-      demand("read");
+      requireAnswer("read");
       const found = snapshots.kept.get(name);
       if (!found) throw fail("read", "none", `there is no snapshot called ${name}`);
       yield found.bytes;
       if (snapshots.broken) throw fail("read", "none", `${name} does not match its checksum`);
     },
     async prune() {
-      demand("prune", "unknown");
+      requireAnswer("prune", "unknown");
       const gone = newest()
         .slice(Math.max(1, snapshots.keep))
         .map(({ name }) => name);
@@ -88,7 +88,7 @@ export interface FakeStorage extends Storage {
 }
 
 export function createFakeStorage(): FakeStorage {
-  const demand = (operation: string) => {
+  const requireAnswer = (operation: string) => {
     if (storage.unreadable) throw new DeviceError("LO_STORAGE", { target: "the storage", operation, effect: "none" }, "no answer");
   };
   const storage: FakeStorage = {
@@ -101,11 +101,11 @@ export function createFakeStorage(): FakeStorage {
     holders: new Map(),
     unreadable: false,
     async held(machine) {
-      demand("list its clients");
+      requireAnswer("list its clients");
       return [storage.sessions.get(machine) ?? []].flat();
     },
     async nodes() {
-      demand("list its nodes");
+      requireAnswer("list its nodes");
       return new Map(storage.holders);
     },
     async health() {
@@ -152,20 +152,20 @@ export function createFakeDrills(clock: Clock): FakeDrills {
   };
 }
 
-/** Restrictions on the fake machines. `said` has the reason why a machine must be left as it is. */
+/** Restrictions on the fake machines. `reasons` has the reason why a machine must be left as it is. */
 export interface FakeRestrictions extends MachineRestrictions {
-  readonly said: Map<string, string>;
+  readonly reasons: Map<string, string>;
   /** Machines that are meant to be away. */
   readonly gone: Set<string>;
 }
 
 export function createFakeRestrictions(): FakeRestrictions {
-  const said: FakeRestrictions["said"] = new Map();
+  const reasons: FakeRestrictions["reasons"] = new Map();
   const gone: FakeRestrictions["gone"] = new Set();
   const old = new Map<string, unknown>();
   const revivals = new Map<string, { run: string } | undefined>();
   return {
-    ...{ said, gone },
+    ...{ reasons, gone },
     hasOldEtcd: async (machine) => old.get(machine) !== undefined,
     setOldEtcd: async (machine, oldEtcd) => void old.set(machine, oldEtcd),
     revivedInVain: async (machine) => revivals.get(machine),
@@ -173,7 +173,7 @@ export function createFakeRestrictions(): FakeRestrictions {
     isMeantToBeOff: async (machine) => gone.has(machine),
     isMeantToBeGone: async (machine) => gone.has(machine),
     switchedOffBy: async () => undefined,
-    against: async (machine) => said.get(machine),
+    whyLeftAlone: async (machine) => reasons.get(machine),
   };
 }
 

@@ -33,7 +33,7 @@ export type Found = { readonly is: "off" | "maintenance"; readonly joins: boolea
  * answer, it might know the machine, so this throws. The exception is a control plane while etcd runs nowhere: then there is no cluster
  * yet.
  */
-export async function demandIdle(machine: string, ports: Looking & Pick<Ports, "cluster">, signal?: AbortSignal): Promise<Found> {
+export async function requireUnused(machine: string, ports: Looking & Pick<Ports, "cluster">, signal?: AbortSignal): Promise<Found> {
   const { is, seen } = await whatItDoes(machine, ports, signal);
   const refused = (why: string) =>
     new RefusedError(`${machine} ${why}`, { hint: `Nothing was done. To wipe and reinstall it: lightsout rebuild ${machine}` });

@@ -1,0 +1,56 @@
+import { type Act, DeviceError, explain, RefusedError, type Step } from "#events";
+
+/** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
+export const untilItAnswers = 200;
+
+/** The same steps under other names. A run may use a name only once, and it may switch its machine more than once. */
+export const prefixed = (step: Step, prefix: string): Step => ({
+  ...step,
+  read: (name, ...rest) => step.read(prefix + name, ...rest),
+  run: (name, ...rest) => step.run(prefix + name, ...rest),
+  act: (name, ...rest) => step.act(prefix + name, ...rest),
+  until: (name, ...rest) => step.until(prefix + name, ...rest),
+  approve: (name, ...rest) => step.approve(prefix + name, ...rest),
+  sleep: (name, ...rest) => step.sleep(prefix + name, ...rest),
+});
+
+/** Changes an act before it is performed, for example with a condition. */
+export type Adapt = (act: Act) => Act;
+
+/** Throws `RefusedError` if what a person has agreed to is no longer true. Any other error means that it cannot be checked now. */
+export type Condition = (signal: AbortSignal) => Promise<unknown>;
+
+/**
+ * An act that ends its run, without sending anything, unless a condition holds. `before` is called again after every wait for guards,
+ * people and slots, so the check is at most seconds old when the request is sent.
+ */
+export function onlyIf(condition: Condition, act: Act): Act {
+  let refusal: RefusedError | undefined;
+  return {
+    ...act,
+    async before(signal) {
+      const seen = await (act.before ?? act.observe)(signal);
+      if (seen.is !== "not-done") return seen;
+      refusal = undefined;
+      await condition(signal).catch((error: unknown) => {
+        if (!(error instanceof RefusedError)) throw error;
+        refusal = error;
+      });
+      return seen;
+    },
+    async perform(permit) {
+      if (refusal) throw refusal;
+      return act.perform(permit);
+    },
+  };
+}
+
+/**
+ * The error that an act should throw. If an API refused the request before anything was done, this is a refusal that ends the run. A retry
+ * would get the same answer, and a parked run would only block the machine.
+ */
+export function asRefusal(error: unknown): unknown {
+  const isRefusal =
+    error instanceof DeviceError && error.effect === "none" && ["LO_CLUSTER_REFUSED", "LO_TALOS_REFUSED"].includes(error.code);
+  return isRefusal ? new RefusedError(explain(error), { cause: error }) : error;
+}
