@@ -1,7 +1,7 @@
 import { inspect } from "node:util";
 import { z } from "zod";
 import { type Duration, durationPattern, isDuration, milliseconds } from "#events";
-import { normaliseHost } from "./inventory/host.ts";
+import { normaliseHost } from "./url-host.ts";
 
 // Reads the values in `lightsout.yaml`. Each reader is a zod schema that says what to write instead, and describes itself to editors.
 

@@ -3,7 +3,7 @@ import { type AnyBmc, type BmcKind, drivers, portOf } from "#adapters/power/driv
 import { createOutlets, type OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import type { Mains } from "#adapters/power/mains/port.ts";
 import type { BmcAbout, Power, Powers, SelfDescribing } from "#adapters/power/port.ts";
-import { createShownPower } from "#adapters/power/reads.ts";
+import { createDisplayPower } from "#adapters/power/reads.ts";
 import type { Clock } from "#events";
 import { type FunctionSpec, UnsupportedError } from "#events";
 import { fedBy } from "#functions/rules/battery.ts";
@@ -58,7 +58,7 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
     });
   };
   const toShow = (machine: string): Power => {
-    const power = shown.get(machine) ?? createShownPower(known(machine));
+    const power = shown.get(machine) ?? createDisplayPower(known(machine));
     shown.set(machine, power);
     return power;
   };

@@ -1,6 +1,6 @@
 import { findInCluster } from "#adapters/cluster/attention.ts";
 import { createIsCovered } from "#adapters/cluster/covered.ts";
-import { watchServing } from "#adapters/cluster/kubelet-certificate-watcher.ts";
+import { watchKubeletCertificates } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import type { Cluster, Picture } from "#adapters/cluster/port.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
@@ -99,7 +99,7 @@ async function startClusterWatchers(config: Config, { lookMs, ports, started, wo
   const cluster = withObservers(ports.cluster, keepStorms, shown.saw);
   const graceMs = milliseconds(config.grace);
   started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
-  started(watchServing({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
+  started(watchKubeletCertificates({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
   const stopRepairs = watchGpuRepairs(runtime, ports, lookMs?.nodes);
   if (stopRepairs) started(stopRepairs);
   const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);

@@ -23,12 +23,12 @@ function createMarkCleanup(
   placeOf: (machine: string) => Place | undefined,
 ): (nodes: readonly NodeView[]) => Promise<void> {
   const { clock, ledger, site } = runtime;
-  let lookedAt = Number.NEGATIVE_INFINITY;
+  let checkedAt = Number.NEGATIVE_INFINITY;
   let missingSince: ReadonlyMap<string, number> = new Map();
   return async (nodes) => {
     const now = clock.mono();
-    if (now - lookedAt < missingMs) return;
-    lookedAt = now;
+    if (now - checkedAt < missingMs) return;
+    checkedAt = now;
     const missing = new Map<string, number>();
     let nodeOf: ReadonlyMap<string | undefined, NodeView> | undefined;
     for (const { left, machine, want } of await ledger.all()) {
@@ -109,7 +109,7 @@ export function findInCluster({
 } {
   let last: Picture | undefined;
   const forgetMissing = createMarkCleanup(runtime, placeOf);
-  const left = async () => {
+  const findCordoned = async () => {
     await forgetMissing(last?.nodes ?? []);
     const marked = (last?.nodes ?? [])
       .filter(({ cordonedBy }) => cordonedBy !== undefined)
@@ -136,7 +136,7 @@ export function findInCluster({
     });
   };
   /** Finds Ready Nodes with the out-of-service taint, whoever set it: Kubernetes evicts every pod from them. */
-  const evicting = async () => {
+  const findTainted = async () => {
     const tainted = (last?.nodes ?? [])
       .filter(({ outOfService }) => outOfService)
       .flatMap(({ machine, name, ready }) => (ready === "true" && machine !== undefined ? [{ machine, node: name }] : []));
@@ -178,7 +178,7 @@ export function findInCluster({
     },
     async find() {
       if (!last) return [];
-      if (last.reachable) return [...(await left()), ...(await evicting()), ...(await findOverlookedNow(last))];
+      if (last.reachable) return [...(await findCordoned()), ...(await findTainted()), ...(await findOverlookedNow(last))];
       const what = "The cluster's API does not answer: Lightsout cannot see whether machines are lost";
       return [{ id: "cluster", severity: "urgent", what, machines: [], commands: ["lightsout doctor"], afterMs: patienceMs }];
     },

@@ -1,7 +1,6 @@
 import type { RuntimeContext } from "#events";
 import type { Inventory } from "../inventory/port.ts";
-import type { Cluster } from "./port.ts";
-import { workloadsOn } from "./workloads.ts";
+import { type Cluster, workloadsOn } from "./port.ts";
 
 /** The cluster is asked about a machine at most this often. */
 const keptMs = 90_000;

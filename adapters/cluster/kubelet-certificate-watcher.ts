@@ -8,7 +8,7 @@ const prefix = "system:node:";
  * Watches for kubelets that request a serving certificate, and publishes `serving-requested` once for each request, even if several workers
  * watch. A request for a Node that is not in the inventory is logged and left alone.
  */
-export function watchServing(options: {
+export function watchKubeletCertificates(options: {
   cluster: Pick<Cluster, "servingRequests">;
   runtime: Pick<RuntimeContext, "bus" | "clock" | "log" | "site">;
   inventory: { byNode(node: string): { readonly name: string } | undefined };
@@ -21,7 +21,7 @@ export function watchServing(options: {
   let handled = new Set<string>();
   let failing = false;
 
-  const look = async (signal: AbortSignal) => {
+  const poll = async (signal: AbortSignal) => {
     const requests = await cluster.servingRequests(signal);
     failing = false;
     if (requests.length === 0 && handled.size === 0) return;
@@ -37,7 +37,7 @@ export function watchServing(options: {
   };
 
   const round = (signal: AbortSignal) =>
-    look(signal).catch((error) => {
+    poll(signal).catch((error) => {
       if (!failing && !signal.aborted) log.note("warn", `cannot read the requests for serving certificates: ${explain(error)}`);
       failing = true;
     });

@@ -1,4 +1,4 @@
-import type { Claim, GpuSign, LedgerEntry, Permit } from "#events";
+import type { Claim, GpuSign, Incident, LedgerEntry, Permit } from "#events";
 import type { Load } from "../scheduling/port.ts";
 
 /**
@@ -262,3 +262,14 @@ export const countsGpus = (name: string): boolean =>
 /** Whether a pod that asks for this extended resource asks for a GPU, or a part of one. The policy uses the same pattern. */
 export const isGpuResource = (name: string): boolean =>
   /^(nvidia\.com\/|amd\.com\/gpu|gpu\.intel\.com\/|deviceclass\.resource\.kubernetes\.io\/gpu\.)/.test(name);
+
+/** The workload of a pod, as `namespace/Kind/name`. A pod without an owner is its own workload, `namespace/name`. */
+export const workloadOf = ({ name, namespace, owner }: Pick<PodView, "name" | "namespace" | "owner">): string =>
+  `${namespace}/${owner ?? name}`;
+
+/** The workloads on a machine when it was lost, without DaemonSets and mirror pods, and which of them could have taken the machine down. */
+export function workloadsOn(pods: readonly PodView[]): Required<Pick<Incident, "workloads" | "suspects">> {
+  const own = pods.filter((pod) => !pod.daemonSet && !pod.mirror);
+  const names = (some: readonly PodView[]) => [...new Set(some.map(workloadOf))];
+  return { workloads: names(own), suspects: names(own.filter(({ risk }) => risk !== undefined)) };
+}

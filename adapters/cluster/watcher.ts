@@ -19,9 +19,8 @@ import {
 } from "#events";
 import { createHeldNodes } from "./held-nodes.ts";
 import { createLastHealthy } from "./last-healthy.ts";
-import type { Cluster, NodeView, Picture } from "./port.ts";
+import { type Cluster, type NodeView, type Picture, workloadsOn } from "./port.ts";
 import { createReadyEvents } from "./ready-events.ts";
-import { workloadsOn } from "./workloads.ts";
 
 /** What this process remembers about one machine's Node. Times are on its own monotonic clock, except `healthyAt`. */
 interface Watched {
@@ -43,7 +42,7 @@ interface Watched {
   /** There is no loss to report until the machine is seen healthy again. */
   settled: boolean;
   /** When to check the machine again while it is gone. */
-  lookAt: number;
+  checkAt: number;
 }
 
 /** How many gone machines are checked at the same time. */
@@ -52,7 +51,7 @@ const atOnce = 16;
 const heldMs = 3000;
 const wantedOffMs = 60_000;
 /** A machine may renew its lease for this long after a request to shut down. */
-const goingMs = 60_000;
+const shutdownMs = 60_000;
 
 /**
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
@@ -94,7 +93,7 @@ export function watchCluster(options: {
   };
   const guarded = (work: Promise<unknown>) => void work.catch(trouble);
 
-  const lookAt = (next: Picture) => {
+  const onPicture = (next: Picture) => {
     if (next.reachable !== picture.reachable) reachability(next);
     picture = next;
     guarded(keepHolds(next));
@@ -117,14 +116,14 @@ export function watchCluster(options: {
   const see = (machine: string, node: NodeView) => {
     const before = watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
-    const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, lookAt: 0 };
+    const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };
     if (renewed) one.renewedAt = clock.mono();
     // A kubelet that has just reported Ready is alive, even if the machine is lost before it renews its lease.
     const isBack = before !== undefined && before.ready !== "true";
     if (node.ready === "true" && (renewed || isBack)) {
       one.healthyAt = clock.now();
       one.settled = false;
-      one.lookAt = 0;
+      one.checkAt = 0;
       if (one.loss?.returned === false) one.loss = { ...one.loss, returned: true };
       lastHealthy.saw(machine);
     }
@@ -137,9 +136,9 @@ export function watchCluster(options: {
 
   /** Whether a machine has been gone for the whole grace period and is due for a check. */
   const gone = (one: Watched) =>
-    !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.lookAt;
+    !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.checkAt;
 
-  const judge = async () => {
+  const findLosses = async () => {
     if (readyEvents.hasReturns()) await readyEvents.reportReturns();
     await lastHealthy.remember();
     if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
@@ -168,14 +167,14 @@ export function watchCluster(options: {
     const { asleep, before: underWay, by = "somebody", want, why = "no reason given" } = await runtime.ledger.of(machine);
     if (want === "off") {
       // A machine that wakes counts as asleep until it serves, and nobody wants it off.
-      if (one.lookAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
-      one.lookAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
+      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
+      one.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
       // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
       if (!underWay && lastHealthy.has(machine)) await lastHealthy.noteOffOnRequest(machine);
       return undefined;
     }
     if (isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
-      one.lookAt = clock.mono() + heldMs;
+      one.checkAt = clock.mono() + heldMs;
       return undefined;
     }
     // The picture may be out of date, and a run may just have brought the machine back, so read the Node again.
@@ -217,7 +216,7 @@ export function watchCluster(options: {
     const holder = await runtime.claims.holder(machine);
     if (!holder || recovery.includes(holder.function)) return false;
     const taken = lastDisruption((await readJournal(runtime.store, holder.subject)).entries);
-    return taken !== undefined && healthyAt < taken.until + goingMs;
+    return taken !== undefined && healthyAt < taken.until + shutdownMs;
   };
 
   const open = async (machine: string, { healthyAt, node }: Watched): Promise<Incident> => {
@@ -250,14 +249,14 @@ export function watchCluster(options: {
         for (const one of watched.values()) one.renewedAt = now.mono;
         log.note("warn", `${paused ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
       }
-      await judge().then(() => troubles.clear(), trouble);
+      await findLosses().then(() => troubles.clear(), trouble);
       // A slow response must not count as a stop of this process.
       before = { mono: clock.mono(), wall: clock.now() };
     }
   };
 
   return (async () => {
-    const unwatch = await cluster.watch(lookAt);
+    const unwatch = await cluster.watch(onPicture);
     const ended = ticking();
     return async () => {
       stop.abort();

@@ -1,4 +1,4 @@
-export { normaliseHost } from "./host.ts";
+export { normaliseHost } from "../url-host.ts";
 export { createInventory, finderOf } from "./inventory.ts";
 export { nearest } from "./nearest.ts";
 export { type ImportedNode, importNightwatch } from "./nightwatch.ts";

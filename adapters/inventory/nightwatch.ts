@@ -1,6 +1,6 @@
 import { isMap, isScalar, LineCounter, type ParsedNode, parseDocument } from "yaml";
 import { LightsoutError } from "#events";
-import { normaliseHost } from "./host.ts";
+import { normaliseHost } from "../url-host.ts";
 import { nearest } from "./nearest.ts";
 
 /** A node in Nightwatch's `nodes.yml` (github.com/imlach/nightwatch, `internal/inventory`). */

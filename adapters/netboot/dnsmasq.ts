@@ -48,15 +48,20 @@ export function createDnsmasqConfig(options: DnsmasqOptions): string {
   check(options);
   const hosts = hostsOf(options);
   const parts = [
-    ["# Written by Lightsout from the inventory; changes here are lost.", "port=0", `interface=${options.interface}`, ...serving(options)],
-    ["# The client's type: iPXE identifies itself, and firmware sends a number (RFC 4578, and 15 to 19 for HTTP boot).", ...asking],
+    [
+      "# Written by Lightsout from the inventory; changes here are lost.",
+      "port=0",
+      `interface=${options.interface}`,
+      ...serverLines(options),
+    ],
+    ["# The client's type: iPXE identifies itself, and firmware sends a number (RFC 4578, and 15 to 19 for HTTP boot).", ...clientTypes],
     options.mode === "proxy" ? proxy(options) : dhcp(options),
     [`# ${hosts.length} machines of the inventory.`, ...hosts],
   ];
   return `${parts.map((lines) => lines.join("\n")).join("\n\n")}\n`;
 }
 
-const serving = ({ tftpRoot }: DnsmasqOptions) => [
+const serverLines = ({ tftpRoot }: DnsmasqOptions) => [
   "bind-interfaces",
   "except-interface=lo",
   "log-dhcp",
@@ -65,7 +70,7 @@ const serving = ({ tftpRoot }: DnsmasqOptions) => [
   `tftp-root=${tftpRoot}`,
 ];
 
-const asking = [
+const clientTypes = [
   "dhcp-userclass=set:ipxe,iPXE",
   "dhcp-match=set:ipxe,175",
   "dhcp-match=set:bios,option:client-arch,0",

@@ -36,7 +36,7 @@ export function createIdentifier(machines: () => readonly Bootable[]): (seen: Se
 
 function find(index: Index, seen: Seen): Found {
   const uuids = distinct(seen.uuids.filter((one) => !isPlaceholderUuid(one)).map((one) => normaliseUuid(one) ?? ""));
-  const serials = distinct(seen.serials.filter((one) => !isPlaceholderSerial(one)).map(spelled));
+  const serials = distinct(seen.serials.filter((one) => !isPlaceholderSerial(one)).map(normaliseSerial));
   const macs = distinct(seen.macs.map(normaliseMac).filter((one) => one !== undefined));
   if (uuids.length > 1 || serials.length > 1) return { why: "it sent more than one uuid or serial" };
   const named = [
@@ -51,7 +51,7 @@ function find(index: Index, seen: Seen): Found {
   const { name } = machine;
   const uuid = machine.uuid === undefined || isPlaceholderUuid(machine.uuid) ? undefined : machine.uuid;
   if (uuid !== undefined && uuids.some((one) => !sameUuid(one, uuid))) return { why: `${name} has another uuid` };
-  const serial = machine.serial === undefined || isPlaceholderSerial(machine.serial) ? undefined : spelled(machine.serial);
+  const serial = machine.serial === undefined || isPlaceholderSerial(machine.serial) ? undefined : normaliseSerial(machine.serial);
   if (serial !== undefined && serials.some((one) => one !== serial)) return { why: `${name} has another serial` };
   const own = machine.macs.map(normaliseMac);
   if (own.length > 0 && macs.some((one) => !own.includes(one))) return { why: `${name} has no such MAC in the inventory` };
@@ -66,7 +66,7 @@ function indexOf(machines: readonly Bootable[]): Index {
   for (const machine of machines) {
     const { uuid, serial } = machine;
     if (uuid !== undefined && !isPlaceholderUuid(uuid)) for (const order of uuidByteOrders(uuid)) put(uuids, order, machine);
-    if (serial !== undefined && !isPlaceholderSerial(serial)) put(serials, spelled(serial), machine);
+    if (serial !== undefined && !isPlaceholderSerial(serial)) put(serials, normaliseSerial(serial), machine);
     for (const mac of machine.macs) put(macs, normaliseMac(mac), machine);
   }
   return { of: machines, uuids, serials, macs };
@@ -93,7 +93,7 @@ export function normaliseMac(text: string): string | undefined {
  * Normalises a serial as `sameSerial` does, and replaces `+` by a space: older iPXE decodes its own encoding again, and `+` in a query
  * means a space.
  */
-const spelled = (serial: string) => serial.replaceAll("+", " ").trim().toLowerCase();
+const normaliseSerial = (serial: string) => serial.replaceAll("+", " ").trim().toLowerCase();
 const distinct = <T>(values: readonly T[]): T[] => [...new Set(values)];
 const list = (machines: readonly Bootable[]) => {
   const names = machines.map(({ name }) => name).sort();

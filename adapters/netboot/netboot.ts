@@ -3,13 +3,12 @@ import { basename, join } from "node:path";
 import type { HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
 import { LightsoutError, type RuntimeLog } from "#events";
-import type { Assets } from "./assets.ts";
-import { isAssetPath } from "./assets.ts";
+import { type Assets, isAssetPath } from "./assets.ts";
 import type { ClientCheck } from "./clients.ts";
 import { createIdentifier, type Seen } from "./identify.ts";
 import type { Arms, Bootable, CachedAsset, DiskBoot, Refusal } from "./port.ts";
 import { autoexecScript, bootScript, diskScript, firstScript } from "./script.ts";
-import { sendFile, type Wire } from "./send.ts";
+import { type RequestContext, sendFile } from "./send.ts";
 
 /** What the boot server saw or did. Runs use it as evidence, never as a command. */
 export interface NetbootNotice {
@@ -64,23 +63,23 @@ export function createNetboot(options: NetbootOptions): BootServer {
   const url = baseOf(options.url);
   const identify = createIdentifier(options.machines);
   const diskBootOf = (machine: string) => options.diskBoot?.(machine) ?? "auto";
-  const notice = (what: NetbootNotice["what"], c: Wire, detail: string, about: { machine?: string; run?: string } = {}) =>
+  const notice = (what: NetbootNotice["what"], c: RequestContext, detail: string, about: { machine?: string; run?: string } = {}) =>
     options.onNotice?.({ what, ...about, peer: peerOf(c), detail });
   const app = new Hono<{ Bindings: HttpBindings }>();
 
   const check: ClientCheck = options.check ?? (async () => undefined);
-  const refused = (c: Wire, { first, machine, run, why }: Refusal) => {
+  const refused = (c: RequestContext, { first, machine, run, why }: Refusal) => {
     if (first) notice("refused", c, why, { machine, run });
   };
 
   /** Returns a file from the cache. A missing file is fetched once, however many machines request it. */
-  const fetched = (c: Wire, path: string, about: { machine?: string; run?: string } = {}): Promise<CachedAsset | undefined> =>
+  const fetched = (c: RequestContext, path: string, about: { machine?: string; run?: string } = {}): Promise<CachedAsset | undefined> =>
     assets.ensure(path).catch((error: unknown) => {
       notice("asset-missing", c, reason(error), about);
       return undefined;
     });
 
-  async function decide(c: Wire): Promise<string> {
+  async function decide(c: RequestContext): Promise<string> {
     const found = identify(seenIn(c));
     if (!found.machine) {
       notice("script-disk", c, found.why);
@@ -116,9 +115,9 @@ export function createNetboot(options: NetbootOptions): BootServer {
     const { token, file } = c.req.param();
     const arm = isToken(token) ? await arms.open(token) : undefined;
     const path = [arm?.profile.kernel, arm?.profile.initramfs].find((one) => one !== undefined && basename(one) === file);
-    if (!arm || path === undefined) return nothing(c);
+    if (!arm || path === undefined) return notFound(c);
     const asset = await fetched(c, path, { machine: arm.machine, run: arm.run });
-    if (!asset) return nothing(c);
+    if (!asset) return notFound(c);
     const stage = path === arm.profile.kernel ? "kernel-sent" : "initramfs-sent";
     return sendFile(c, asset, async () => {
       const { machine, run } = arm;
@@ -134,7 +133,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     // Only a GET shows that Talos runs. A HEAD records nothing.
     const answer = c.req.method === "GET" && isToken(token) ? await arms.started(token, peerOf(c)) : undefined;
     if (answer && "why" in answer) refused(c, answer);
-    if (!answer || "why" in answer) return nothing(c);
+    if (!answer || "why" in answer) return notFound(c);
     notice("talos-started", c, "waits for its configuration", { machine: answer.machine, run: answer.run });
     return c.body(waitInMaintenance, 200, { "content-type": "application/yaml", "cache-control": "no-store" });
   });
@@ -143,7 +142,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     const path = c.req.path.slice("/assets/".length);
     const cached = isAssetPath(path) ? await assets.find(path) : undefined;
     const asset = cached ?? (options.isImage?.(path) ? await fetched(c, path) : undefined);
-    return asset ? sendFile(c, asset) : nothing(c);
+    return asset ? sendFile(c, asset) : notFound(c);
   });
 
   app.get("/efi/autoexec.ipxe", (c) => c.text(autoexecScript(url)));
@@ -152,7 +151,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     const name = c.req.param("name");
     // Serve only names that the folder lists, so that a request cannot reach other files.
     const has = programs !== undefined && name.endsWith(".efi") && (await readdir(programs).catch((): string[] => [])).includes(name);
-    if (!has) return nothing(c);
+    if (!has) return notFound(c);
     const file = join(programs, name);
     return sendFile(c, { file, bytes: (await stat(file)).size, type: "application/efi" });
   });
@@ -166,7 +165,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
   return { fetch: (request, env) => app.fetch(request, env as HttpBindings) };
 }
 
-function seenIn(c: Wire): Seen {
+function seenIn(c: RequestContext): Seen {
   const all = (key: string) => (c.req.queries(key) ?? []).slice(0, 8).map((value) => value.slice(0, 200));
   return { uuids: all("uuid"), serials: all("serial"), macs: all("mac") };
 }
@@ -180,6 +179,6 @@ function baseOf(url: string): string {
 }
 
 const isToken = (text: string) => /^[A-Za-z0-9_-]{1,400}\.[A-Za-z0-9_-]{1,100}$/.test(text);
-const peerOf = (c: Wire) => c.env?.incoming?.socket.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
-const nothing = (c: Wire) => c.text("There is nothing here\n", 404);
+const peerOf = (c: RequestContext) => c.env?.incoming?.socket.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
+const notFound = (c: RequestContext) => c.text("There is nothing here\n", 404);
 const reason = (error: unknown) => (error instanceof Error ? error.message : String(error));

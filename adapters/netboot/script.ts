@@ -21,7 +21,7 @@ const askFor = (url: string): string[] => [
 ];
 
 /** Exits iPXE and boots the disk. `why` is shown on the machine's console. */
-export const diskScript = (how: DiskBoot, why: string): string => ["#!ipxe", ...say(why), ...toDisk(how)].join("\n");
+export const diskScript = (how: DiskBoot, why: string): string => ["#!ipxe", ...echo(why), ...toDisk(how)].join("\n");
 
 /** Boots the arm's profile. While `arm.wiping` is set, this boot wipes the disk, and a later one installs. */
 export function bootScript(url: string, { arm, token }: Offer, how: DiskBoot): string {
@@ -32,7 +32,7 @@ export function bootScript(url: string, { arm, token }: Offer, how: DiskBoot): s
   const line = [`initrd=${basename(initramfs)}`, ...args, ...own, `talos.config=${url}/config/${token}`].join(" ");
   return [
     "#!ipxe",
-    ...say(`${arm.machine} boots Talos ${arm.wiping ? "to wipe its disk" : "to install"}`),
+    ...echo(`${arm.machine} boots Talos ${arm.wiping ? "to wipe its disk" : "to install"}`),
     "imgfree",
     `kernel ${files}/${basename(kernel)} ${line} || goto disk`,
     `initrd ${files}/${basename(initramfs)} || goto disk`,
@@ -48,4 +48,4 @@ function toDisk(how: DiskBoot): string[] {
 }
 
 /** Prints a line on the console. Leaves out text with characters that could have a meaning in iPXE. */
-const say = (text: string): string[] => (/^[A-Za-z0-9 .,:_-]+$/.test(text) ? [`echo Lightsout: ${text}`] : []);
+const echo = (text: string): string[] => (/^[A-Za-z0-9 .,:_-]+$/.test(text) ? [`echo Lightsout: ${text}`] : []);

@@ -6,7 +6,7 @@ import type { Context } from "hono";
 import type { CachedAsset } from "./port.ts";
 
 /** The context of a request that was received over node:http. */
-export type Wire = Context<{ Bindings: HttpBindings }>;
+export type RequestContext = Context<{ Bindings: HttpBindings }>;
 
 interface Part {
   readonly start: number;
@@ -25,7 +25,7 @@ type Sendable = Pick<CachedAsset, "file" | "bytes"> & { readonly sha256?: string
  *
  * @param onWhole called after the whole file was sent, but not after a range
  */
-export async function sendFile(c: Wire, asset: Sendable, onWhole?: () => Promise<void>): Promise<Response> {
+export async function sendFile(c: RequestContext, asset: Sendable, onWhole?: () => Promise<void>): Promise<Response> {
   const etag = asset.sha256 && `"${asset.sha256}"`;
   const { type = "application/octet-stream" } = asset;
   const headers = { ...(etag && { etag }), "accept-ranges": "bytes", "content-type": type, "cache-control": "no-cache" };

@@ -35,27 +35,27 @@ export async function watchArms(options: {
   const { arms, runtime, runs, everyMs = 300_000 } = options;
   const { bus, clock, log } = runtime;
 
-  const take = async (machine: string, run: string) => {
+  const disarm = async (machine: string, run: string) => {
     await arms.disarm(machine, { run, why: "its run has ended" }).catch((error) => {
       log.note("error", `${machine}: could not be disarmed after run ${run} ended: ${explain(error)}`);
     });
   };
-  const lookAtAll = async () => {
+  const disarmFinished = async () => {
     for (const { machine, run, state } of await arms.all()) {
       if (state !== "armed") continue;
       // A run without an index entry ended long ago: every run that can arm a machine gets its entry before it begins.
       const status = (await runs.get(run))?.status ?? "finished";
-      if (status === "finished") await take(machine, run);
+      if (status === "finished") await disarm(machine, run);
     }
   };
 
   const unfollow = await bus.follow(await bus.position(), ({ event }) => {
     if (event.type !== runFinished.type) return;
     const { machine, run } = event.data as { machine?: string; run: string };
-    if (machine !== undefined) void take(machine, run);
+    if (machine !== undefined) void disarm(machine, run);
   });
-  const look = () => lookAtAll().catch((error) => log.note("warn", `could not check which machines are armed: ${explain(error)}`));
-  const stop = startPolling(clock, look, () => everyMs);
+  const poll = () => disarmFinished().catch((error) => log.note("warn", `could not check which machines are armed: ${explain(error)}`));
+  const stop = startPolling(clock, poll, () => everyMs);
   return async () => {
     await Promise.all([stop(), unfollow()]);
   };

@@ -1,6 +1,5 @@
 export type * from "./talos-facts.ts";
 export type * from "./talos-port.ts";
-export type * from "./talos-port.ts";
 
 /** Checks over the network whether the operating system of a machine responds. */
 export interface Os {

@@ -38,7 +38,7 @@ export function watchTalos(options: {
   const configReadAt = new Map<string, number>();
   const failing = new Set<string>();
 
-  const look = async (machine: string, signal: AbortSignal) => {
+  const poll = async (machine: string, signal: AbortSignal) => {
     const before = await seen.of(machine);
     const os = talos.of(machine);
     const presence = await os.presence(signal);
@@ -93,7 +93,7 @@ export function watchTalos(options: {
       await awake(),
       atOnce,
       (machine) =>
-        look(machine, signal).catch((error) => {
+        poll(machine, signal).catch((error) => {
           if (!failing.has(machine) && !signal.aborted) log.note("warn", `cannot read the state of Talos: ${explain(error)}`);
           failing.add(machine);
         }),

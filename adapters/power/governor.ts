@@ -8,7 +8,7 @@ import { type Clock, DeviceError } from "#events";
  */
 export interface Governor {
   /**
-   * Queues `work` and runs it in order. Work that was queued inside `givingWay` runs after all other work. Rejects with `LO_BMC_LOCKED`
+   * Queues `work` and runs it in order. Work that was queued inside `withLowPriority` runs after all other work. Rejects with `LO_BMC_LOCKED`
    * (effect none) once `rejected` was called.
    */
   turn<T>(operation: string, work: () => Promise<T>): Promise<T>;
@@ -22,7 +22,7 @@ const lowPriority = new AsyncLocalStorage<true>();
  * Gives every BMC request in `work` low priority: all other requests go first, even those that are queued later. Use this for reads only,
  * because an act that `work` starts would get low priority too.
  */
-export const givingWay = <T>(work: () => Promise<T>): Promise<T> => lowPriority.run(true, work);
+export const withLowPriority = <T>(work: () => Promise<T>): Promise<T> => lowPriority.run(true, work);
 
 /** @param spacingMs minimum time between the end of one request and the start of the next; default 0 */
 export function createGovernor(options: { machine: string; clock: Clock; spacingMs?: number }): Governor {
@@ -68,5 +68,26 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
     rejected() {
       locked = true;
     },
+  };
+}
+
+/** The most delay that is caught up, so that a process does not ask all BMCs at once after a pause. */
+const catchUpMs = 1000;
+/** Node reads 32 datagrams from a socket in one turn of its event loop, and a batch of BMCs sends about a hundred. */
+const turnsWhenLate = 4;
+
+/**
+ * Returns a function that waits until the next batch of BMCs may be asked: one batch in `everyMs` on average, also if timers fire late. A
+ * process that is behind first lets its event loop turn a few times. Otherwise it would ask faster than it reads the answers, and acts and
+ * lists would wait behind them.
+ */
+export function createPace(clock: Pick<Clock, "mono" | "sleep">, everyMs: number, signal: AbortSignal): () => Promise<void> {
+  const sleep = (ms: number) => clock.sleep(ms, signal).catch(() => undefined);
+  let due = clock.mono();
+  return async () => {
+    due = Math.max(due + everyMs, clock.mono() - catchUpMs);
+    const left = due - clock.mono();
+    if (left > everyMs / 2) return sleep(left);
+    for (let turn = 0; turn < turnsWhenLate; turn += 1) await sleep(everyMs / 2 / turnsWhenLate);
   };
 }

@@ -1,7 +1,9 @@
 import { Readable } from "node:stream";
 import { Client } from "undici";
-import { DeviceError, type DeviceErrorCode, readAll, TooLongError } from "#events";
-import { createConnector, type TlsCheck } from "./tls.ts";
+import { type Clock, DeviceError, type DeviceErrorCode, type Duration, milliseconds, readAll, TooLongError } from "#events";
+import { hostInUrl } from "../url-host.ts";
+import type { Secret } from "../values.ts";
+import { type BmcTls, createConnector, type Pins, type TlsCheck, tlsCheck } from "./tls.ts";
 
 /**
  * One HTTP request. `changes` marks a request that can change the machine: the effect of its failure depends on whether it can have been
@@ -49,6 +51,36 @@ export interface Timeouts {
   /** From the request to the end of the response. Default 60 000 (ironic). */
   readonly requestMs?: number;
 }
+
+/** How to reach a device that speaks HTTP, and how to log in. */
+export interface HttpDevice {
+  /** Named in errors, and the key of the pinned certificate. */
+  readonly machine: string;
+  /** Host and port, as in a URL. */
+  readonly address: string;
+  readonly user: string;
+  readonly password: string;
+  readonly tls: TlsCheck;
+  readonly clock: Clock;
+  /** Minimum pause between two requests, in milliseconds. Default: what suits the protocol. */
+  readonly spacingMs?: number;
+  readonly timeouts?: Timeouts;
+}
+
+/** Converts the `bmc` of a machine. Throws if the file with the certificate authority cannot be read. */
+export const httpDeviceOf = (
+  machine: string,
+  bmc: { address: string; port: number; user: string; password: Secret; tls: BmcTls; spacing?: Duration | undefined },
+  { clock, pins }: { clock: Clock; pins: Pins },
+): HttpDevice => ({
+  machine,
+  address: `${hostInUrl(bmc.address)}:${bmc.port}`,
+  user: bmc.user,
+  password: bmc.password.reveal(),
+  tls: tlsCheck(bmc.tls, pins),
+  clock,
+  ...(bmc.spacing !== undefined && { spacingMs: milliseconds(bmc.spacing) }),
+});
 
 /**
  * The largest response to read, in bytes: a log page with some thousand entries fits. Parsing JSON blocks the process, for up to a tenth of

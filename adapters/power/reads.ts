@@ -1,5 +1,5 @@
 import { DeviceError } from "#events";
-import { givingWay } from "./governor.ts";
+import { withLowPriority } from "./governor.ts";
 import type { Power, SelfDescribing } from "./port.ts";
 
 /** Default timeout of one read, in real milliseconds. The first read from a slow BMC takes a dozen requests of several seconds each. */
@@ -74,7 +74,7 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
  * For reads whose result is only displayed: all other requests to the BMC go first. Simultaneous reads of the same value share one request,
  * except for the event log. If the caller that started a shared read aborts, the read ends for all callers.
  */
-export function createShownPower(power: Power): Power {
+export function createDisplayPower(power: Power): Power {
   return {
     ...power,
     capabilities: shared(power.capabilities),
@@ -84,14 +84,14 @@ export function createShownPower(power: Power): Power {
     lastReset: shared(power.lastReset),
     powerReading: shared(power.powerReading),
     activity: shared(power.activity),
-    eventLog: (options, signal) => givingWay(() => power.eventLog(options, signal)),
+    eventLog: (options, signal) => withLowPriority(() => power.eventLog(options, signal)),
   };
 }
 
 function shared<Result>(read: (signal?: AbortSignal) => Promise<Result>): (signal?: AbortSignal) => Promise<Result> {
   let running: Promise<Result> | undefined;
   return (signal) => {
-    running ??= givingWay(() => read(signal)).finally(() => {
+    running ??= withLowPriority(() => read(signal)).finally(() => {
       running = undefined;
     });
     return running;

@@ -16,9 +16,9 @@ import {
   workersOf,
 } from "#events";
 import { raceAbort } from "../race-abort.ts";
+import { createPace } from "./governor.ts";
 import type { Mains } from "./mains/port.ts";
 import { createMeter } from "./meter.ts";
-import { createPace } from "./pace.ts";
 import type { PowerStatus, Powers } from "./port.ts";
 
 /**
@@ -35,7 +35,7 @@ const slowMs = 10_000;
 /** How long the identity and the capabilities of a BMC count as known. */
 const knownMs = 24 * 3_600_000;
 /** How soon they are asked for again if the BMC did not tell them. */
-const untoldMs = 3_600_000;
+const identityRetryMs = 3_600_000;
 /**
  * Minimum time before this worker stores again that a BMC does not respond. Without it, this worker and one that can reach the BMC would
  * overwrite each other's record at every poll.
@@ -79,7 +79,7 @@ export function watchPower(options: {
   /** BMCs that do not respond to this worker, and when this worker last stored that. */
   const silent = new Map<string, number>();
   /** When this worker last asked a BMC for its identity and capabilities, and was not told. */
-  const untold = new Map<string, number>();
+  const identityFailedAt = new Map<string, number>();
   /** The machines whose BMCs are being asked. */
   const asking = new Map<string, Promise<void>>();
 
@@ -98,22 +98,22 @@ export function watchPower(options: {
   ) => {
     if (silent.delete(machine)) log.note("info", `the power state of ${machine} can be read again: ${raw}`);
     const state = seems ?? proven;
-    const isDoubtNew = state !== "unknown" && (seems !== undefined) !== (before?.unproven === true);
+    const provenChanged = state !== "unknown" && (seems !== undefined) !== (before?.unproven === true);
     // Almost every reading shows what is already stored.
-    if (before?.state === state && !isDoubtNew && !before.silent && !before.untold && (!identifies || isKnown(before))) return;
+    if (before?.state === state && !provenChanged && !before.silent && !before.untold && (!identifies || isKnown(before))) return;
     const { silent: silence, ...stored } = before ?? { machine };
     const { unproven: _, ...sure } = stored;
-    const known: PowerSeen = isDoubtNew ? { ...sure, raw, ...(seems && { unproven: true }) } : stored;
+    const known: PowerSeen = provenChanged ? { ...sure, raw, ...(seems && { unproven: true }) } : stored;
     const changed = state !== "unknown" && state !== known.state;
     // Nobody knows when the power changed while the BMC did not answer. A run may have cut it just before.
     const since = silence?.since ?? new Date(clock.now()).toISOString();
     // No event reports a machine that is on when it is first read, so one write is enough.
-    const isNews = known.state !== undefined || state === "off";
+    const needsEvent = known.state !== undefined || state === "off";
     const now: PowerSeen = changed
-      ? { ...known, state, raw, since, ...(known.state && { was: known.state }), ...(isNews && { untold: true }) }
+      ? { ...known, state, raw, since, ...(known.state && { was: known.state }), ...(needsEvent && { untold: true }) }
       : known;
     const { untold: isUntold, ...told } = now;
-    let written = changed || silence || isDoubtNew ? await write(now, revision) : revision;
+    let written = changed || silence || provenChanged ? await write(now, revision) : revision;
     if (written !== undefined && isUntold) {
       await publishChange(now);
       written = await write(told, written);
@@ -126,16 +126,16 @@ export function watchPower(options: {
 
   const isKnown = ({ bmc, machine }: PowerSeen): boolean =>
     (bmc !== undefined && clock.now() - Date.parse(bmc.at) < knownMs) ||
-    clock.mono() - (untold.get(machine) ?? Number.NEGATIVE_INFINITY) < untoldMs;
+    clock.mono() - (identityFailedAt.get(machine) ?? Number.NEGATIVE_INFINITY) < identityRetryMs;
 
   const readBmc = async (machine: string, signal: AbortSignal): Promise<PowerSeen["bmc"]> => {
     try {
       const { capabilities, identity } = power.of(machine);
       const [is, can] = [await identity(signal), await capabilities(signal)];
-      untold.delete(machine);
+      identityFailedAt.delete(machine);
       return { at: new Date(clock.now()).toISOString(), identity: is, can: [...can] };
     } catch {
-      untold.set(machine, clock.mono());
+      identityFailedAt.set(machine, clock.mono());
       return undefined;
     }
   };
@@ -165,7 +165,7 @@ export function watchPower(options: {
     await write({ machine, ...before, silent: { since: new Date(clock.now()).toISOString(), why: explain(error) } }, revision);
   };
 
-  const look = async (machine: string, stored: Stored, identifies: boolean, signal: AbortSignal) => {
+  const poll = async (machine: string, stored: Stored, identifies: boolean, signal: AbortSignal) => {
     const answer = await read(machine, signal);
     if (signal.aborted) return;
     await ("silence" in answer ? recordSilence(machine, answer.silence, stored) : recordState(machine, answer, stored, identifies, signal));
@@ -186,14 +186,14 @@ export function watchPower(options: {
   let rounds = 0;
   const round = async (signal: AbortSignal) => {
     let failed = false;
-    const trouble = (error: unknown) => {
+    const onStoreError = (error: unknown) => {
       if (!storeUnreachable && !signal.aborted) log.note("warn", `cannot store changes of power states: ${explain(error)}`);
       storeUnreachable = true;
       failed = true;
     };
     const began = new Date(clock.now()).toISOString();
     const [known, workers] = await Promise.all([picture.records<PowerSeen>("seen"), workersOf(store)]).catch(
-      (error: unknown) => [trouble(error), []] as const,
+      (error: unknown) => [onStoreError(error), []] as const,
     );
     const mine = known ? options.machines().filter((machine) => watcherOf(machine, workers) === runtime.worker()) : [];
     const groups = Math.ceil(mine.length / groupSize);
@@ -202,7 +202,7 @@ export function watchPower(options: {
       if (index > 0 && index % atOnce === 0) await pace();
       if (signal.aborted) break;
       if (asking.has(machine)) continue;
-      const asked = look(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(trouble);
+      const asked = poll(machine, known?.get(powerKey(machine)) ?? {}, index % groups === rounds % groups, signal).catch(onStoreError);
       asking.set(
         machine,
         asked.then(() => void asking.delete(machine)),
@@ -210,14 +210,14 @@ export function watchPower(options: {
     }
     rounds += 1;
     await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
-    if (known && !signal.aborted) await notePowerRound(store, runtime.worker(), began, workers).catch(trouble);
+    if (known && !signal.aborted) await notePowerRound(store, runtime.worker(), began, workers).catch(onStoreError);
     storeUnreachable = failed;
   };
   const stop = startPolling(clock, round, jittered(everyMs));
   const readNow = async (machine: string, signal: AbortSignal) => {
     // A poll that is under way may have read the state before it changed.
     await raceAbort(asking.get(machine) ?? Promise.resolve(), signal);
-    await look(machine, (await picture.records<PowerSeen>("seen")).get(powerKey(machine)) ?? {}, false, signal);
+    await poll(machine, (await picture.records<PowerSeen>("seen")).get(powerKey(machine)) ?? {}, false, signal);
   };
   const stopAll = async () => {
     await stop();

@@ -28,7 +28,7 @@ const most = { files: 100_000, pages: 1000 };
 /** Largest page of a list, in bytes. A page with a thousand files has a few hundred thousand bytes. */
 const mostOfPage = 4 * 1024 * 1024;
 /** Timeout of a whole request, and of one that transfers a snapshot, as a multiple of `idleMs`. */
-const patience = { request: 10, transfer: 240 };
+const timeoutFactors = { request: 10, transfer: 240 };
 
 /** Snapshots in a bucket. A failed upload is aborted, and a snapshot is read back before it is listed. */
 export function createS3Snapshots(options: S3Options): Snapshots {
@@ -69,7 +69,7 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
     async write(name, bytes) {
       // A multipart upload does not need to know the length. If `bytes` fails, the uploaded parts are deleted before the call returns.
       const over = new AbortController();
-      const timer = setTimeout(() => over.abort(), patience.transfer * idleMs);
+      const timer = setTimeout(() => over.abort(), timeoutFactors.transfer * idleMs);
       const upload = new Upload({ client, params: { ...at(name), Body: Readable.from(bytes) }, abortController: over });
       await upload
         .done()
@@ -80,7 +80,7 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
     },
     async *read(name, signal) {
       try {
-        const { Body } = await client.send(new GetObjectCommand(at(name)), { abortSignal: within(signal, patience.transfer) });
+        const { Body } = await client.send(new GetObjectCommand(at(name)), { abortSignal: within(signal, timeoutFactors.transfer) });
         yield* Body as AsyncIterable<Uint8Array>;
       } catch (error) {
         throw explained(`read ${name}`, error);
@@ -90,7 +90,7 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
       const found: { name: string; bytes: number; at: number }[] = [];
       let pages = 0;
       try {
-        const abortSignal = within(signal, patience.request);
+        const abortSignal = within(signal, timeoutFactors.request);
         for await (const page of paginateListObjectsV2({ client }, { Bucket: bucket, Prefix: base }, { abortSignal })) {
           // An HTML page would be parsed as an empty bucket.
           if (page.Name === undefined) throw new Error("the answer is not a list of a bucket");
@@ -111,7 +111,7 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
     },
     async remove(name, signal) {
       try {
-        await client.send(new DeleteObjectCommand(at(name)), { abortSignal: within(signal, patience.request) });
+        await client.send(new DeleteObjectCommand(at(name)), { abortSignal: within(signal, timeoutFactors.request) });
       } catch (error) {
         throw explained(`delete ${name}`, error);
       }

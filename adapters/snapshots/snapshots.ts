@@ -32,9 +32,9 @@ function aboutOf(name: string): { readonly site: string; readonly at: number } |
 export const isOfSite = (name: string, site: string): boolean => (aboutOf(name)?.site ?? site) === site;
 
 /** Largest checksum file that is read, in bytes. */
-const mostMark = 4096;
+const mostChecksumBytes = 4096;
 /** Suffix of the checksum file, which `sha256sum -c` can read. It is written last: a snapshot without it is incomplete and is ignored. */
-const mark = ".sha256";
+const checksumSuffix = ".sha256";
 
 /**
  * Snapshots in a folder or a bucket. A snapshot is read back after it is written, and listed only if it is intact. The retention decides
@@ -64,20 +64,20 @@ export function createSnapshots(
   async function list(signal?: AbortSignal, only?: string): Promise<SnapshotRecord[]> {
     const files = await storage.list(signal);
     const names = new Set(files.map(({ name }) => name));
-    const finished = files.filter(({ name }) => nameForm.test(name) && names.has(name + mark) && (only ?? name) === name);
+    const finished = files.filter(({ name }) => nameForm.test(name) && names.has(name + checksumSuffix) && (only ?? name) === name);
     const records = await Promise.all(
       finished.map(async ({ name, bytes, at }) => ({
         name,
         bytes,
-        sha256: await markOf(name, signal),
+        sha256: await readChecksum(name, signal),
         at: aboutOf(name)?.at ?? at,
         where: `${storage.where}/${name}`,
       })),
     );
     return records.filter(({ sha256 }) => sha256 !== "").toSorted((a, b) => b.at - a.at);
   }
-  async function markOf(name: string, signal: AbortSignal | undefined): Promise<string> {
-    const text = await readAll(mostMark, storage.read(name + mark, signal)).catch((error: unknown) => {
+  async function readChecksum(name: string, signal: AbortSignal | undefined): Promise<string> {
+    const text = await readAll(mostChecksumBytes, storage.read(name + checksumSuffix, signal)).catch((error: unknown) => {
       if (error instanceof TooLongError) return "";
       throw error;
     });
@@ -97,7 +97,7 @@ export function createSnapshots(
       const [before] = await list(signal, name);
       if (before && (await readBack(name, signal)).sha256 === before.sha256) return before;
       // An old checksum file does not describe the file that is written now.
-      await storage.remove(name + mark, signal);
+      await storage.remove(name + checksumSuffix, signal);
       const sent = createVerifier();
       const source = follow(bytes, signal);
       try {
@@ -117,12 +117,12 @@ export function createSnapshots(
           "Take another from a healthy member: talosctl -n <control plane> etcd snapshot",
         );
       }
-      await storage.write(name + mark, once(`${stored.sha256}  ${name}\n`));
+      await storage.write(name + checksumSuffix, once(`${stored.sha256}  ${name}\n`));
       return { name, bytes: stored.bytes, sha256: stored.sha256, at: clock.now(), where: `${storage.where}/${name}` };
     },
     async *read(name, signal) {
       checkName(name);
-      const expected = await markOf(name, signal);
+      const expected = await readChecksum(name, signal);
       const verifier = createVerifier();
       yield* tee(limited(name, follow(storage.read(name, signal), signal).bytes), verifier.push);
       const { sha256, wrong } = verifier.verdict();
@@ -136,7 +136,7 @@ export function createSnapshots(
       for (const { name } of gone) {
         // In this order, a crash leaves at most the small checksum file, which is not listed as a snapshot.
         await storage.remove(name, signal);
-        await storage.remove(name + mark, signal);
+        await storage.remove(name + checksumSuffix, signal);
       }
       return gone.map(({ name }) => name);
     },

@@ -1,3 +1,5 @@
+import { raceAbort } from "../race-abort.ts";
+
 /** A byte stream that remembers the error of its source, so that this error is not reported as a storage failure. */
 export interface Source {
   readonly bytes: AsyncIterable<Uint8Array>;
@@ -12,7 +14,7 @@ export function follow(from: AsyncIterable<Uint8Array>, signal?: AbortSignal): S
     const iterator = from[Symbol.asyncIterator]();
     try {
       for (;;) {
-        const next = await unlessAborted(iterator.next(), signal).catch((error: unknown) => {
+        const next = await (signal ? raceAbort(iterator.next(), signal) : iterator.next()).catch((error: unknown) => {
           failure = { error };
           throw error;
         });
@@ -25,18 +27,4 @@ export function follow(from: AsyncIterable<Uint8Array>, signal?: AbortSignal): S
     }
   }
   return { bytes: through(), failure: () => failure };
-}
-
-async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  if (!signal) return await work;
-  const { promise, reject } = Promise.withResolvers<never>();
-  const abort = () => reject(signal.reason);
-  if (signal.aborted) abort();
-  else signal.addEventListener("abort", abort, { once: true });
-  try {
-    return await Promise.race([work, promise]);
-  } finally {
-    signal.removeEventListener("abort", abort);
-    work.catch(() => undefined);
-  }
 }

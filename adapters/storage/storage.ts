@@ -1,4 +1,5 @@
 import { type Clock, explain, LightsoutError } from "#events";
+import { field } from "../cluster/kubernetes/json.ts";
 import type { Storage } from "./port.ts";
 
 /**
@@ -157,17 +158,6 @@ async function longhornNodes(readObjects: ReadObjects, signal?: AbortSignal): Pr
 }
 
 const values = (map: unknown): readonly unknown[] => (typeof map === "object" && map !== null ? Object.values(map) : []);
-
-/** The value at these keys in data from another program; `undefined` if there is none. Reads only own properties and never throws. */
-function field(value: unknown, ...path: readonly string[]): unknown {
-  return path.reduce<unknown>(
-    (found, key) =>
-      typeof found === "object" && found !== null && Object.hasOwn(found, key)
-        ? (found as Readonly<Record<string, unknown>>)[key]
-        : undefined,
-    value,
-  );
-}
 
 /** The value as text for messages. */
 const word = (value: unknown): string => (typeof value === "string" && value !== "" ? value : "nothing");

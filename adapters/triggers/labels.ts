@@ -1,5 +1,5 @@
-import { normaliseHost } from "../inventory/host.ts";
 import type { Inventory, Machine } from "../inventory/port.ts";
+import { normaliseHost } from "../url-host.ts";
 import { shown } from "../values.ts";
 import type { Labels, Match, Matcher } from "./port.ts";
 

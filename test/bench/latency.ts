@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { createIpmiPower, createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import { earlyLogin } from "#config/powers.ts";
 import { createWorker, defineEvent, type EventStore, systemClock } from "#events";

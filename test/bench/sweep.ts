@@ -3,7 +3,8 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { createIpmiPower, createIpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import { systemClock } from "#events";
 import { peer } from "#test/peers/peer.ts";
 

@@ -2,9 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
-import { createIpmiPower, createIpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Power, Powers } from "#adapters/power/port.ts";
-import { createRedfishPower } from "#adapters/power/redfish/mod.ts";
+import { createRedfishPower } from "#adapters/power/redfish/power.ts";
 import {
   createWorker,
   type EventStore,

@@ -2,10 +2,9 @@ import { deriveKeys, seal, suites, unseal } from "#adapters/power/ipmi/algorithm
 import { getCipherSuites, getDeviceId, getSystemGuid, parseCipherSuites } from "#adapters/power/ipmi/commands/app.ts";
 import { getBootFlags, inForce } from "#adapters/power/ipmi/commands/boot.ts";
 import { getChassisStatus, getPowerReading } from "#adapters/power/ipmi/commands/chassis.ts";
-import type { Command } from "#adapters/power/ipmi/commands/command.ts";
 import { fruAreas, fruFields, getFruInfo, readFruData } from "#adapters/power/ipmi/commands/fru.ts";
 import { getSelEntry, getSelInfo, lastPowerEvent, readSelRecord } from "#adapters/power/ipmi/commands/sel.ts";
-import { decodeRequest, decodeResponse, encodeResponse } from "#adapters/power/ipmi/message.ts";
+import { type Command, decodeRequest, decodeResponse, encodeResponse } from "#adapters/power/ipmi/message.ts";
 import { consoleIdOf, decodePacket, encodeSessionless, encodeSetup, type Packet, payloadTypes } from "#adapters/power/ipmi/packet.ts";
 import { decodeOpenResponse, decodeRakp2, decodeRakp4, encodeOpenResponse, encodeRakp } from "#adapters/power/ipmi/rakp.ts";
 import { type Dice, mutateBytes } from "./mutate.ts";

@@ -2,7 +2,7 @@ import { gzipSync } from "node:zlib";
 import { parseXml } from "@rgrove/parse-xml";
 import { readCsr } from "#adapters/cluster/kubernetes/csr.ts";
 import { podRead } from "#adapters/cluster/kubernetes/pods.ts";
-import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-load.ts";
+import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-once.ts";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
 import { readLines } from "#adapters/cluster/kubernetes/watch.ts";
 import { importNightwatch } from "#adapters/inventory/mod.ts";
@@ -19,8 +19,7 @@ import { getUserName, parseCipherSuites } from "#adapters/power/ipmi/commands/ap
 import { fruFields } from "#adapters/power/ipmi/commands/fru.ts";
 import { decodePacket } from "#adapters/power/ipmi/packet.ts";
 import type { Client } from "#adapters/power/redfish/client.ts";
-import type { Service } from "#adapters/power/redfish/discovery.ts";
-import { resetTypes } from "#adapters/power/redfish/discovery.ts";
+import { resetTypes, type Service } from "#adapters/power/redfish/discovery.ts";
 import { etagVariants } from "#adapters/power/redfish/etag.ts";
 import { readLog } from "#adapters/power/redfish/log.ts";
 import { dell } from "#adapters/power/redfish/vendors.ts";

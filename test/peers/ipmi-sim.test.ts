@@ -1,7 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { createIpmiPower, createIpmiTransport, type IpmiPowerOptions, type IpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower, type IpmiPowerOptions } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { type DeviceError, systemClock, UnsupportedError } from "#events";
 import { permitFor, watch } from "#test/adapters/power/ipmi/rig.ts";

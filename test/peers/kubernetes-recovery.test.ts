@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { field, items, textAt } from "#adapters/cluster/kubernetes/json.ts";
-import { workloadOf } from "#adapters/cluster/workloads.ts";
+import { workloadOf } from "#adapters/cluster/port.ts";
 import { type Lab, startLab } from "#config/lab.ts";
 import { type RuntimeLog, readJournal } from "#events";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";

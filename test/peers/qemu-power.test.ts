@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { createIpmiPower, createIpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { createMemoryStore, createWorker, type GuardSources, readJournal, systemClock } from "#events";
 import type { Ports } from "#functions/define.ts";

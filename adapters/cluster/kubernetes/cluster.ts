@@ -116,7 +116,7 @@ export function createKubernetesCluster(options: KubernetesOptions): KubernetesC
     unlabel: (machine, key, signal) => unlabel(access, machine, key, signal),
     hasGpuPolicy: (signal) => hasGpuPolicy(client, signal),
     settle: (machine, settings, signal) => settleNode(access, machine, settings, signal),
-    load: async (signal) => (await import("./scheduling/read-load.ts")).readLoad(client, signal),
+    load: async (signal) => (await import("./scheduling/read-once.ts")).readLoad(client, signal),
     servingRequests: (signal) => readServingRequests(client, signal),
     // The request names a Node. The permit names the machine for which the request was checked.
     approveServing: (request, permit) => approveServing(client, permit.machine, request, permit),

@@ -3,12 +3,11 @@ import type { ServingRequest } from "../port.ts";
 import type { KubeClient } from "./client.ts";
 import { readCsr } from "./csr.ts";
 import { refusal } from "./failures.ts";
-import { field, items, text } from "./json.ts";
+import { field, items, text, texts } from "./json.ts";
 
 /** https://kubernetes.io/docs/reference/access-authn-authz/certificate-signing-requests/#kubernetes-signers */
 const signer = "kubernetes.io/kubelet-serving";
 const requests = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
-const texts = (value: unknown): string[] => items(value).flatMap((one) => text(one) ?? []);
 
 /** The kubelet-serving requests that nobody has approved or denied. */
 export async function readServingRequests(client: KubeClient, signal?: AbortSignal): Promise<ServingRequest[]> {

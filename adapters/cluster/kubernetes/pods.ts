@@ -1,8 +1,7 @@
-import { isGpuResource, type PodView } from "../port.ts";
-import { workloadOf } from "../workloads.ts";
+import { isGpuResource, type PodView, workloadOf } from "../port.ts";
 import { field, items, strings, text, textAt } from "./json.ts";
 import type { NodeAccess } from "./nodes.ts";
-import { OUT_OF_SERVICE } from "./view.ts";
+import { isReady, OUT_OF_SERVICE } from "./view.ts";
 
 /** A pod of one Node, with the fields that only the drain needs. */
 export interface PodRead extends PodView {
@@ -59,9 +58,6 @@ export async function countReplicas(
   }
   return counts;
 }
-
-const isReady = (pod: unknown) =>
-  items(field(pod, "status", "conditions")).some((one) => field(one, "type") === "Ready" && field(one, "status") === "True");
 
 /** Removes the fields that are not part of `PodView`. */
 export function podView({ uid: _, deleting: _d, graceSeconds: _g, finished: _f, ...view }: PodRead): PodView {

@@ -1,4 +1,5 @@
 import { type Clock, DeviceError } from "#events";
+import { jsonOf } from "../../json-of.ts";
 import type { KubeClient, ListOptions } from "./client.ts";
 import { field, text } from "./json.ts";
 
@@ -128,12 +129,7 @@ async function watchOnce(
 
 /** Handles one event of a watch. Returns an `Ending` only if the watch cannot continue. */
 function take(line: string, events: FollowEvents, seen: (version: string) => void): Ending | undefined {
-  let event: unknown;
-  try {
-    event = JSON.parse(line);
-  } catch {
-    return "relist";
-  }
+  const event = jsonOf(line);
   const object = field(event, "object");
   const type = field(event, "type");
   const version = text(field(object, "metadata", "resourceVersion"));

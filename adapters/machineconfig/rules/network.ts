@@ -1,5 +1,5 @@
 import { at, kindOf, maps } from "../documents.ts";
-import { isProtectedLabel } from "../protected.ts";
+import { isProtectedLabel } from "../kubernetes.ts";
 import { type ConfigProblem, error, type Rule, type Subject, warning } from "./rule.ts";
 
 /** Checks that the host name is set in one place only and belongs to this machine. */

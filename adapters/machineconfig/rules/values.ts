@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { at, type Document, isMap } from "../documents.ts";
 import { bytesOf, forms, isAddress, isPrefix, secondsOf } from "../forms.ts";
-import { type Demand, is, needs, notBoth, oneOf, refuses, ruleOf, unique, when } from "./demand.ts";
+import { type Constraint, is, needs, notBoth, oneOf, refuses, ruleOf, unique, when } from "./constraints.ts";
 import { error, isSet, type Rule } from "./rule.ts";
 
 const address = is(...forms.Addr);
@@ -115,7 +115,7 @@ function isLabelKey(key: string): boolean {
 }
 
 const eachEntry =
-  (code: string, message: string, fix: string, fits: (key: string, value: string) => boolean): Demand =>
+  (code: string, message: string, fix: string, fits: (key: string, value: string) => boolean): Constraint =>
   (map, path) =>
     Object.entries(isMap(map) ? map : {})
       .filter(([key, value]) => !fits(key, String(value)))

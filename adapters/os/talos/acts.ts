@@ -1,11 +1,10 @@
 import { Code } from "@connectrpc/connect";
 import { type Permit, UnsupportedError } from "#events";
 import type { RebootMode, ResetOptions, TalosReceipt } from "../port.ts";
-import { only } from "./answer.ts";
-import type { Client } from "./client.ts";
+import { type Client, onlyMessage } from "./client.ts";
 import { answerOf } from "./failures.ts";
 import { MachineService, RebootRequest_Mode, ResetRequest_WipeMode } from "./gen/machine_pb.ts";
-import { demand, readVersion } from "./versions.ts";
+import { readVersion, requireVersion } from "./versions.ts";
 
 /** The receipt for an acknowledgement. The events of `actorId` show the outcome. */
 export function sent(answer: string, actorId?: string): TalosReceipt {
@@ -21,16 +20,17 @@ const modes: Readonly<Record<RebootMode, RebootRequest_Mode>> = {
 export async function reboot(client: Client, permit: Permit, mode: RebootMode): Promise<TalosReceipt> {
   const act = client.admit(permit, "os-reboot");
   // Older versions treat an unknown mode as the default mode, which is graceful and can hang.
-  if (mode === "force") demand(client.machine, (await readVersion(act.ask, client.machine, act.signal)).tag, 12, "reboot --mode force");
+  if (mode === "force")
+    requireVersion(client.machine, (await readVersion(act.ask, client.machine, act.signal)).tag, 12, "reboot --mode force");
   return await act.send(MachineService, { operation: "reboot" }, async (calls, options) => {
-    const { actorId } = only(await calls.reboot({ mode: modes[mode] }, options));
+    const { actorId } = onlyMessage(await calls.reboot({ mode: modes[mode] }, options));
     return sent("reboot acknowledged", actorId);
   });
 }
 
 export async function shutdown(client: Client, permit: Permit, force: boolean): Promise<TalosReceipt> {
   return await client.admit(permit, "os-shutdown").send(MachineService, { operation: "shutdown" }, async (calls, options) => {
-    const { actorId } = only(await calls.shutdown({ force }, options));
+    const { actorId } = onlyMessage(await calls.shutdown({ force }, options));
     return sent("shutdown acknowledged", actorId);
   });
 }
@@ -54,14 +54,14 @@ export async function reset(client: Client, permit: Permit, { graceful, reboot, 
     throw new UnsupportedError(client.machine, "reset", `the list of ${wipe.what} to wipe is empty, and Talos would wipe all of them`);
   }
   return await act.send(MachineService, { operation: "reset" }, async (calls, options) => {
-    const { actorId } = only(await calls.reset(request, options));
+    const { actorId } = onlyMessage(await calls.reset(request, options));
     return sent("reset acknowledged", actorId);
   });
 }
 
 export async function rollback(client: Client, permit: Permit): Promise<TalosReceipt> {
   return await client.admit(permit, "rollback").send(MachineService, { operation: "rollback" }, async (calls, options) => {
-    only(await calls.rollback({}, options));
+    onlyMessage(await calls.rollback({}, options));
     return sent("rollback acknowledged");
   });
 }
@@ -69,7 +69,7 @@ export async function rollback(client: Client, permit: Permit): Promise<TalosRec
 export async function bootstrap(client: Client, permit: Permit, recover: boolean): Promise<TalosReceipt> {
   try {
     return await client.admit(permit, "bootstrap").send(MachineService, { operation: "bootstrap" }, async (calls, options) => {
-      only(await calls.bootstrap({ recoverEtcd: recover, recoverSkipHashCheck: false }, options));
+      onlyMessage(await calls.bootstrap({ recoverEtcd: recover, recoverSkipHashCheck: false }, options));
       return sent("bootstrap acknowledged");
     });
   } catch (error) {

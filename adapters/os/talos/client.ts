@@ -1,9 +1,10 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
 import type { DescService } from "@bufbuild/protobuf";
-import { type CallOptions, type Client as Calls, createClient as createCalls } from "@connectrpc/connect";
+import { type CallOptions, type Client as Calls, Code, ConnectError, createClient as createCalls } from "@connectrpc/connect";
 import { createGrpcTransport } from "@connectrpc/connect-node";
 import { type ActVerb, admit, type Clock, GateClosedError, type Permit } from "#events";
 import { asTalosError, talosError } from "./failures.ts";
+import type { Metadata } from "./gen/common_pb.ts";
 import type { Session } from "./session.ts";
 
 /** Largest message that is read. Configurations have some hundred kilobytes, and parsing a message blocks the event loop. */
@@ -98,7 +99,7 @@ export function createClient(options: {
     const attempt = { machine, operation: call.operation, sent: state.sent };
     if (error instanceof GateClosedError || state.closed !== undefined) return state.closed ?? error;
     if (state.missedMs !== undefined) {
-      session.doubt(state.connection);
+      session.checkAlive(state.connection);
       return talosError(attempt, "LO_TALOS_TIMEOUT", `no answer within ${state.missedMs} ms`);
     }
     if (call.signal?.aborted && !state.acting) return call.signal.reason;
@@ -236,4 +237,19 @@ export function wholeOrReset(stream: ClientHttp2Stream): ClientHttp2Stream {
   // A machine may finish its response before our request has ended. Node calls that aborted, and its readers then fail in the same way.
   Object.defineProperty(stream, "aborted", { value: undefined });
   return stream;
+}
+
+/** Returns the only message of a response. Throws if there is none or if it contains an error from an apid that forwarded the call. */
+export function onlyMessage<T extends { metadata?: Metadata | undefined }>(answer: { messages: readonly T[] }): T {
+  const [message] = answer.messages;
+  if (!message) throw new ConnectError("it holds no message", Code.Internal);
+  return checkedMessage(message);
+}
+
+/** Returns the message. Throws if its metadata contains an error. */
+export function checkedMessage<T extends { metadata?: Metadata | undefined }>(message: T): T {
+  const { error, status } = message.metadata ?? {};
+  if (error)
+    throw new ConnectError(error, status?.code ?? Code.Unknown, new Headers({ "grpc-status": String(status?.code ?? Code.Unknown) }));
+  return message;
 }

@@ -1,10 +1,8 @@
 import { Code } from "@connectrpc/connect";
 import { parse } from "yaml";
-import type { Clock, Permit } from "#events";
-import { UnsupportedError } from "#events";
+import { type Clock, type Permit, UnsupportedError } from "#events";
 import type { ApplyMode, ApplyOptions, ConfigAnswer } from "../port.ts";
-import { only } from "./answer.ts";
-import type { Admitted, Client } from "./client.ts";
+import { type Admitted, type Client, onlyMessage } from "./client.ts";
 import { isAnswer, objectionIn, withoutValues } from "./config-refusal.ts";
 import { answerOf, talosError } from "./failures.ts";
 import { type ApplyConfigurationResponse, MachineService, ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
@@ -23,7 +21,7 @@ const names = Object.entries(modes) as [ApplyMode, Mode][];
 
 async function toAnswer(config: string, response: Promise<ApplyConfigurationResponse>): Promise<ConfigAnswer> {
   try {
-    const { mode, modeDetails, warnings } = only(await response);
+    const { mode, modeDetails, warnings } = onlyMessage(await response);
     return { mode: names.find(([, value]) => value === mode)?.[0] ?? "auto", details: modeDetails, warnings };
   } catch (error) {
     throw withoutValues(error, config);
@@ -84,7 +82,7 @@ export async function judgeConfiguration(client: Client, config: string, clock: 
 const judgeOnce = (client: Client, config: string, signal: AbortSignal | undefined) =>
   client.ask(MachineService, { operation: "apply-config --dry-run", signal }, async (calls, options) => {
     try {
-      only(await calls.applyConfiguration({ data: bytes(config), mode: Mode.TRY, dryRun: true }, options));
+      onlyMessage(await calls.applyConfiguration({ data: bytes(config), mode: Mode.TRY, dryRun: true }, options));
       return undefined;
     } catch (error) {
       if (isAnswer(error) && error.code === Code.InvalidArgument) return objectionIn(error.rawMessage, config);
@@ -107,11 +105,11 @@ export async function applyConfiguration(
       throw new UnsupportedError(client.machine, "apply-config --mode reboot", why);
     }
   }
-  return await handOver(act, config, modes[mode], mode === "try" ? Math.trunc(tryMs) : undefined);
+  return await sendConfiguration(act, config, modes[mode], mode === "try" ? Math.trunc(tryMs) : undefined);
 }
 
 /** Does not read the version first, because a machine in maintenance may not report it. */
-export async function handOver(act: Admitted, config: string, mode: Mode, tryMs?: number): Promise<ConfigAnswer> {
+export async function sendConfiguration(act: Admitted, config: string, mode: Mode, tryMs?: number): Promise<ConfigAnswer> {
   const tryModeTimeout =
     tryMs === undefined ? {} : { tryModeTimeout: { seconds: BigInt(Math.trunc(tryMs / 1000)), nanos: (tryMs % 1000) * 1_000_000 } };
   return await act.send(MachineService, { operation: "apply-config" }, (calls, options) =>

@@ -3,8 +3,7 @@ import { Code } from "@connectrpc/connect";
 import { LightsoutError, type Permit, UnsupportedError } from "#events";
 import type { DeadMember, EtcdAlarm, TalosEtcd, TalosReceipt } from "../port.ts";
 import { sent } from "./acts.ts";
-import { only, whole } from "./answer.ts";
-import type { Client } from "./client.ts";
+import { type Client, checkedMessage, onlyMessage } from "./client.ts";
 import { answerOf, talosError } from "./failures.ts";
 import { EtcdMemberAlarm_AlarmType as Alarm, MachineService } from "./gen/machine_pb.ts";
 import { getResource } from "./resources.ts";
@@ -26,7 +25,7 @@ export function createEtcd(client: Client, timeoutMs: number, longMs: number): T
     failure: (signal) => readFailure(client, signal),
     members: (signal) =>
       ask(MachineService, { operation: "etcd members", timeoutMs, signal }, async (calls, options) =>
-        only(await calls.etcdMemberList({}, options)).members.map(({ id, hostname, isLearner, peerUrls }) => ({
+        onlyMessage(await calls.etcdMemberList({}, options)).members.map(({ id, hostname, isLearner, peerUrls }) => ({
           id: hex(id),
           name: hostname,
           learner: isLearner,
@@ -35,7 +34,7 @@ export function createEtcd(client: Client, timeoutMs: number, longMs: number): T
       ),
     status: (signal) =>
       ask(MachineService, { operation: "etcd status", timeoutMs, signal }, async (calls, options) => {
-        const { memberStatus: status } = only(await calls.etcdStatus({}, options));
+        const { memberStatus: status } = onlyMessage(await calls.etcdStatus({}, options));
         return {
           member: hex(status?.memberId ?? 0n),
           leader: status?.leader ? hex(status.leader) : undefined,
@@ -50,19 +49,19 @@ export function createEtcd(client: Client, timeoutMs: number, longMs: number): T
     alarms: (signal) =>
       ask(MachineService, { operation: "etcd alarms", timeoutMs, signal }, async (calls, options) => {
         const { messages } = await calls.etcdAlarmList({}, options);
-        const raised = messages.flatMap((message) => whole(message).memberAlarms).filter(({ alarm }) => alarm !== Alarm.NONE);
+        const raised = messages.flatMap((message) => checkedMessage(message).memberAlarms).filter(({ alarm }) => alarm !== Alarm.NONE);
         return raised.map(({ memberId, alarm }) => ({ member: hex(memberId), alarm: alarmNames[alarm] ?? "unknown" }));
       }),
     async *snapshot(signal) {
       const call = { operation: "etcd snapshot", firstMs: timeoutMs, timeoutMs: longMs, signal };
       for await (const chunk of client.listen(MachineService, call, (calls, options) => calls.etcdSnapshot({}, options))) {
-        yield whole(chunk).bytes;
+        yield checkedMessage(chunk).bytes;
       }
     },
     upload: (snapshot, signal) => upload(client, snapshot, longMs, signal),
     forfeitLeadership: (signal) =>
       ask(MachineService, { operation: "etcd forfeit-leadership", timeoutMs, signal }, async (calls, options) => {
-        return only(await calls.etcdForfeitLeadership({}, options)).member || undefined;
+        return onlyMessage(await calls.etcdForfeitLeadership({}, options)).member || undefined;
       }),
     async leave(permit) {
       const act = client.admit(permit, "etcd-remove-member");
@@ -70,7 +69,7 @@ export function createEtcd(client: Client, timeoutMs: number, longMs: number): T
       // Leaving may take minutes, so its own deadline cannot show soon that etcd does not run.
       await act.ask(MachineService, { operation, timeoutMs, signal: act.signal }, (calls, options) => calls.etcdStatus({}, options));
       return await act.send(MachineService, { operation, timeoutMs: longMs }, async (calls, options) => {
-        only(await calls.etcdLeaveCluster({}, options));
+        onlyMessage(await calls.etcdLeaveCluster({}, options));
         return sent("left the etcd cluster");
       });
     },
@@ -80,7 +79,7 @@ export function createEtcd(client: Client, timeoutMs: number, longMs: number): T
 
 const readFailure = ({ ask }: Client, signal: AbortSignal | undefined): Promise<string | undefined> =>
   ask(MachineService, { operation: "service etcd", signal }, async (calls, options) => {
-    const etcd = only(await calls.serviceList({}, options)).services.find(({ id }) => id === "etcd");
+    const etcd = onlyMessage(await calls.serviceList({}, options)).services.find(({ id }) => id === "etcd");
     if (etcd?.state !== "Failed") return undefined;
     const { msg = "Talos gives no reason", ts } = etcd.events?.events.at(-1) ?? {};
     return `${msg.slice(0, 300)}${ts ? ` (${timestampDate(ts).toJSON()})` : ""}`;
@@ -113,7 +112,7 @@ async function upload(
   }
   try {
     await client.ask(MachineService, { operation: "etcd recover", timeoutMs, signal }, async (calls, options) => {
-      only(await calls.etcdRecover(chunks(), options));
+      onlyMessage(await calls.etcdRecover(chunks(), options));
     });
   } catch (error) {
     throw broken ? broken.error : error;
@@ -132,7 +131,7 @@ async function removeMember(client: Client, permit: Permit, dead: DeadMember, ti
   if (machine === client.machine) throw new UnsupportedError(machine, "etcd remove-member", "a machine cannot remove its own member");
   const act = client.admit(permit, "etcd-remove-member", machine);
   const { members } = await act.ask(MachineService, { operation: "etcd members", timeoutMs, signal: act.signal }, async (calls, options) =>
-    only(await calls.etcdMemberList({}, options)),
+    onlyMessage(await calls.etcdMemberList({}, options)),
   );
   const found = members.find(({ id }) => id === memberId);
   if (!found) return { did: "already", answer: `there is no member ${hex(memberId)}` };
@@ -142,7 +141,7 @@ async function removeMember(client: Client, permit: Permit, dead: DeadMember, ti
   }
   try {
     return await act.send(MachineService, { operation: "etcd remove-member" }, async (calls, options) => {
-      only(await calls.etcdRemoveMemberByID({ memberId }, options));
+      onlyMessage(await calls.etcdRemoveMemberByID({ memberId }, options));
       return sent(`removed member ${hex(memberId)}`);
     });
   } catch (error) {

@@ -1,7 +1,6 @@
 import { type DescMessage, fromBinary, type MessageShape } from "@bufbuild/protobuf";
 import type { MachineStage, TalosEvent, TalosFact } from "../port.ts";
-import { whole } from "./answer.ts";
-import type { Client } from "./client.ts";
+import { type Client, checkedMessage } from "./client.ts";
 import { Code } from "./gen/common_pb.ts";
 import * as wire from "./gen/events_pb.ts";
 import { type Event, MachineService } from "./gen/machine_pb.ts";
@@ -95,6 +94,6 @@ export async function* readEvents(
   };
   const call = { operation: "events", lasting: "greets" as const, signal };
   for await (const event of client.listen(MachineService, call, (calls, opts) => calls.events(request, opts))) {
-    if (whole(event).data?.typeUrl) yield readEvent(event);
+    if (checkedMessage(event).data?.typeUrl) yield readEvent(event);
   }
 }

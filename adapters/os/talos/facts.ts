@@ -1,6 +1,5 @@
 import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode } from "../port.ts";
-import { whole } from "./answer.ts";
-import type { Ask } from "./client.ts";
+import { type Ask, checkedMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import { getResource, type Kind, listResources } from "./resources.ts";
@@ -16,7 +15,7 @@ export const readFileStart = (ask: Ask, path: string, call: { operation: string;
   ask(MachineService, call, async (calls, options) => {
     let read = "";
     for await (const chunk of calls.read({ path }, options)) {
-      read += Buffer.from(whole(chunk).bytes).toString("latin1");
+      read += Buffer.from(checkedMessage(chunk).bytes).toString("latin1");
       if (read.length > 4096) break;
     }
     return read;

@@ -2,8 +2,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError, readAll } from "#events";
 import type { Talos } from "../port.ts";
 import { bootstrap, reboot, reset, rollback, shutdown } from "./acts.ts";
-import { whole } from "./answer.ts";
-import { type Client, createClient } from "./client.ts";
+import { type Client, checkedMessage, createClient } from "./client.ts";
 import { applyConfiguration, diffConfiguration, judgeConfiguration, readConfiguration } from "./config.ts";
 import { createEtcd } from "./etcd.ts";
 import { readEvents } from "./events.ts";
@@ -134,15 +133,15 @@ async function* readDmesg(client: Client, which: { follow?: boolean; tail?: bool
   const { follow = false, tail = false } = which;
   const call = { operation: "dmesg", lasting: follow ? ("silent" as const) : undefined, signal };
   for await (const line of client.listen(MachineService, call, (calls, options) => calls.dmesg({ follow, tail }, options))) {
-    yield Buffer.from(whole(line).bytes).toString("utf8").trimEnd();
+    yield Buffer.from(checkedMessage(line).bytes).toString("utf8").trimEnd();
   }
 }
 
 /** Largest kubeconfig archive that is read, in bytes. */
 const maxArchiveBytes = 1024 * 1024;
 
-async function* bytesOf(chunks: AsyncIterable<Parameters<typeof whole>[0] & { readonly bytes: Uint8Array }>) {
-  for await (const chunk of chunks) yield whole(chunk).bytes;
+async function* bytesOf(chunks: AsyncIterable<Parameters<typeof checkedMessage>[0] & { readonly bytes: Uint8Array }>) {
+  for await (const chunk of chunks) yield checkedMessage(chunk).bytes;
 }
 
 async function readKubeconfig(client: Client, signal: AbortSignal | undefined): Promise<string> {

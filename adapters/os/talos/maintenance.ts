@@ -1,7 +1,7 @@
 import { UnsupportedError } from "#events";
 import type { TalosMaintenance, TalosVersion } from "../port.ts";
 import type { Ask, Client } from "./client.ts";
-import { diffConfiguration, handOver } from "./config.ts";
+import { diffConfiguration, sendConfiguration } from "./config.ts";
 import { readStatus, readSystem } from "./facts.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
 import { readDisks, readPciDevices } from "./hardware.ts";
@@ -20,7 +20,7 @@ export function createMaintenance(client: Client): TalosMaintenance {
     status: (signal) => readStatus(ask, signal),
     diffConfiguration: (config, signal) => diffConfiguration(client, config, "auto", signal),
     // AUTO is the only mode that all versions accept here.
-    applyConfiguration: async (permit, config) => await handOver(client.admit(permit, "configure"), config, Mode.AUTO),
+    applyConfiguration: async (permit, config) => await sendConfiguration(client.admit(permit, "configure"), config, Mode.AUTO),
   };
 }
 

@@ -2,6 +2,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "#events";
 import { raceAbort } from "../../race-abort.ts";
+import { hostInUrl } from "../../url-host.ts";
 import { type Handshake, type TalosAddress, tlsHandshake } from "./handshake.ts";
 
 /** One HTTP/2 connection to one machine. It is opened when it is needed, and again after it breaks. */
@@ -15,7 +16,7 @@ export interface Session {
   /** Like `open`, but the peer has also just responded. A connection that only looks open, because the machine was cut off, is replaced. */
   openAlive(signal: AbortSignal): Promise<ClientHttp2Session>;
   /** Call this after a request on the connection timed out. It pings the peer and closes the connection if there is no response. */
-  doubt(connection: ClientHttp2Session | undefined): void;
+  checkAlive(connection: ClientHttp2Session | undefined): void;
   close(): void;
 }
 
@@ -29,8 +30,7 @@ export function createSession(options: {
   timeoutMs: number;
 }): Session {
   const { address, clock, timeoutMs } = options;
-  const host = address.host.includes(":") ? `[${address.host}]` : address.host;
-  const authority = new URL(`https://${host}:${address.port ?? 50_000}`).origin;
+  const authority = new URL(`https://${hostInUrl(address.host)}:${address.port ?? 50_000}`).origin;
   const all = new Map<ClientHttp2Session, TLSSocket>();
   let current: ClientHttp2Session | undefined;
   let opening: Promise<ClientHttp2Session> | undefined;
@@ -120,7 +120,7 @@ export function createSession(options: {
         return await open(signal);
       }
     },
-    doubt(connection) {
+    checkAlive(connection) {
       if (connection && !connection.destroyed) ping(connection).catch(() => undefined);
     },
     close() {

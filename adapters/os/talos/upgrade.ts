@@ -2,8 +2,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { type Permit, UnsupportedError } from "#events";
 import type { ImageStore, UpgradeOptions, UpgradeReceipt } from "../port.ts";
 import { sent } from "./acts.ts";
-import { only } from "./answer.ts";
-import type { Admitted, Client } from "./client.ts";
+import { type Admitted, type Client, onlyMessage } from "./client.ts";
 import { ContainerDriver, ContainerdNamespace } from "./gen/common_pb.ts";
 import { ImageService, LifecycleService } from "./gen/image_pb.ts";
 import { MachineService, UpgradeRequest_RebootMode } from "./gen/machine_pb.ts";
@@ -29,7 +28,7 @@ export async function pullImage(
   const call = { operation: "image pull", timeoutMs, signal };
   if (!since(tag, 13)) {
     await client.ask(MachineService, call, async (calls, options) =>
-      only(await calls.imagePull({ namespace: namespaces[into], reference: image }, options)),
+      onlyMessage(await calls.imagePull({ namespace: namespaces[into], reference: image }, options)),
     );
     return image;
   }
@@ -58,7 +57,7 @@ export async function upgrade(
     throw new UnsupportedError(
       client.machine,
       "upgrade with reboot or stage",
-      `since Talos 1.13 an upgrade only installs, and the machine runs ${tag}`,
+      `since Talos 1.13 an upgrade onlyMessage installs, and the machine runs ${tag}`,
     );
   }
   return await install(act, image, timeoutMs);
@@ -96,7 +95,7 @@ async function legacyUpgrade(act: Admitted, image: string, options: UpgradeOptio
   // `force` and `preserve` stay false: both would skip the machine's own etcd checks, and an upgrade wipes nothing anyway.
   const request = { image, stage, rebootMode, preserve: false, force: false };
   return await act.send(MachineService, { operation: "upgrade", timeoutMs }, async (calls, callOptions) => {
-    const { ack, actorId } = only(await calls.upgrade(request, callOptions));
+    const { ack, actorId } = onlyMessage(await calls.upgrade(request, callOptions));
     return { ...sent(ack || "upgrade acknowledged", actorId), api: "legacy", reboots: true, log: [] };
   });
 }

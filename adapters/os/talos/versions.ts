@@ -1,7 +1,6 @@
 import { UnsupportedError } from "#events";
 import type { TalosVersion } from "../port.ts";
-import { only } from "./answer.ts";
-import type { Ask } from "./client.ts";
+import { type Ask, onlyMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import { present, text } from "./spec.ts";
@@ -21,7 +20,7 @@ export function since(tag: string, minor: number): boolean {
 /** Reads the version from the machine. It is never cached: the machine may have been upgraded or rolled back between two calls. */
 export async function readVersion(ask: Ask, machine: string, signal: AbortSignal | undefined): Promise<TalosVersion> {
   const operation = "version";
-  const message = await ask(MachineService, { operation, signal }, async (calls, options) => only(await calls.version({}, options)));
+  const message = await ask(MachineService, { operation, signal }, async (calls, options) => onlyMessage(await calls.version({}, options)));
   const tag = message.version?.tag ?? "";
   if (!parseTag(tag)) {
     throw talosError(
@@ -34,7 +33,7 @@ export async function readVersion(ask: Ask, machine: string, signal: AbortSignal
 }
 
 /** Throws an `UnsupportedError` unless the machine's version supports `what`. */
-export function demand(machine: string, tag: string, minor: number, what: string): void {
+export function requireVersion(machine: string, tag: string, minor: number, what: string): void {
   if (since(tag, minor)) return;
   throw new UnsupportedError(machine, what, `it needs Talos 1.${minor}, and the machine runs ${tag}`);
 }

@@ -2,10 +2,11 @@ import type { Socket } from "node:net";
 import { DeviceError, type DeviceErrorCode, explain, UnsupportedError } from "#events";
 import { hostOf } from "../../url-host.ts";
 import { createDigest, digestParameters } from "../digest.ts";
+import type { HttpDevice } from "../http.ts";
 import type { ConsoleListener, SerialConsole } from "../port.ts";
 import { createConnector } from "../tls.ts";
 import { get } from "./classes.ts";
-import type { LinkOptions, Reader } from "./link.ts";
+import type { Reader } from "./link.ts";
 import { text } from "./xml.ts";
 
 // Serial over LAN on AMT's redirection port. Intel publishes no specification; the messages are those of its own console
@@ -75,7 +76,7 @@ function message(head: readonly number[], number: number, body: Uint8Array = Buf
 const shorts = (...values: readonly number[]) => Buffer.from(values.flatMap((value) => [value & 0xff, value >> 8]));
 
 /** Refuses an AMT whose serial console is turned off. EnabledState 32770 is serial alone, 32771 is serial and storage. */
-export async function demandConsole(reader: Reader): Promise<void> {
+export async function requireConsole(reader: Reader): Promise<void> {
   const service = await get(reader, "AMT_RedirectionService");
   if (["32770", "32771"].includes(text(service, "EnabledState") ?? "") && text(service, "ListenerEnabled") !== "false") return;
   throw new UnsupportedError(reader.machine, "console", "Serial over LAN or the redirection port is turned off in AMT", {
@@ -89,7 +90,7 @@ export interface AmtConsole extends SerialConsole {
 }
 
 /** Opens the console. The redirection port is two above that of WS-Management, and shows the same certificate. */
-export async function openConsole(options: LinkOptions, listener: ConsoleListener, signal: AbortSignal): Promise<AmtConsole> {
+export async function openConsole(options: HttpDevice, listener: ConsoleListener, signal: AbortSignal): Promise<AmtConsole> {
   const { address, machine, tls } = options;
   const { host, port } = new URL(`amt://${address}`);
   const target = {
@@ -121,7 +122,7 @@ export async function openConsole(options: LinkOptions, listener: ConsoleListene
 const failure = (target: string, code: DeviceErrorCode, why: string, hint: string) =>
   new DeviceError(code, { target, operation: "open the console", effect: "none" }, why, { hint });
 
-async function logIn(options: LinkOptions, socket: Socket, messages: AsyncGenerator<Buffer, undefined>): Promise<void> {
+async function logIn(options: HttpDevice, socket: Socket, messages: AsyncGenerator<Buffer, undefined>): Promise<void> {
   const { machine, user } = options;
   const ask = async (request: Buffer, expected: number) => {
     socket.write(request);

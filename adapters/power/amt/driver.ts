@@ -1,8 +1,7 @@
-import { milliseconds } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { login, network, type ProbeTarget, powerDriver, type Recognised } from "../driver.ts";
-import { createConnection } from "../http.ts";
-import { fetchBmcCertificate, tls, tlsCheck } from "../tls.ts";
+import { createConnection, httpDeviceOf } from "../http.ts";
+import { fetchBmcCertificate, tls } from "../tls.ts";
 import { wsmanPath } from "./link.ts";
 import { amtCan, createAmtPower } from "./power.ts";
 import { versionIn } from "./readings.ts";
@@ -20,14 +19,7 @@ export const amt = powerDriver({
   usualLogin: { user: "admin", variable: "AMT_PASSWORD" },
   can: amtCan,
   probe,
-  open: ({ clock, pins }) => ({
-    create: (machine, { address, password, port, spacing, tls, user }) =>
-      createAmtPower({
-        ...{ machine: machine.name, expect: machine, address: `${hostInUrl(address)}:${port}`, user, password: password.reveal(), clock },
-        tls: tlsCheck(tls, pins),
-        ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
-      }),
-  }),
+  open: (options) => ({ create: (machine, bmc) => createAmtPower({ ...httpDeviceOf(machine.name, bmc, options), expect: machine }) }),
 });
 
 /** AMT names itself in the `Server` header, and its digest realm has a form of its own. An answer without a certificate came over HTTP. */

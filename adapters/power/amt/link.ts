@@ -1,24 +1,9 @@
-import { type Clock, DeviceError, type DeviceErrorCode, type Effect, type Permit } from "#events";
+import { DeviceError, type DeviceErrorCode, type Effect, type Permit } from "#events";
 import { createDigest } from "../digest.ts";
 import { createGovernor } from "../governor.ts";
-import { brokeOff, type Connection, createConnection, type HttpAnswer, type Timeouts } from "../http.ts";
-import type { TlsCheck } from "../tls.ts";
+import { brokeOff, type Connection, createConnection, type HttpAnswer, type HttpDevice } from "../http.ts";
 import { loadMessages, type Messages } from "./messages.ts";
 import { type Element, text } from "./xml.ts";
-
-/** Everything needed to talk to the AMT of one machine. */
-export interface LinkOptions {
-  readonly machine: string;
-  /** Host and port, as in a URL. */
-  readonly address: string;
-  readonly user: string;
-  readonly password: string;
-  readonly tls: TlsCheck;
-  readonly clock: Clock;
-  /** Minimum pause between two reads, and before and after an act. Default 1000: the firmware is slow (MAAS, amt.py). */
-  readonly spacingMs?: number;
-  readonly timeouts?: Timeouts;
-}
 
 /** Sends requests that change nothing. */
 export interface Reader {
@@ -51,8 +36,8 @@ const retry = { everyMs: 1000, forMs: 10_000, codes: new Set<string>(["LO_BMC_UN
 const whenSilent =
   "Check the address and the network. If AMT is silent only while the machine is off, run lightsout doctor while it is on. If it is always silent, unplug the machine for 30 s";
 
-/** Sends nothing before the first read or act. */
-export function createLink(options: LinkOptions): Link {
+/** Sends nothing before the first read or act. By default it pauses a second between requests: the firmware is slow (MAAS, amt.py). */
+export function createLink(options: HttpDevice): Link {
   const { address, clock, machine, spacingMs = 1000, timeouts = { connectMs: 10_000, requestMs: 15_000 }, tls } = options;
   const governor = createGovernor({ machine, clock, spacingMs });
   const digest = createDigest(options);
@@ -135,9 +120,14 @@ interface Request {
 /**
  * The body of a response that accepts the request. Throws a `DeviceError` for any other.
  *
- * @param doubt the effect if the response does not show that AMT has refused the request
+ * @param unclearEffect the effect if the response does not show that AMT has refused the request
  */
-export function bodyOf(answer: HttpAnswer, messages: Messages, about: { target: string; operation: string }, doubt: Effect): Element {
+export function bodyOf(
+  answer: HttpAnswer,
+  messages: Messages,
+  about: { target: string; operation: string },
+  unclearEffect: Effect,
+): Element {
   const { status } = answer;
   const fail = (code: DeviceErrorCode, effect: Effect, message: string, hint: string): never => {
     throw new DeviceError(code, { ...about, effect }, message, { hint });
@@ -148,10 +138,10 @@ export function bodyOf(answer: HttpAnswer, messages: Messages, about: { target: 
   const seen = `AMT answered ${[status, subcode, text(body, "Reason", "Text")].filter(Boolean).join(" ")}`;
   if (status === 401 && /^digest\s/i.test(answer.header("www-authenticate") ?? ""))
     return fail("LO_BMC_BUSY", "none", "AMT asked for a new login", "Try again");
-  if (status >= 500) return fail("LO_BMC_BUSY", doubt, seen, "Try again later");
+  if (status >= 500) return fail("LO_BMC_BUSY", unclearEffect, seen, "Try again later");
   if (status === 403 || subcode === "AccessDenied")
     return fail("LO_BMC_REFUSED", "none", seen, "Use AMT's admin, or give this user the realm");
   if (status === 400 || status === 404) return fail("LO_BMC_REFUSED", "none", seen, "Check that AMT answers here, and update the firmware");
-  const effect = status < 300 ? doubt : "none";
+  const effect = status < 300 ? unclearEffect : "none";
   return fail("LO_BMC_PROTOCOL", effect, `${seen}, which is not WS-Management`, "Check that AMT answers at this address and port");
 }

@@ -1,12 +1,13 @@
 import { type ActVerb, admit, compareIdentity, DeviceError, type Identity, type Permit } from "#events";
 import { hostOf } from "../../url-host.ts";
+import type { HttpDevice } from "../http.ts";
 import type { Capability, Power, Receipt, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
 import { readAbout } from "./about.ts";
 import { requests, reset, switchOff, switchOn } from "./acts.ts";
 import { readOverride, setOverride, whyNoOverride } from "./boot.ts";
-import { type AmtConsole, demandConsole, openConsole } from "./console.ts";
-import { createLink, type LinkOptions, type Reader, type Writer } from "./link.ts";
+import { type AmtConsole, openConsole, requireConsole } from "./console.ts";
+import { createLink, type Reader, type Writer } from "./link.ts";
 import { readLog } from "./log.ts";
 import { readBootReason, readIdentity, readPower, readPowerAndStandby, versionIn } from "./readings.ts";
 
@@ -16,7 +17,7 @@ const always: readonly Capability[] = ["on", "off", "prove-off", "reset", "ident
 export const amtCan: readonly Capability[] = [...always, "graceful-off", "boot-once"];
 
 /** Out-of-band power of one machine over Intel AMT (WS-Management). Sends nothing before its first call. */
-export function createAmtPower(options: LinkOptions & { readonly expect: Identity }): Power & SelfDescribing {
+export function createAmtPower(options: HttpDevice & { readonly expect: Identity }): Power & SelfDescribing {
   const { address, expect, machine } = options;
   const link = createLink(options);
 
@@ -69,7 +70,7 @@ export function createAmtPower(options: LinkOptions & { readonly expect: Identit
     async openConsole(listener, { signal, takeOver }) {
       const reader = await link.reader(signal);
       await checkIdentity(reader, "open the console");
-      await demandConsole(reader);
+      await requireConsole(reader);
       if (takeOver) await serial?.end("somebody has taken it over");
       serial = await openConsole(options, listener, signal);
       return serial;

@@ -1,6 +1,6 @@
 import type { BmcAbout, BmcCheck } from "../port.ts";
 import { getUserAccess, getUserName } from "./commands/app.ts";
-import type { Talk } from "./talk.ts";
+import type { Conversation } from "./conversation.ts";
 
 /** Most users to read: BMCs have 10 to 16. */
 const mostUsers = 16;
@@ -12,18 +12,18 @@ const checkSuite = (suite: number): BmcCheck =>
     : { name: "cipher suite", result: "ok", seen: "17 (SHA-256)" };
 
 /** Judges the session's cipher suite and, if the account may read it, reads the privilege of `user` on the session's channel. */
-export async function readAbout(talk: Talk, user: string): Promise<BmcAbout> {
-  const account = await readAccount(talk, user);
-  return { macs: [], checks: [checkSuite(talk.session.keys.suite.id)], ...(account && { account }) };
+export async function readAbout(bmc: Conversation, user: string): Promise<BmcAbout> {
+  const account = await readAccount(bmc, user);
+  return { macs: [], checks: [checkSuite(bmc.session.keys.suite.id)], ...(account && { account }) };
 }
 
-async function readAccount(talk: Talk, user: string): Promise<BmcAbout["account"]> {
-  const first = await talk.ask(getUserAccess(1));
+async function readAccount(bmc: Conversation, user: string): Promise<BmcAbout["account"]> {
+  const first = await bmc.ask(getUserAccess(1));
   if (!first.ok) return undefined;
   for (let id = 1; id <= Math.min(first.value.users, mostUsers); id += 1) {
-    const name = await talk.ask(getUserName(id));
+    const name = await bmc.ask(getUserName(id));
     if (!name.ok || name.value !== user) continue;
-    const access = await talk.ask(getUserAccess(id));
+    const access = await bmc.ask(getUserAccess(id));
     if (!access.ok) return undefined;
     const { privilege } = access.value;
     const may = privilege === 3 ? "enough" : privilege === 4 ? "too-much" : privilege < 3 ? "too-little" : undefined;

@@ -3,24 +3,24 @@ import type { Receipt } from "../port.ts";
 import { coldReset } from "./commands/app.ts";
 import { acknowledgeBootInfo, getBootFlags, type IpmiBootTarget, keepBootFlags, setBootFlags } from "./commands/boot.ts";
 import { chassisControl, getChassisStatus } from "./commands/chassis.ts";
-import type { Talk } from "./talk.ts";
+import type { Conversation } from "./conversation.ts";
 
 /** Checks the BMC's identity before a write. Throws when the BMC belongs to another machine. */
-export type Check = (talk: Talk) => Promise<void>;
+export type Check = (bmc: Conversation) => Promise<void>;
 
 /**
  * Turns the machine on or off, or asks its operating system to shut down (`soft`). Sends nothing if the machine is already in that state.
  */
-export async function switchPower(talk: Talk, permit: Permit, what: "on" | "off" | "soft", check: Check): Promise<Receipt> {
+export async function switchPower(bmc: Conversation, permit: Permit, what: "on" | "off" | "soft", check: Check): Promise<Receipt> {
   const wanted = what === "on";
-  const before = await talk.need(getChassisStatus);
+  const before = await bmc.need(getChassisStatus);
   if (before.on === wanted) return { did: "already", answer: `chassis status ${before.raw}` };
-  await check(talk);
-  const { wrongState, answer } = await talk.write(chassisControl(what), permit);
+  await check(bmc);
+  const { wrongState, answer } = await bmc.write(chassisControl(what), permit);
   if (!wrongState) return { did: "sent", answer };
-  const after = await talk.need(getChassisStatus);
+  const after = await bmc.need(getChassisStatus);
   if (after.on === wanted) return { did: "already", answer: `${answer}; chassis status ${after.raw}` };
-  throw talk.fail(
+  throw bmc.fail(
     "LO_BMC_REFUSED",
     "none",
     `${answer}, but chassis status ${after.raw} still reads ${after.on ? "on" : "off"}`,
@@ -29,27 +29,27 @@ export async function switchPower(talk: Talk, permit: Permit, what: "on" | "off"
 }
 
 /** Sends one hard reset and never repeats it. Refused while the machine is off. */
-export async function resetOnce(talk: Talk, permit: Permit, check: Check): Promise<Receipt> {
-  const before = await talk.need(getChassisStatus);
+export async function resetOnce(bmc: Conversation, permit: Permit, check: Check): Promise<Receipt> {
+  const before = await bmc.need(getChassisStatus);
   const refused = (answer: string) =>
-    talk.fail("LO_BMC_REFUSED", "none", `${answer}: only a machine that is on can be reset`, "Turn it on instead");
+    bmc.fail("LO_BMC_REFUSED", "none", `${answer}: only a machine that is on can be reset`, "Turn it on instead");
   if (!before.on) throw refused(`chassis status ${before.raw} reads off`);
-  await check(talk);
-  const { wrongState, answer } = await talk.write(chassisControl("reset"), permit);
+  await check(bmc);
+  const { wrongState, answer } = await bmc.write(chassisControl("reset"), permit);
   if (wrongState) throw refused(answer);
   return { did: "sent", answer };
 }
 
 /** Sets the boot flags for the next start and reads them back. */
-export async function bootNext(talk: Talk, permit: Permit, target: IpmiBootTarget, efi: boolean, check: Check): Promise<Receipt> {
-  await check(talk);
+export async function bootNext(bmc: Conversation, permit: Permit, target: IpmiBootTarget, efi: boolean, check: Check): Promise<Receipt> {
+  await check(bmc);
   // Not every BMC accepts these two commands, and the boot flags can work without them.
-  await talk.write(acknowledgeBootInfo, permit, { optional: true });
-  await talk.write(keepBootFlags, permit, { optional: true });
-  const { wrongState, answer } = await talk.write(setBootFlags(target, efi), permit);
-  const flags = await talk.need(getBootFlags);
+  await bmc.write(acknowledgeBootInfo, permit, { optional: true });
+  await bmc.write(keepBootFlags, permit, { optional: true });
+  const { wrongState, answer } = await bmc.write(setBootFlags(target, efi), permit);
+  const flags = await bmc.need(getBootFlags);
   const refused = (why: string) =>
-    talk.fail(
+    bmc.fail(
       "LO_BMC_REFUSED",
       "unknown",
       `${answer}, but ${why}: boot flags ${flags.raw}`,
@@ -65,9 +65,9 @@ export async function bootNext(talk: Talk, permit: Permit, target: IpmiBootTarge
 }
 
 /** Sends one cold reset to the BMC and never repeats it. */
-export async function resetBmc(talk: Talk, permit: Permit, check: Check): Promise<Receipt> {
-  await check(talk);
-  const { wrongState, answer } = await talk.write(coldReset, permit);
-  if (wrongState) throw talk.fail("LO_BMC_REFUSED", "none", answer);
+export async function resetBmc(bmc: Conversation, permit: Permit, check: Check): Promise<Receipt> {
+  await check(bmc);
+  const { wrongState, answer } = await bmc.write(coldReset, permit);
+  if (wrongState) throw bmc.fail("LO_BMC_REFUSED", "none", answer);
   return { did: "sent", answer };
 }

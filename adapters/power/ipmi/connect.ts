@@ -3,7 +3,7 @@ import { type CipherSuite, suites } from "./algorithms.ts";
 import { setSessionPrivilege } from "./commands/app.ts";
 import { completionText } from "./completion.ts";
 import { handshake, type Login, type SetupFailure } from "./handshake.ts";
-import { listSuites } from "./offered.ts";
+import { listSuites } from "./probe.ts";
 import type { Session } from "./session.ts";
 import { morePrivilege } from "./status.ts";
 import { type IpmiTimeouts, waits } from "./timing.ts";

@@ -1,6 +1,6 @@
 import { firstRecord, getSelEntry, getSelInfo, lastRecord, type SelRecord } from "./commands/sel.ts";
 import { completionText, noSuchRecord } from "./completion.ts";
-import type { Talk } from "./talk.ts";
+import type { Conversation } from "./conversation.ts";
 
 /** Most records to read from one log: BMCs keep some thousands, and each record takes a request. */
 const mostRecords = 4096;
@@ -9,16 +9,16 @@ const mostRecords = 4096;
  * Reads the newest `limit` records and returns them oldest first. Reads backwards from the last record by record id. If the ids have gaps,
  * reads the whole log instead.
  */
-export async function readNewest(talk: Talk, limit: number): Promise<SelRecord[]> {
-  const { entries } = await talk.need(getSelInfo);
+export async function readNewest(bmc: Conversation, limit: number): Promise<SelRecord[]> {
+  const { entries } = await bmc.need(getSelInfo);
   if (entries === 0 || limit <= 0) return [];
-  const newest = await get(talk, lastRecord);
+  const newest = await get(bmc, lastRecord);
   if (!newest) return [];
   const wanted = Math.min(limit, entries);
   const newestFirst = [newest];
   for (let id = newest.id - 1; newestFirst.length < wanted; id -= 1) {
-    const record = id > 0 ? await get(talk, id) : undefined;
-    if (record?.id !== id) return walk(talk, limit);
+    const record = id > 0 ? await get(bmc, id) : undefined;
+    if (record?.id !== id) return walk(bmc, limit);
     newestFirst.push(record);
   }
   return newestFirst.reverse();
@@ -28,33 +28,33 @@ export async function readNewest(talk: Talk, limit: number): Promise<SelRecord[]
  * Reads the log from the first record to the last. After the last record, some BMCs return 0 as the next id instead of FFFF (ipmitool,
  * `ipmi_sel.c`).
  */
-async function walk(talk: Talk, limit: number): Promise<SelRecord[]> {
+async function walk(bmc: Conversation, limit: number): Promise<SelRecord[]> {
   const found: SelRecord[] = [];
   const seen = new Set<number>();
   for (let id = firstRecord; ; ) {
     seen.add(id);
-    const record = await get(talk, id);
+    const record = await get(bmc, id);
     if (!record) break;
     found.push(record);
     if (record.next === lastRecord || record.next === firstRecord) break;
     id = record.next;
-    if (seen.has(id)) throw endless(talk, `record ${id} appears again after ${found.length} records`);
-    if (found.length === mostRecords) throw endless(talk, `it has more than ${mostRecords} records, and Lightsout reads no more`);
+    if (seen.has(id)) throw endless(bmc, `record ${id} appears again after ${found.length} records`);
+    if (found.length === mostRecords) throw endless(bmc, `it has more than ${mostRecords} records, and Lightsout reads no more`);
   }
   return found.slice(-limit);
 }
 
-const endless = (talk: Talk, why: string) =>
-  talk.fail(
+const endless = (bmc: Conversation, why: string) =>
+  bmc.fail(
     "LO_BMC_PROTOCOL",
     "none",
     `its event log has no end: ${why}`,
     "Clear the log (ipmitool sel clear), or update the BMC's firmware",
   );
 
-async function get(talk: Talk, id: number): Promise<SelRecord | undefined> {
-  const reply = await talk.ask(getSelEntry(id));
+async function get(bmc: Conversation, id: number): Promise<SelRecord | undefined> {
+  const reply = await bmc.ask(getSelEntry(id));
   if (reply.ok) return reply.value;
   if (reply.completion === noSuchRecord) return undefined;
-  throw talk.fail("LO_BMC_REFUSED", "none", `Get SEL Entry: ${completionText(reply.completion)}`);
+  throw bmc.fail("LO_BMC_REFUSED", "none", `Get SEL Entry: ${completionText(reply.completion)}`);
 }

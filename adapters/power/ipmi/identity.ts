@@ -1,5 +1,8 @@
 import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid } from "#events";
-import type { Fru } from "./commands/fru.ts";
+import { getSystemGuid } from "./commands/app.ts";
+import { areaLength, type Fru, fruAreas, getFruInfo, readFru, readFruData } from "./commands/fru.ts";
+import type { Conversation } from "./conversation.ts";
+import type { Session } from "./session.ts";
 
 /** The expected identity of a machine. */
 export interface Expectation {
@@ -43,4 +46,71 @@ export function contradiction(expect: Expectation, uuids: readonly string[], fru
     return `its BMC reports serial ${serials.join(", ")}, expected ${serial}`;
   }
   return undefined;
+}
+
+const fruChunkBytes = 16;
+
+/** Reads the identity that the BMC reports: the GUID every time, the FRU once per session (it takes dozens of requests). */
+export interface IdentityReader {
+  uuids(bmc: Conversation): Promise<string[]>;
+  fru(bmc: Conversation): Promise<Fru>;
+  /** Throws `LO_BMC_IDENTITY`, effect none, when this BMC belongs to another machine. */
+  check(bmc: Conversation): Promise<void>;
+}
+
+/** The inventory of one BMC, checked against `expect`. */
+export function createIdentityReader(expect: Expectation): IdentityReader {
+  const read = new WeakMap<Session, Fru>();
+
+  const identity: IdentityReader = {
+    async uuids(bmc) {
+      const guid = await bmc.ask(getSystemGuid);
+      return readGuid(guid.ok ? guid.value : bmc.session.guid);
+    },
+    async fru(bmc) {
+      const fru = read.get(bmc.session) ?? (await readWholeFru(bmc));
+      read.set(bmc.session, fru);
+      return fru;
+    },
+    async check(bmc) {
+      const serials = expect.serial === undefined ? [] : (await identity.fru(bmc)).serials;
+      const uuids = expect.uuid === undefined ? [] : await identity.uuids(bmc);
+      const why = contradiction(expect, uuids, { serials });
+      if (why === undefined) return;
+      throw bmc.fail(
+        "LO_BMC_IDENTITY",
+        "none",
+        `nothing was sent: ${why}`,
+        "Correct the BMC address or the machine's identity in the inventory",
+      );
+    },
+  };
+  return identity;
+}
+
+async function readWholeFru(bmc: Conversation): Promise<Fru> {
+  const info = await bmc.ask(getFruInfo);
+  if (!info.ok || info.value.byWords) return { serials: [] };
+  const { size } = info.value;
+  const bytes = async (offset: number, length: number): Promise<Buffer> => {
+    const parts: Buffer[] = [];
+    const end = Math.min(offset + length, size);
+    for (let at = offset; at < end; ) {
+      const part = await bmc.ask(readFruData(at, Math.min(fruChunkBytes, end - at)));
+      if (!part.ok) break;
+      parts.push(part.value);
+      at += part.value.length;
+    }
+    return Buffer.concat(parts).subarray(0, length);
+  };
+  const areas = fruAreas(await bytes(0, 8)) ?? {};
+  const area = async (offset: number | undefined) => {
+    if (offset === undefined) return undefined;
+    const start = await bytes(offset, 8);
+    return Buffer.concat([start, await bytes(offset + 8, Math.max(0, areaLength(start) - 8))]);
+  };
+  const chassis = await area(areas.chassis);
+  const board = await area(areas.board);
+  const product = await area(areas.product);
+  return readFru({ ...(chassis && { chassis }), ...(board && { board }), ...(product && { product }) });
 }

@@ -1,8 +1,8 @@
 import { type Clock, DeviceError } from "#events";
 import { createGovernor } from "../governor.ts";
 import { type ConnectOptions, createConnect } from "./connect.ts";
+import { type Conversation, createConversation, SessionLost } from "./conversation.ts";
 import type { Session } from "./session.ts";
-import { createTalk, SessionLost, type Talk } from "./talk.ts";
 import { waits } from "./timing.ts";
 
 const newSessions = 2;
@@ -15,13 +15,13 @@ export interface Link {
    * Runs `work` in a session of at least `privilege`. If the BMC stops responding before a request that changes the machine was sent,
    * `work` starts again from the beginning in a new session.
    */
-  use<T>(operation: string, privilege: number, signal: AbortSignal | undefined, work: (talk: Talk) => Promise<T>): Promise<T>;
+  use<T>(operation: string, privilege: number, signal: AbortSignal | undefined, work: (bmc: Conversation) => Promise<T>): Promise<T>;
   /**
    * Like `use`, for work that changes the machine. Closes the session before it resolves or rejects. Otherwise the BMC could execute a
    * delayed copy of the request after the machine was switched the other way. A BMC may not detect such a copy within a session: OpenIPMI's
    * `ipmi_sim` accepts every sequence number from 16 behind the newest to 15 ahead of it.
    */
-  act<T>(operation: string, privilege: number, signal: AbortSignal | undefined, work: (talk: Talk) => Promise<T>): Promise<T>;
+  act<T>(operation: string, privilege: number, signal: AbortSignal | undefined, work: (bmc: Conversation) => Promise<T>): Promise<T>;
   /** Opens another session, which the caller must close. Conversations go on beside it. */
   ownSession(operation: string, privilege: number, signal: AbortSignal): Promise<Session>;
   /** Drops the session after a request that ended it, such as a reset of the BMC. The next conversation opens a new session. */
@@ -77,11 +77,16 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
     notIdle = mine;
   };
 
-  const converse = async <T>(operation: string, privilege: number, signal: AbortSignal, work: (talk: Talk) => Promise<T>): Promise<T> => {
+  const converse = async <T>(
+    operation: string,
+    privilege: number,
+    signal: AbortSignal,
+    work: (bmc: Conversation) => Promise<T>,
+  ): Promise<T> => {
     for (let round = 0; ; round += 1) {
       const fresh = await current(operation, privilege, signal);
       try {
-        const result = await work(createTalk({ machine, operation, session: fresh, signal, timeouts, clock }));
+        const result = await work(createConversation({ machine, operation, session: fresh, signal, timeouts, clock }));
         usedAt = clock.mono();
         return result;
       } catch (error) {
@@ -111,7 +116,7 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
     operation: string,
     privilege: number,
     callerSignal: AbortSignal | undefined,
-    work: (talk: Talk) => Promise<T>,
+    work: (bmc: Conversation) => Promise<T>,
     afterwards: () => unknown,
   ): Promise<T> => {
     const signal = callerSignal ? AbortSignal.any([callerSignal, closing.signal]) : closing.signal;

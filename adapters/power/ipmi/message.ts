@@ -68,3 +68,16 @@ export function decodeResponse(bytes: Buffer, verified = false): Response | unde
 }
 
 const checksumsMatch = (bytes: Buffer): boolean => checksum(bytes.subarray(0, 3)) === 0 && checksum(bytes.subarray(3)) === 0;
+
+/** One IPMI command: the request, and how to parse its response. `parse` returns `undefined` for data that it cannot read. */
+export interface Command<T> {
+  /** The name in error messages. */
+  readonly name: string;
+  readonly netFn: number;
+  readonly cmd: number;
+  readonly data: Uint8Array;
+  parse(data: Buffer): T | undefined;
+}
+
+/** `parse` for commands whose response has no data. */
+export const nothing = (): true => true;

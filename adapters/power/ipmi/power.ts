@@ -9,12 +9,11 @@ import { getBootFlags, inForce } from "./commands/boot.ts";
 import { chassisIdentify, getChassisStatus, getPowerReading } from "./commands/chassis.ts";
 import { lastPowerEvent, readSelRecord } from "./commands/sel.ts";
 import { completionText, firmwareUpdating, insufficientPrivilege, isUnavailable } from "./completion.ts";
+import type { Conversation } from "./conversation.ts";
 import { readNewest } from "./eventlog.ts";
-import type { Expectation } from "./identity.ts";
-import { createInventory } from "./inventory.ts";
+import { createIdentityReader, type Expectation } from "./identity.ts";
 import { createLink } from "./link.ts";
 import { createSol } from "./sol.ts";
-import type { Talk } from "./talk.ts";
 import { defaultTimeouts, type IpmiTimeouts } from "./timing.ts";
 import type { IpmiTransport } from "./transport.ts";
 
@@ -77,29 +76,29 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     transport,
     spacingMs: options.spacingMs ?? 0,
   });
-  const inventory = createInventory(expect);
-  const sol = createSol({ machine, port, link, level, timeouts, clock, checkIdentity: inventory.check });
-  const read = <T>(operation: string, signal: AbortSignal | undefined, work: (talk: Talk) => Promise<T>) =>
+  const identity = createIdentityReader(expect);
+  const sol = createSol({ machine, port, link, level, timeouts, clock, checkIdentity: identity.check });
+  const read = <T>(operation: string, signal: AbortSignal | undefined, work: (bmc: Conversation) => Promise<T>) =>
     link.use(operation, level, signal, work);
   /**
    * Reads the status at user level, which is enough (IPMI 2.0, table G-1). Sessions start at that level, so this saves a packet. Returns
    * `undefined` if the BMC requires a higher level.
    */
   const statusAsUser = (signal: AbortSignal | undefined) =>
-    link.use("read power state", levels.user, signal, async (talk) => {
-      const reply = await talk.ask(getChassisStatus);
+    link.use("read power state", levels.user, signal, async (bmc) => {
+      const reply = await bmc.ask(getChassisStatus);
       if (reply.ok) return reply.value;
       if (reply.completion === insufficientPrivilege) return undefined;
-      throw talk.fail("LO_BMC_REFUSED", "none", `${getChassisStatus.name}: ${completionText(reply.completion)}`);
+      throw bmc.fail("LO_BMC_REFUSED", "none", `${getChassisStatus.name}: ${completionText(reply.completion)}`);
     });
   let found: ReadonlySet<Capability> | undefined;
 
   const power: Power & SelfDescribing = {
     machine,
     async capabilities(signal) {
-      found ??= await read("capabilities", signal, async (talk) => {
-        const device = await talk.need(getDeviceId);
-        const dcmi = await talk.ask(getPowerReading);
+      found ??= await read("capabilities", signal, async (bmc) => {
+        const device = await bmc.need(getDeviceId);
+        const dcmi = await bmc.ask(getPowerReading);
         return new Set<Capability>([
           ...always,
           ...(device.hasSel ? ["event-log" as const] : []),
@@ -109,21 +108,21 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
       return found;
     },
     async state(signal) {
-      const status = (await statusAsUser(signal)) ?? (await read("read power state", signal, (talk) => talk.need(getChassisStatus)));
+      const status = (await statusAsUser(signal)) ?? (await read("read power state", signal, (bmc) => bmc.need(getChassisStatus)));
       return { state: status.on ? "on" : "off", raw: `${status.on ? "on" : "off"} (chassis status ${status.raw})` };
     },
     async on(permit) {
       admit(permit, machine, "power-on");
-      return link.act("power on", level, permit.signal, (talk) => switchPower(talk, permit, "on", inventory.check));
+      return link.act("power on", level, permit.signal, (bmc) => switchPower(bmc, permit, "on", identity.check));
     },
     async off(permit, how) {
       admit(permit, machine, how === "hard" ? "force-off" : "power-off");
       const what = how === "hard" ? "off" : "soft";
-      return link.act(`${how} power off`, level, permit.signal, (talk) => switchPower(talk, permit, what, inventory.check));
+      return link.act(`${how} power off`, level, permit.signal, (bmc) => switchPower(bmc, permit, what, identity.check));
     },
     async reset(permit) {
       admit(permit, machine, "reset");
-      return link.act("reset", level, permit.signal, (talk) => resetOnce(talk, permit, inventory.check));
+      return link.act("reset", level, permit.signal, (bmc) => resetOnce(bmc, permit, identity.check));
     },
     async bootOnce(permit, target, uri) {
       admit(permit, machine, "boot-once");
@@ -131,58 +130,58 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
         const capability = target === "http" ? "boot-http" : "virtual-media";
         throw new UnsupportedError(machine, capability, "IPMI cannot pass an address to boot from", { hint: "Use netboot: pxe" });
       }
-      return link.act(`boot once from ${target}`, level, permit.signal, (talk) => bootNext(talk, permit, target, efi, inventory.check));
+      return link.act(`boot once from ${target}`, level, permit.signal, (bmc) => bootNext(bmc, permit, target, efi, identity.check));
     },
-    bootOverride: (signal) => read("read boot override", signal, async (talk) => inForce(await talk.need(getBootFlags))),
+    bootOverride: (signal) => read("read boot override", signal, async (bmc) => inForce(await bmc.need(getBootFlags))),
     identity: (signal) =>
-      read("read identity", signal, async (talk) => {
-        const device = await talk.need(getDeviceId);
-        const uuids = await inventory.uuids(talk);
-        const { manufacturer = `IANA enterprise ${device.manufacturer}`, product, serials } = await inventory.fru(talk);
+      read("read identity", signal, async (bmc) => {
+        const device = await bmc.need(getDeviceId);
+        const uuids = await identity.uuids(bmc);
+        const { manufacturer = `IANA enterprise ${device.manufacturer}`, product, serials } = await identity.fru(bmc);
         const [serial] = serials;
         return { uuids, manufacturer, firmware: device.firmware, ...(serial && { serial }), ...(product && { model: product }) };
       }),
     lastReset: (signal) =>
-      read("read last reset", signal, async (talk) =>
-        (await talk.need(getDeviceId)).hasSel ? lastPowerEvent(await readNewest(talk, powerEventDepth)) : undefined,
+      read("read last reset", signal, async (bmc) =>
+        (await bmc.need(getDeviceId)).hasSel ? lastPowerEvent(await readNewest(bmc, powerEventDepth)) : undefined,
       ),
     eventLog: (asked, signal) =>
-      read("read event log", signal, async (talk) => {
-        if (!(await talk.need(getDeviceId)).hasSel) throw new UnsupportedError(machine, "event-log", "its BMC keeps no system event log");
-        return (await readNewest(talk, asked?.limit ?? 32)).map(readSelRecord);
+      read("read event log", signal, async (bmc) => {
+        if (!(await bmc.need(getDeviceId)).hasSel) throw new UnsupportedError(machine, "event-log", "its BMC keeps no system event log");
+        return (await readNewest(bmc, asked?.limit ?? 32)).map(readSelRecord);
       }),
     powerReading: (signal) =>
-      read("read power draw", signal, async (talk) => {
-        const reading = await talk.ask(getPowerReading);
+      read("read power draw", signal, async (bmc) => {
+        const reading = await bmc.ask(getPowerReading);
         if (!reading.ok && isUnavailable(reading.completion)) {
           throw new UnsupportedError(machine, "power-reading", `DCMI power reading: ${completionText(reading.completion)}`);
         }
-        if (!reading.ok) throw talk.fail("LO_BMC_REFUSED", "none", `DCMI power reading: ${completionText(reading.completion)}`);
-        if (reading.value.watts === undefined) throw talk.fail("LO_BMC_REFUSED", "none", "the BMC has no active power measurement");
+        if (!reading.ok) throw bmc.fail("LO_BMC_REFUSED", "none", `DCMI power reading: ${completionText(reading.completion)}`);
+        if (reading.value.watts === undefined) throw bmc.fail("LO_BMC_REFUSED", "none", "the BMC has no active power measurement");
         return reading.value.watts;
       }),
     identify: (seconds, signal) =>
-      read("identify", signal, async (talk) => {
-        const asked = await talk.ask(chassisIdentify(seconds));
+      read("identify", signal, async (bmc) => {
+        const asked = await bmc.ask(chassisIdentify(seconds));
         if (asked.ok) return;
         const refused = `Chassis Identify: ${completionText(asked.completion)}`;
         // The standard does not require a BMC to have a locator light (IPMI 2.0, table G-1).
-        if (!isUnavailable(asked.completion)) throw talk.fail("LO_BMC_REFUSED", "none", refused);
+        if (!isUnavailable(asked.completion)) throw bmc.fail("LO_BMC_REFUSED", "none", refused);
         throw new UnsupportedError(machine, "identify", refused, {
           hint: "Find the machine by its serial number, or by the MAC address on its label",
         });
       }),
     async resetController(permit) {
       admit(permit, machine, "reset-controller");
-      return link.use("reset the BMC", levels.administrator, permit.signal, async (talk) => {
-        const receipt = await resetBmc(talk, permit, inventory.check);
+      return link.use("reset the BMC", levels.administrator, permit.signal, async (bmc) => {
+        const receipt = await resetBmc(bmc, permit, identity.check);
         link.forget();
         return receipt;
       });
     },
     activity: (signal) =>
-      read("read activity", signal, async (talk) => {
-        const device = await talk.ask(getDeviceId);
+      read("read activity", signal, async (bmc) => {
+        const device = await bmc.ask(getDeviceId);
         if (device.ok)
           return {
             firmwareUpdate: device.value.updating,
@@ -190,9 +189,9 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
           };
         const raw = `Get Device ID: ${completionText(device.completion)}`;
         if (device.completion === firmwareUpdating) return { firmwareUpdate: true, raw };
-        throw talk.fail("LO_BMC_REFUSED", "none", raw);
+        throw bmc.fail("LO_BMC_REFUSED", "none", raw);
       }),
-    about: (signal) => read("read account", signal, (talk) => readAbout(talk, options.user)),
+    about: (signal) => read("read account", signal, (bmc) => readAbout(bmc, options.user)),
     openConsole: sol.openConsole,
     close: async () => void (await Promise.all([link.close(), sol.close()])),
   };

@@ -1,10 +1,9 @@
 import { randomInt } from "node:crypto";
-import { getAuthCapabilities } from "./commands/app.ts";
-import { decodeResponse, encodeRequest } from "./message.ts";
-import { listSuites } from "./offered.ts";
+import { getAuthCapabilities, getCipherSuites, parseCipherSuites } from "./commands/app.ts";
+import { type Command, decodeResponse, encodeRequest } from "./message.ts";
 import { encodeSessionless, type Packet } from "./packet.ts";
 import { defaultTimeouts, waits } from "./timing.ts";
-import type { IpmiTransport } from "./transport.ts";
+import type { IpmiTransport, Line } from "./transport.ts";
 
 /** What a BMC reports before any login. */
 export interface IpmiOffer {
@@ -29,19 +28,38 @@ export async function probeIpmi(options: {
   const line = await transport.open(await transport.resolve(host, port));
   try {
     for (const waitMs of waits(defaultTimeouts.packetMs, 2)) {
-      const sequence = randomInt(0, 64);
-      const read = (packet: Packet) => {
-        const answer = packet.authenticated || packet.sessionId !== 0 ? undefined : decodeResponse(packet.payload);
-        const ours =
-          answer?.netFn === getAuthCapabilities.netFn + 1 && answer.cmd === getAuthCapabilities.cmd && answer.sequence === sequence;
-        return ours && answer.completion === 0 ? getAuthCapabilities.parse(answer.data) : undefined;
-      };
-      const send = () => line.send(encodeSessionless(encodeRequest({ ...getAuthCapabilities, sequence })));
-      const offer = await line.exchange(send, read, waitMs, signal);
+      const offer = await askWithoutSession(line, getAuthCapabilities, waitMs, signal);
       if (offer) return { ...offer, suites: await listSuites(line, waitMs, signal) };
     }
     return undefined;
   } finally {
     line.close();
   }
+}
+
+const lastIndex = 0x3f;
+
+/**
+ * Reads the ids of the cipher suites that a BMC lists. Returns `undefined` if the BMC does not return a list.
+ */
+export async function listSuites(line: Line, waitMs: number, signal: AbortSignal): Promise<number[] | undefined> {
+  const chunks: Buffer[] = [];
+  for (let index = 0; index <= lastIndex; index += 1) {
+    const chunk = await askWithoutSession(line, getCipherSuites(index), waitMs, signal);
+    if (!chunk) return undefined;
+    chunks.push(chunk);
+    if (chunk.length < 16) break;
+  }
+  return parseCipherSuites(Buffer.concat(chunks));
+}
+
+/** Sends a request once, in IPMI 1.5 framing, and accepts a response in either framing. `undefined` if the BMC refuses or is silent. */
+async function askWithoutSession<T>(line: Line, command: Command<T>, waitMs: number, signal: AbortSignal): Promise<T | undefined> {
+  const sequence = randomInt(0, 64);
+  const read = (packet: Packet) => {
+    const answer = packet.authenticated || packet.sessionId !== 0 ? undefined : decodeResponse(packet.payload);
+    return answer?.netFn === command.netFn + 1 && answer.cmd === command.cmd && answer.sequence === sequence ? answer : undefined;
+  };
+  const answer = await line.exchange(() => line.send(encodeSessionless(encodeRequest({ ...command, sequence }))), read, waitMs, signal);
+  return answer?.completion === 0 ? command.parse(answer.data) : undefined;
 }

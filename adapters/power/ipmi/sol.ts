@@ -3,10 +3,10 @@ import type { ConsoleListener, Power, SerialConsole } from "../port.ts";
 import { getDeviceId } from "./commands/app.ts";
 import { activateSol, deactivateSol, decodeSol, encodeSol, type SolPacket, solFlags, solHeaderLength } from "./commands/sol.ts";
 import { completionText, insufficientPrivilege, isUnavailable } from "./completion.ts";
+import { type Conversation, createConversation, SessionLost } from "./conversation.ts";
 import type { Link } from "./link.ts";
 import { payloadTypes } from "./packet.ts";
 import type { Session } from "./session.ts";
-import { createTalk, SessionLost, type Talk } from "./talk.ts";
 import { type IpmiTimeouts, waits } from "./timing.ts";
 
 interface SolOptions {
@@ -18,7 +18,7 @@ interface SolOptions {
   readonly timeouts: IpmiTimeouts;
   readonly clock: Clock;
   /** Throws if the BMC belongs to another machine. */
-  checkIdentity(talk: Talk): Promise<void>;
+  checkIdentity(bmc: Conversation): Promise<void>;
 }
 
 const operation = "open the console";
@@ -39,7 +39,7 @@ export function createSol(options: SolOptions): Required<Pick<Power, "openConsol
         const running = run(session, options, listener);
         open.add(running.end);
         void running.closed.then(() => open.delete(running.end));
-        const size = await activate(createTalk({ ...options, operation, session, signal }), takeOver, options).catch(
+        const size = await activate(createConversation({ ...options, operation, session, signal }), takeOver, options).catch(
           (error: Error) => error,
         );
         if (typeof size === "number") return running.start(size);
@@ -55,17 +55,21 @@ export function createSol(options: SolOptions): Required<Pick<Power, "openConsol
 }
 
 /** Returns how many characters fit into a packet, or `raise` if the BMC wants an administrator. */
-async function activate(talk: Talk, takeOver: boolean, { checkIdentity, machine, port, timeouts }: SolOptions): Promise<number | "raise"> {
-  const { session, signal } = talk;
-  await checkIdentity(talk);
-  if (takeOver) await talk.ask(deactivateSol);
+async function activate(
+  bmc: Conversation,
+  takeOver: boolean,
+  { checkIdentity, machine, port, timeouts }: SolOptions,
+): Promise<number | "raise"> {
+  const { session, signal } = bmc;
+  await checkIdentity(bmc);
+  if (takeOver) await bmc.ask(deactivateSol);
   const { response, sent } = await session.request(activateSol, { waits: waits(timeouts.packetMs, timeouts.tries), signal });
   // If an answer was lost, the console may be active in this very session. Closing the session frees it.
   if (!response || (response.completion === alreadyActive && sent > 1)) throw new SessionLost();
   const { completion, data } = response;
   if (completion === alreadyActive || completion === limitReached) {
     const hint = `To disconnect them: lightsout console ${machine} --take-over`;
-    throw talk.fail("LO_BMC_BUSY", "none", "somebody else has the console open", hint);
+    throw bmc.fail("LO_BMC_BUSY", "none", "somebody else has the console open", hint);
   }
   if (completion === insufficientPrivilege && session.level < administrator) return "raise";
   if (completion === turnedOff || isUnavailable(completion)) {
@@ -78,7 +82,7 @@ async function activate(talk: Talk, takeOver: boolean, { checkIdentity, machine,
     );
   }
   const active = completion === 0 ? activateSol.parse(data) : undefined;
-  if (!active) throw talk.fail("LO_BMC_REFUSED", "none", `${activateSol.name}: ${completionText(completion)}`);
+  if (!active) throw bmc.fail("LO_BMC_REFUSED", "none", `${activateSol.name}: ${completionText(completion)}`);
   // Behind a forwarded port the numbers cannot be compared. Some BMCs swap the two bytes.
   if (port === 623 && active.port !== 0x026f && active.port !== 0x6f02)
     throw new UnsupportedError(machine, "console", `its BMC serves it on another port, ${active.port}`, {

@@ -19,7 +19,7 @@ export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   /** Finds out whether a device is of this kind. Sends no secret and changes nothing. If it is not, returns `undefined` or rejects. */
   probe(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
   /** Sends nothing before the first call. */
-  open(settings: OutletSettings<Keys> & { readonly port: number }, line: Line): Relay;
+  open(settings: OutletSettings<Keys> & { readonly port: number }, options: RelayOptions): Relay;
 }
 
 type OutletKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof device, "address" | "port" | "spacing">;
@@ -27,7 +27,7 @@ type OutletKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof device, "add
 /** One entry of a machine's `mains`, with the values of its pool and `defaults`. */
 export type OutletSettings<Keys extends OutletKeys> = Readonly<z.output<z.ZodObject<Keys>>>;
 
-export interface Line {
+export interface RelayOptions {
   /** Names the outlet in errors. */
   readonly target: string;
   /** How long one request may take, in real milliseconds. Default: what suits the protocol. */

@@ -35,11 +35,11 @@ export const homeAssistant = outletDriver({
     const { json } = await createCaller({ target: host }, { address: host, port })({ operation: "probe", path: "/manifest.json", signal });
     return text(json, "name") === "Home Assistant" ? { version: "without TLS", locked: true } : undefined;
   },
-  open({ entity, meter, tls, token, ...where }, line) {
-    const send = createCaller(line, where, tlsCheck(tls, { get: () => undefined, set: () => undefined }));
+  open({ entity, meter, tls, token, ...where }, options) {
+    const send = createCaller(options, where, tlsCheck(tls, { get: () => undefined, set: () => undefined }));
     const ask = async (id: string, call: Call) => {
       const answer = await send({ ...call, headers: authorizationOf({ token }) });
-      return { json: accepted(answer, line.target, call, `Check that Home Assistant has ${id}`), date: answer.headers.date };
+      return { json: accepted(answer, options.target, call, `Check that Home Assistant has ${id}`), date: answer.headers.date };
     };
     const read = (id: string, signal: AbortSignal | undefined) => ask(id, { operation: `read ${id}`, path: `/api/states/${id}`, signal });
 

@@ -5,7 +5,7 @@ import { jsonOf } from "../../json-of.ts";
 import { raceAbort } from "../../race-abort.ts";
 import { hostInUrl } from "../../url-host.ts";
 import { createConnector, type TlsCheck } from "../tls.ts";
-import { type Line, wrongLogin } from "./driver.ts";
+import { type RelayOptions, wrongLogin } from "./driver.ts";
 
 export interface Call {
   /** Names the request in errors. The path is never shown, because it may hold a password. */
@@ -34,11 +34,11 @@ const sizeLimit = 256 * 1024;
  * connection of its own, because a plug has only a few and drops idle ones. A plug is switched by a GET, which `../http.ts` cannot gate.
  */
 export function createCaller(
-  line: Line,
+  options: RelayOptions,
   at: { address: string; port: number },
   tls: TlsCheck = { plain: true },
 ): (call: Call) => Promise<Answer> {
-  const { target, timeoutMs = 10_000 } = line;
+  const { target, timeoutMs = 10_000 } = options;
   const host = `${hostInUrl(at.address)}:${at.port}`;
   const connector = createConnector({ machine: target, tls, connectMs: timeoutMs });
   const connect = (over: AbortSignal) =>

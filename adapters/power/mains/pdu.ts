@@ -48,7 +48,7 @@ const pduDriver = (mib: Mib) =>
     which: ({ outlet }) => `outlet ${outlet}`,
     // Every OID of a maker begins with 1.3.6.1.4.1 and its number.
     probe: async (at) => ((await isMadeBy(Number(mib.serial.split(".")[6]), at)) ? { version: "over SNMP", locked: true } : undefined),
-    open({ address, auth = "sha", community, outlet, password, port, privacy, user }, line) {
+    open({ address, auth = "sha", community, outlet, password, port, privacy, user }, options) {
       const login: Agent["login"] =
         user !== undefined && password
           ? { user, auth, password: password.reveal(), privacy: (privacy ?? password).reveal() }
@@ -56,19 +56,19 @@ const pduDriver = (mib: Mib) =>
       const agent = { address, port, login };
       const own = (oid: string) => oid.replace("#", String(outlet));
       const get = async (operation: string, oid: string | undefined, signal: AbortSignal | undefined) =>
-        oid === undefined ? undefined : (await import("./snmp.ts")).get(agent, line, operation, own(oid), signal);
+        oid === undefined ? undefined : (await import("./snmp.ts")).get(agent, options, operation, own(oid), signal);
 
       return {
         async state(signal) {
           const value = await get("read state", mib.state.oid, signal);
           if (typeof value === "number") return statusOf(value, mib.state.on, mib.state.off, `state ${value}`);
-          const about = { target: line.target, operation: "read state", effect: "none" } as const;
+          const about = { target: options.target, operation: "read state", effect: "none" } as const;
           const hint = `Check the number of the outlet and mains.kind${mib.otherwise ? `; ${mib.otherwise}` : ""}`;
           throw new DeviceError("LO_BMC_REFUSED", about, `the PDU has no ${own(mib.state.oid)}`, { hint });
         },
         async set(on, permit) {
           const change = { oid: own(mib.command.oid), value: on ? mib.command.on : mib.command.off };
-          await (await import("./snmp.ts")).set(agent, line, `switch ${on ? "on" : "off"}`, change, permit);
+          await (await import("./snmp.ts")).set(agent, options, `switch ${on ? "on" : "off"}`, change, permit);
           return `set ${change.oid} to ${change.value}`;
         },
         async watts(signal) {

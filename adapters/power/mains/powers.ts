@@ -9,7 +9,7 @@ const silentMs = 10_000;
 /** A BMC that was silent the last time gets only this long before the outlets are read, because the gate of an act cannot wait. */
 const stillSilentMs = 1000;
 /** After a reading has waited in vain, the next ones fail at once for this long. The plan of a revival would wait a dozen times otherwise. */
-const notAskedMs = 5000;
+const failFastMs = 5000;
 
 /**
  * Reads the outlets where no BMC answers. A machine whose outlets are all off is off, and a machine that has only outlets is on while one
@@ -19,29 +19,29 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
   const { clock, inventory, mains } = sources;
   /** The machines whose BMC has not answered since it was last asked. Outlets must not outvote a BMC that is only slow. */
   const silent = new Set<string>();
-  const waitedForOnce = createSilences(clock);
+  const failFast = createFailFast(clock);
   return {
     of(machine, why) {
       const outlets = mains.outlets(machine);
       if (outlets.length === 0) return powers.of(machine, why);
       if (why !== "bmc-only" && !inventory.machine(machine).bmc) return powerOfOutlets(machine, outlets);
       const power = powers.of(machine, why);
-      const inTime =
+      const withTimeout =
         <Answer>(read: (signal: AbortSignal) => Promise<Answer>) =>
         (signal?: AbortSignal) =>
-          untilSilent(machine, read, clock, signal);
+          withBmcTimeout(machine, read, clock, signal);
       const ask = async (signal?: AbortSignal) => {
         const status = await power.state(signal);
         silent.delete(machine);
         return status;
       };
       const ofBmc = (signal?: AbortSignal) =>
-        waitedForOnce(machine, inTime(ask), signal).catch((error: unknown) => {
+        failFast(machine, withTimeout(ask), signal).catch((error: unknown) => {
           silent.add(machine);
           throw error;
         });
       const ofBoth = async (signal?: AbortSignal) => {
-        const [asked, waited] = [waitedForOnce(machine, ask, signal), new AbortController()];
+        const [asked, waited] = [failFast(machine, ask, signal), new AbortController()];
         const late = clock.sleep(silent.has(machine) ? stillSilentMs : silentMs, waited.signal);
         const early = await Promise.race([asked, late])
           .catch((error: unknown) => {
@@ -55,19 +55,19 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
       return {
         ...power,
         state: why === "bmc-only" ? ofBmc : ofBoth,
-        identity: (signal) => waitedForOnce(machine, (signal) => power.identity(signal), signal),
-        activity: inTime((signal) => power.activity(signal)),
+        identity: (signal) => failFast(machine, (signal) => power.identity(signal), signal),
+        activity: withTimeout((signal) => power.activity(signal)),
       };
     },
   };
 }
 
 /** Returns a function that reads a BMC, unless a reading of it has just waited in vain. */
-function createSilences(clock: Clock) {
+function createFailFast(clock: Clock) {
   const last = new Map<string, { readonly at: number; readonly error: DeviceError }>();
   return async <Answer>(machine: string, read: (signal?: AbortSignal) => Promise<Answer>, signal?: AbortSignal): Promise<Answer> => {
     const [silence, begun] = [last.get(machine), clock.mono()];
-    if (silence && begun - silence.at < notAskedMs) throw silence.error;
+    if (silence && begun - silence.at < failFastMs) throw silence.error;
     try {
       return await read(signal);
     } catch (error) {
@@ -79,7 +79,7 @@ function createSilences(clock: Clock) {
   };
 }
 
-async function untilSilent<Answer>(machine: string, read: (signal: AbortSignal) => Promise<Answer>, clock: Clock, signal?: AbortSignal) {
+async function withBmcTimeout<Answer>(machine: string, read: (signal: AbortSignal) => Promise<Answer>, clock: Clock, signal?: AbortSignal) {
   const over = new AbortController();
   const late = async (): Promise<never> => {
     await clock.sleep(silentMs, over.signal);

@@ -56,9 +56,9 @@ export const shelly = outletDriver({
     const { generation, id, locked, model, outlets } = found;
     return { version: `generation ${generation}`, maker: `Shelly ${model}`, id, locked, ...(outlets !== undefined && { outlets }) };
   },
-  open({ outlet = 0, password, user = "admin", ...where }, line) {
-    const { target } = line;
-    const send = createCaller(line, where);
+  open({ outlet = 0, password, user = "admin", ...where }, options) {
+    const { target } = options;
+    const send = createCaller(options, where);
     const digest = password && createDigest({ user, password: password.reveal() });
     const unknown = `Check that it has outlet ${outlet}: a Shelly counts from 0`;
     let known: ReturnType<typeof described>;

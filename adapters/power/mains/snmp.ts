@@ -4,7 +4,7 @@ import { isIPv6 } from "node:net";
 import snmp, { type Session, type Varbind } from "net-snmp";
 import { DeviceError, type Permit } from "#events";
 import { raceAbort } from "../../race-abort.ts";
-import type { Line } from "./driver.ts";
+import type { RelayOptions } from "./driver.ts";
 
 /** A community for SNMP v2c, or a user of SNMP v3 with authentication and AES-128. */
 export type SnmpLogin =
@@ -21,12 +21,23 @@ export interface Agent {
 const tries = 3;
 
 /** Reads one value. Returns `undefined` if the agent does not have it. */
-export const get = (agent: Agent, line: Line, operation: string, oid: string, signal?: AbortSignal): Promise<number | string | undefined> =>
-  inSession(agent, line, operation, signal, (session) => session.get(oid));
+export const get = (
+  agent: Agent,
+  relayOptions: RelayOptions,
+  operation: string,
+  oid: string,
+  signal?: AbortSignal,
+): Promise<number | string | undefined> => inSession(agent, relayOptions, operation, signal, (session) => session.get(oid));
 
 /** Sets one integer, with one datagram. */
-export const set = (agent: Agent, line: Line, operation: string, change: { oid: string; value: number }, permit: Permit): Promise<void> =>
-  inSession(agent, line, operation, permit.signal, async (session) => {
+export const set = (
+  agent: Agent,
+  relayOptions: RelayOptions,
+  operation: string,
+  change: { oid: string; value: number },
+  permit: Permit,
+): Promise<void> =>
+  inSession(agent, relayOptions, operation, permit.signal, async (session) => {
     // SNMP v3 must learn the agent's id and time first, and that belongs before the gate.
     if ("user" in agent.login) await session.get(change.oid);
     await permit.gate();
@@ -39,7 +50,7 @@ const resent = new Error("the agent reports an error of SNMP v3");
 /** Opens a socket for `work` alone, so that no late answer to an earlier request can be taken for a new one. */
 async function inSession<Result>(
   { address, login, port }: Agent,
-  { target, timeoutMs = 2000 }: Line,
+  { target, timeoutMs = 2000 }: RelayOptions,
   operation: string,
   signal: AbortSignal | undefined,
   work: (session: {

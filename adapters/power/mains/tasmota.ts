@@ -30,9 +30,9 @@ export const tasmota = outletDriver({
     const outlets = Object.keys(fields(json, "StatusSTS")).filter((key) => /^POWER\d*$/.test(key)).length;
     return version === undefined || id === undefined ? undefined : { version, id, outlets, locked: false };
   },
-  open({ outlet = 1, password, user = "admin", ...where }, line) {
-    const { target } = line;
-    const send = createCaller(line, where);
+  open({ outlet = 1, password, user = "admin", ...where }, options) {
+    const { target } = options;
+    const send = createCaller(options, where);
     const headers = headersFor(where.address);
     const login = password ? `user=${encodeURIComponent(user)}&password=${encodeURIComponent(password.reveal())}&` : "";
 

@@ -1,25 +1,8 @@
-import { type Clock, DeviceError, type DeviceErrorCode, type Permit } from "#events";
+import { DeviceError, type DeviceErrorCode, type Permit } from "#events";
 import { jsonOf } from "../../json-of.ts";
 import { at, type Fields, text } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
-import { createConnection, type Exchange, type Timeouts } from "../http.ts";
-import type { TlsCheck } from "../tls.ts";
-
-/** How to reach one node of a Proxmox cluster. It passes requests on to the others. */
-export interface ApiOptions {
-  /** Named in errors, and the key of the pinned certificate. */
-  readonly machine: string;
-  /** Host and port, as in a URL. */
-  readonly address: string;
-  /** The token's id: `user@realm!name`. */
-  readonly user: string;
-  /** The token's secret. */
-  readonly password: string;
-  readonly tls: TlsCheck;
-  readonly clock: Clock;
-  readonly spacingMs?: number;
-  readonly timeouts?: Timeouts;
-}
+import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
 
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
@@ -29,7 +12,8 @@ export interface Api {
   close(): Promise<void>;
 }
 
-export function createApi(options: ApiOptions): Api {
+/** Talks to one node, which passes requests on to the others. `user` is the id of a token (`user@realm!name`), and `password` its secret. */
+export function createApi(options: HttpDevice): Api {
   const { machine, password, user } = options;
   const http = createConnection(options);
   const governor = createGovernor(options);
@@ -44,11 +28,11 @@ export function createApi(options: ApiOptions): Api {
     if (reply.status === 200 && (data !== undefined || request.changes)) return data;
     // Proxmox puts its reason into the status line, and newer versions into the body too.
     const reason = (text(body, "message") ?? reply.reason).replaceAll(password, "***");
-    const said = `${reply.status} ${reason.replace(/\s+/g, " ").slice(0, 300)}`;
-    const { code, hint } = judge(reply.status, said);
-    const refused = reply.status < 500 || changedNothing(said);
+    const message = `${reply.status} ${reason.replace(/\s+/g, " ").slice(0, 300)}`;
+    const { code, hint } = judge(reply.status, message);
+    const refused = reply.status < 500 || changedNothing(message);
     const about = { target: machine, operation, effect: request.changes && !refused ? "unknown" : "none" } as const;
-    throw new DeviceError(code, about, `Proxmox answered ${said}`, hint === undefined ? {} : { hint });
+    throw new DeviceError(code, about, `Proxmox answered ${message}`, hint === undefined ? {} : { hint });
   };
 
   return {
@@ -60,20 +44,22 @@ export function createApi(options: ApiOptions): Api {
 }
 
 /** Whether Proxmox refuses because a backup, a migration or another task has the VM. */
-export const isLocked = (said: string): boolean => /is locked|can't lock file/.test(said);
+export const isLocked = (message: string): boolean => /is locked|can't lock file/.test(message);
 
 /** Whether the node that was asked does not have the VM. */
-export const isElsewhere = (said: string): boolean => /Configuration file '[^']*' does not exist/.test(said);
+export const isElsewhere = (message: string): boolean => /Configuration file '[^']*' does not exist/.test(message);
 
 /** Whether this is one of the checks that Proxmox makes before it touches a VM (qemu-server, PVE/API2/Qemu.pm). */
-export const changedNothing = (said: string): boolean =>
-  isLocked(said) || isElsewhere(said) || /already running|not running|is paused|no quorum|checksum mis|modified configuration/.test(said);
+export const changedNothing = (message: string): boolean =>
+  isLocked(message) ||
+  isElsewhere(message) ||
+  /already running|not running|is paused|no quorum|checksum mis|modified configuration/.test(message);
 
-function judge(status: number, said: string): { code: DeviceErrorCode; hint?: string } {
+function judge(status: number, message: string): { code: DeviceErrorCode; hint?: string } {
   if (status === 401) return { code: "LO_BMC_AUTH", hint: "Check the token's id in bmc.user, its secret in bmc.password, and its expiry" };
   if (status === 403) return { code: "LO_BMC_REFUSED", hint: "Give the token that right; `lightsout doctor` lists what it lacks" };
   if (status === 200) return { code: "LO_BMC_PROTOCOL", hint: "Check that Proxmox VE answers at this address and port" };
   // pveproxy answers 595 to 599 if it cannot pass a request on.
   if (status >= 595) return { code: "LO_BMC_UNREACHABLE", hint: "The VM's node does not answer, and the VM may still run there" };
-  return isLocked(said) ? { code: "LO_BMC_BUSY", hint: "Try again when its task has ended" } : { code: "LO_BMC_REFUSED" };
+  return isLocked(message) ? { code: "LO_BMC_BUSY", hint: "Try again when its task has ended" } : { code: "LO_BMC_REFUSED" };
 }

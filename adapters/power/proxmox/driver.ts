@@ -1,9 +1,8 @@
-import { milliseconds } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { whole } from "../../values.ts";
 import { login, type Misfit, network, powerDriver } from "../driver.ts";
-import { createConnection } from "../http.ts";
-import { fetchBmcCertificate, tls, tlsCheck } from "../tls.ts";
+import { createConnection, httpDeviceOf } from "../http.ts";
+import { fetchBmcCertificate, tls } from "../tls.ts";
 import { createApi } from "./api.ts";
 import { createNodes, listVms, type Nodes } from "./nodes.ts";
 import { createProxmoxPower, proxmoxCan } from "./power.ts";
@@ -32,27 +31,23 @@ export const proxmox = powerDriver({
       await http.close();
     }
   },
-  async list({ address, password, port, tls, user }, { clock, pins, signal }) {
-    const at = { machine: address, address: `${hostInUrl(address)}:${port}`, tls: tlsCheck(tls, pins) };
-    const api = createApi({ ...at, user, password: password.reveal(), clock });
+  async list(bmc, { signal, ...options }) {
+    const api = createApi(httpDeviceOf(bmc.address, bmc, options));
     try {
       return (await listVms(api, signal)).map(({ name, state, vmid }) => ({ keys: { vmid: String(vmid) }, name, state }));
     } finally {
       await api.close();
     }
   },
-  open({ clock, pins }) {
+  open(options) {
     const clusters = new Map<string, Nodes>();
     return {
-      create(machine, { address: host, password, port, spacing, tls, user, vmid }) {
-        const address = `${hostInUrl(host)}:${port}`;
-        const nodes = clusters.get(`${user} ${address}`) ?? createNodes(clock);
-        clusters.set(`${user} ${address}`, nodes);
-        return createProxmoxPower({
-          ...{ machine: machine.name, expect: machine, address, user, password: password.reveal(), vmid, nodes, clock },
-          tls: tlsCheck(tls, pins),
-          ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
-        });
+      create(machine, bmc) {
+        const device = httpDeviceOf(machine.name, bmc, options);
+        const cluster = `${device.user} ${device.address}`;
+        const nodes = clusters.get(cluster) ?? createNodes(options.clock);
+        clusters.set(cluster, nodes);
+        return createProxmoxPower({ ...device, expect: machine, vmid: bmc.vmid, nodes });
       },
     };
   },

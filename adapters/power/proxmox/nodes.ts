@@ -24,7 +24,7 @@ export async function listVms(api: Api, signal?: AbortSignal): Promise<ListedVm[
   });
 }
 
-export interface Asking {
+export interface VmAccess {
   readonly machine: string;
   readonly vmid: number;
   readonly api: Api;
@@ -33,7 +33,7 @@ export interface Asking {
 /** Finds the node of each VM in one cluster. */
 export interface Nodes {
   /** Reads a path below the VM's own, at the node that has the VM now. */
-  read(vm: Asking, path: string, signal?: AbortSignal): Promise<{ readonly node: string; readonly data: unknown }>;
+  read(vm: VmAccess, path: string, signal?: AbortSignal): Promise<{ readonly node: string; readonly data: unknown }>;
 }
 
 /** While a node is down or a VM is missing, the cluster is listed at most this often. */

@@ -1,15 +1,16 @@
 import { type ActVerb, admit, compareIdentity, DeviceError, type DeviceErrorCode, explain, type Permit, UnsupportedError } from "#events";
 import type { DrivenMachine } from "../driver.ts";
 import { type Fields, text } from "../fields.ts";
+import type { HttpDevice } from "../http.ts";
 import type { BootTarget, Capability, Power, Receipt, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
 import { aboutVm, maySetBoot, rightsOf } from "./about.ts";
-import { type ApiOptions, changedNothing, createApi, isLocked } from "./api.ts";
+import { changedNothing, createApi, isLocked } from "./api.ts";
 import { overrideOf, planBoot } from "./boot.ts";
 import { type Nodes, pathOfVm } from "./nodes.ts";
 import { haState, identityOf, powerOf, whyBusy } from "./vm.ts";
 
-export interface ProxmoxOptions extends ApiOptions {
+export interface ProxmoxOptions extends HttpDevice {
   readonly vmid: number;
   readonly expect: Omit<DrivenMachine, "name">;
   /** Shared by all VMs that are reached with the same address and token. */
@@ -20,8 +21,8 @@ const always = ["on", "off", "graceful-off", "prove-off", "reset", "identity"] a
 export const proxmoxCan: readonly Capability[] = [...always, "boot-once", "keeps-on"];
 
 /** A task that has not ended after so many looks goes on unwatched. The act then reads the power, as it does in any case. */
-const taskLooks = 10;
-const taskLookMs = 500;
+const taskPolls = 10;
+const taskPollMs = 500;
 /** How long Proxmox waits for a guest to shut down. After that its HA stops the VM by force. */
 const shutdownSeconds = 240;
 
@@ -47,12 +48,12 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
   };
 
   /** How the task ended: `OK` or its error. `undefined` if it still runs, or cannot be read. */
-  const follow = async (node: string, task: string, signal: AbortSignal, looks: number): Promise<string | undefined> => {
-    for (let look = 1; ; look += 1) {
+  const follow = async (node: string, task: string, signal: AbortSignal, polls: number): Promise<string | undefined> => {
+    for (let poll = 1; ; poll += 1) {
       const now = await api.get(`/nodes/${encodeURIComponent(node)}/tasks/${encodeURIComponent(task)}/status`, signal);
       if (text(now, "status") === "stopped") return text(now, "exitstatus");
-      if (look === looks) return undefined;
-      await clock.sleep(taskLookMs, signal);
+      if (poll === polls) return undefined;
+      await clock.sleep(taskPollMs, signal);
     }
   };
 
@@ -71,7 +72,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     const body = await parametersOf(command, before, signal);
     const task = String(await api.change("POST", `${pathOfVm(node, vmid)}/status/${command}`, body, permit));
     // A shutdown's task lasts as long as the shutdown.
-    const ended = await follow(node, task, signal, command === "shutdown" ? 1 : taskLooks).catch(() => undefined);
+    const ended = await follow(node, task, signal, command === "shutdown" ? 1 : taskPolls).catch(() => undefined);
     const answer = `${command} of VM ${vmid} on ${node}: ${ended ?? "begun"}`;
     if (ended === undefined || /^(OK|WARNINGS)/.test(ended)) return { did: "sent", answer };
     const effect = changedNothing(ended) ? "none" : "unknown";

@@ -4,11 +4,11 @@ import type { BootTarget, Receipt } from "../port.ts";
 import type { Action, Service } from "./discovery.ts";
 import { assertIdentity, type Expected } from "./identity.ts";
 import type { Writing } from "./media.ts";
+import { follow } from "./outcome.ts";
 import { setOverride } from "./override.ts";
 import { readPower, statusOf } from "./readings.ts";
 import { accepted, type Reply } from "./reply.ts";
 import type { Session } from "./session.ts";
-import { follow } from "./task.ts";
 
 /** The reset types to assume if the service does not list its own (DSP0268). */
 const safeTypes: readonly string[] = ["On", "ForceOff", "GracefulShutdown", "ForceRestart"];

@@ -41,18 +41,18 @@ export function createEvents(machine: string, session: Session, expect: Expected
       const [likely, other] = quirks.eventTypes || offered.length > 0 ? [typed, plain] : [plain, typed];
       const first = await post(likely);
       const last = first.status === 400 ? await post(other) : first;
-      demandAccepted(last.status === 400 ? first : last, machine, "subscribe");
+      requireAccepted(last.status === 400 ? first : last, machine, "subscribe");
     },
     async unsubscribe(id, signal) {
       await checkIdentity("unsubscribe", signal);
       const reply = await reads.change({ method: "DELETE", path: id, signal });
-      if (reply.status !== 404) demandAccepted(reply, machine, "unsubscribe");
+      if (reply.status !== 404) requireAccepted(reply, machine, "unsubscribe");
     },
     parse: parseEvents,
   };
 }
 
-function demandAccepted(reply: Reply, target: string, operation: string): void {
+function requireAccepted(reply: Reply, target: string, operation: string): void {
   if (reply.status !== 403) return void accepted(reply, { target, operation, changes: true });
   // OpenBMC also answers 403 when it has no room (github.com/openbmc/bmcweb/issues/150).
   throw new DeviceError("LO_BMC_REFUSED", { target, operation, effect: "none" }, `the BMC answered ${reply.summary}`, {

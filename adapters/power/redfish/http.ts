@@ -1,3 +1,4 @@
+import { jsonOf } from "../../json-of.ts";
 import { type Connection, createConnection, type Exchange, type Timeouts } from "../http.ts";
 import type { TlsCheck } from "../tls.ts";
 import { type Reply, summarize } from "./reply.ts";
@@ -33,11 +34,5 @@ export function createHttp(options: { machine: string; address: string; tls: Tls
   };
 }
 
-/** Parses JSON from a BMC; `undefined` if it is not valid. */
-export function parse(body: string): unknown {
-  try {
-    return JSON.parse(body.startsWith("\uFEFF") ? body.slice(1) : body);
-  } catch {
-    return undefined;
-  }
-}
+/** Parses JSON from a BMC, which may begin with a byte order mark; `undefined` if it is not valid. */
+export const parse = (body: string): unknown => jsonOf(body.replace(/^\uFEFF/, ""));

@@ -3,7 +3,7 @@ import { type Fields, link, text } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
 import type { Client } from "./client.ts";
 import { members, pagesOf } from "./collection.ts";
-import type { Service } from "./discovery.ts";
+import { idOf, type Service } from "./discovery.ts";
 
 /** Most entries to read from one log: BMCs keep some thousands. */
 const mostEntries = 10_000;
@@ -65,8 +65,7 @@ function inOrder(entries: readonly Listed[]): readonly Listed[] {
 async function findEntries(client: Client, service: Service, signal?: AbortSignal): Promise<string | undefined> {
   const paths: string[] = [];
   for (const collection of service.logs) paths.push(...(await members(client, collection, signal)));
-  const idOf = (path: string) => path.replace(/\/$/, "").split("/").at(-1)?.toLowerCase();
-  const wanted = service.quirks.logs.flatMap((id) => paths.find((path) => idOf(path) === id.toLowerCase()) ?? []);
+  const wanted = service.quirks.logs.flatMap((id) => paths.find((path) => idOf(path).toLowerCase() === id.toLowerCase()) ?? []);
   const chosen = wanted[0] ?? paths[0];
   return chosen === undefined ? undefined : link((await client.get(chosen, signal)).body, "Entries");
 }
@@ -100,9 +99,9 @@ export function entryOf(entry: Fields): LogEntry {
 
 /** Whether an entry says that the chassis was opened, and not that it was closed or that its sensor was reset. */
 function saysOpened(entry: Fields): boolean {
-  const said = ["MessageId", "Message", "EntryCode"].map((field) => text(entry, field) ?? "").join(" ");
-  const isAbout = /intru(sion|der)|(chassis|cover|hood) (is |was |has been )?(open|removed)/i.test(said);
-  return isAbout && !/de-?assert|closed|cleared|reset|\bnormal|re-?armed|(en|dis)abled/i.test(said);
+  const words = ["MessageId", "Message", "EntryCode"].map((field) => text(entry, field) ?? "").join(" ");
+  const isAbout = /intru(sion|der)|(chassis|cover|hood) (is |was |has been )?(open|removed)/i.test(words);
+  return isAbout && !/de-?assert|closed|cleared|reset|\bnormal|re-?armed|(en|dis)abled/i.test(words);
 }
 
 /**

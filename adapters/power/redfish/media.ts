@@ -5,9 +5,8 @@ import { type Client, optional } from "./client.ts";
 import { members } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { etagOf, patch } from "./etag.ts";
-import { readBack } from "./read-back.ts";
+import { follow, readBack } from "./outcome.ts";
 import { accepted, notesOf, type Reply } from "./reply.ts";
-import { follow } from "./task.ts";
 
 /** One act in one session, with the system as it was just read. */
 export interface Writing {
@@ -49,8 +48,8 @@ async function change(writing: Writing, drive: Drive, image: string | undefined,
   const { client, clock, machine, permit } = writing;
   const reply = accepted(await send(writing, drive, image), { target: machine, operation: "boot-once", changes: true });
   await follow(reply, { machine, operation: "boot-once", client, clock, signal: permit.signal });
-  const look = async () => imageIn((await client.get(drive.path, permit.signal)).body);
-  const seen = await readBack(writing, "the image", look, (now) => now === image);
+  const reread = async () => imageIn((await client.get(drive.path, permit.signal)).body);
+  const seen = await readBack(writing, "the image", reread, (now) => now === image);
   if (seen === image) return done;
   throw new DeviceError("LO_BMC_REFUSED", about(writing, "unknown"), `accepted, but the virtual drive reads ${seen ?? "empty"}`, {
     hint: "Check that the BMC can reach the address, and that its licence allows virtual media",

@@ -4,11 +4,9 @@ import type { BootOverride, BootTarget, Receipt } from "../port.ts";
 import { isArmed, overrideOf, planBoot, settingsOf } from "./boot.ts";
 import { type Client, optional } from "./client.ts";
 import { etagOf, patch } from "./etag.ts";
-import type { Writing } from "./media.ts";
-import { changeImage } from "./media.ts";
-import { readBack } from "./read-back.ts";
+import { changeImage, type Writing } from "./media.ts";
+import { follow, readBack } from "./outcome.ts";
 import { accepted } from "./reply.ts";
-import { follow } from "./task.ts";
 
 /** The override in effect: from the settings resource if that contains one (iDRAC10), otherwise from the system. */
 export async function readOverride(
@@ -48,8 +46,8 @@ export async function setOverride(writing: Writing, target: BootTarget, uri: str
   } catch (cause) {
     throw answers.length === 0 ? cause : partlyWritten(machine, cause);
   }
-  const look = async () => (await readOverride(client, (await client.get(service.system, permit.signal)).body, permit.signal)).override;
-  const seen = await readBack(writing, "the override", look, (now) => isArmed(now, target, uri));
+  const reread = async () => (await readOverride(client, (await client.get(service.system, permit.signal)).body, permit.signal)).override;
+  const seen = await readBack(writing, "the override", reread, (now) => isArmed(now, target, uri));
   if (isArmed(seen, target, uri)) return { did: "sent", answer: `${answers.join("; ")}; reads back ${seen.raw}` };
   const about = { target: machine, operation: "boot-once", effect: "unknown" } as const;
   throw new DeviceError("LO_BMC_REFUSED", about, `the override was accepted, but reads back ${seen.raw}`, {

@@ -1,10 +1,9 @@
-import { type Clock, DeviceError } from "#events";
+import { DeviceError } from "#events";
 import type { Fields } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
-import type { Timeouts } from "../http.ts";
+import type { HttpDevice } from "../http.ts";
 import type { Life } from "../life.ts";
 import type { Power } from "../port.ts";
-import type { TlsCheck } from "../tls.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";
 import { discover, type Service } from "./discovery.ts";
@@ -13,13 +12,7 @@ import type { Expected } from "./identity.ts";
 import type { Reply } from "./reply.ts";
 
 /** Everything needed to talk to one machine's BMC. */
-export interface RedfishOptions {
-  readonly machine: string;
-  /** Host name or address, with `:port` if it is not the protocol's default port. */
-  readonly address: string;
-  readonly user: string;
-  readonly password: string;
-  readonly tls: TlsCheck;
+export interface RedfishOptions extends HttpDevice {
   /** Default `auto`. */
   readonly auth?: RedfishAuth;
   /** The expected identity. A BMC that reports another one is refused. */
@@ -28,10 +21,6 @@ export interface RedfishOptions {
   readonly life?: Life;
   /** Creates the IPMI client for the same BMC and login, which carries the serial console. */
   readonly overIpmi?: (port: number) => Power;
-  readonly clock: Clock;
-  /** Minimum pause between two requests, in milliseconds; default 0. */
-  readonly spacingMs?: number;
-  readonly timeouts?: Timeouts;
   /** Timeout of one read with all its requests, in real milliseconds. Default 120 000. */
   readonly readMs?: number;
 }

@@ -1,14 +1,14 @@
 import { type Secret, secret } from "../../values.ts";
 import { type Misfit, network, powerDriver } from "../driver.ts";
 import { lifeOf } from "../life.ts";
-import { createWolPower, everybody, wolCan } from "./power.ts";
+import { createWolPower, limitedBroadcast, wolCan } from "./power.ts";
 
 export const wol = powerDriver({
   name: "Wake-on-LAN",
   products: ["wake-on-lan", "wakeonlan"],
   port: 9,
   keys: {
-    address: network.address.default(everybody).describe(network.address.description ?? ""),
+    address: network.address.default(limitedBroadcast).describe(network.address.description ?? ""),
     port: network.port,
     secureOn: secret.optional().describe("Reference to the SecureOn password of Wake-on-LAN: 01:23:45:67:89:ab, or 1.2.3.4."),
   },

@@ -96,12 +96,12 @@ async function wake({ address, machine, macs, port, secureOn }: WolOptions, perm
 }
 
 /** The address that stands for "this network". */
-export const everybody = "255.255.255.255";
+export const limitedBroadcast = "255.255.255.255";
 
 function checkTarget({ address, port }: WolOptions): BmcCheck {
   const name = "magic packets";
   const seen = `they go to ${address} port ${port}`;
-  if (address !== everybody) return { name, result: "ok", seen: `${seen}; only a drill shows that they wake the machine` };
+  if (address !== limitedBroadcast) return { name, result: "ok", seen: `${seen}; only a drill shows that they wake the machine` };
   return {
     name,
     result: "warning",

@@ -15,7 +15,7 @@ import {
   watcherOf,
   workersOf,
 } from "#events";
-import { givingWay } from "../../power/governor.ts";
+import { withLowPriority } from "../../power/governor.ts";
 import type { BmcEvents, Powers, Subscription } from "../../power/port.ts";
 import { raceAbort } from "../../race-abort.ts";
 import { type Destinations, withoutTokens } from "./destinations.ts";
@@ -92,7 +92,7 @@ async function check(machine: string, events: BmcEvents, options: KeeperOptions,
   const signal = AbortSignal.any([stopped, AbortSignal.timeout(withinMs)]);
   try {
     const kept = await raceAbort(
-      givingWay(() => correct(machine, events, options, signal)),
+      withLowPriority(() => correct(machine, events, options, signal)),
       signal,
     );
     if (kept === "later") return false;

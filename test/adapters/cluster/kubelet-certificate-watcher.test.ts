@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchServing } from "#adapters/cluster/kubelet-certificate-watcher.ts";
+import { watchKubeletCertificates } from "#adapters/cluster/kubelet-certificate-watcher.ts";
 import { createMemoryStore, createWorker } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
@@ -11,7 +11,7 @@ function watching() {
   const log = { fact: () => undefined, note: (_: string, message: string) => void notes.push(message) };
   const { runtime } = createWorker({ site: "test", store, clock, functions: [], ports: {}, guards: () => [], log });
   const start = () => {
-    const stop = watchServing({ cluster: world.ports.cluster, inventory: world.ports.inventory, runtime });
+    const stop = watchKubeletCertificates({ cluster: world.ports.cluster, inventory: world.ports.inventory, runtime });
     onTestFinished(stop);
     return stop;
   };

@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 import { talhelperSection } from "#adapters/cli/imported/talhelper.ts";
+import { applyPatch } from "#adapters/machineconfig/compose.ts";
 import { withKubernetes } from "#adapters/machineconfig/kubernetes.ts";
 import {
   checkMachineConfig,
@@ -11,7 +12,6 @@ import {
   printDocuments,
   schematicId,
 } from "#adapters/machineconfig/mod.ts";
-import { applyPatch } from "#adapters/machineconfig/patch.ts";
 import { releaseOf, tables } from "#adapters/machineconfig/release.ts";
 import { parseConfig } from "#config/load.ts";
 import { kubernetesOf } from "#functions/rules/upgrade-path.ts";

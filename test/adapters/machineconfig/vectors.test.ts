@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
+import { applyPatch } from "#adapters/machineconfig/compose.ts";
 import { decodeDocuments } from "#adapters/machineconfig/decode.ts";
 import { at, isMap } from "#adapters/machineconfig/documents.ts";
 import { kubernetesComponents, kubernetesVersion, withKubernetes } from "#adapters/machineconfig/kubernetes.ts";
@@ -13,7 +14,6 @@ import {
   printDocuments,
   schematicId,
 } from "#adapters/machineconfig/mod.ts";
-import { applyPatch } from "#adapters/machineconfig/patch.ts";
 import { releaseOf } from "#adapters/machineconfig/release.ts";
 import { meaningOf } from "#adapters/machineconfig/scalars.ts";
 import { LightsoutError } from "#events";

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createGovernor, givingWay } from "#adapters/power/governor.ts";
+import { createGovernor, withLowPriority } from "#adapters/power/governor.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
 import { makeRig } from "./ipmi/rig.ts";
 import { createRig } from "./redfish/rig.ts";
 
-const looks = (look: () => Promise<unknown>) => Array.from({ length: 100 }, () => givingWay(look));
+const looks = (look: () => Promise<unknown>) => Array.from({ length: 100 }, () => withLowPriority(look));
 
 test("Redfish: an act's requests go before a hundred waiting reads for display", async () => {
   const rig = await createRig();
@@ -42,6 +42,6 @@ test("an act that arrives during the pause between requests goes before the wait
   const served: string[] = [];
   const ask = (what: string) => governor.turn(what, async () => served.push(what));
   await ask("first");
-  await Promise.all([givingWay(() => ask("look")), ask("act")]);
+  await Promise.all([withLowPriority(() => ask("look")), ask("act")]);
   expect(served).toEqual(["first", "act", "look"]);
 });

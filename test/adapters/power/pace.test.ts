@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createPace } from "#adapters/power/pace.ts";
+import { createPace } from "#adapters/power/governor.ts";
 
 /** Waits for 100 batches, one in 60 ms, on a clock whose timers fire late. */
 async function paced(lateMs: (turn: number) => number) {

@@ -38,7 +38,7 @@ export function createScheduling(access: NodeAccess, options: WatchOptions, stop
       return stop;
     },
     seen: () => watch?.seen(),
-    pod: async (name, signal) => (await import("./read-pod.ts")).readPod(access.client, name, signal),
+    pod: async (name, signal) => (await import("./read-once.ts")).readPod(access.client, name, signal),
     selects,
     setProviderId: async (...given) => (await import("./autoscaler.ts")).setProviderId(access, ...given),
     undoAutoscaler: async (...given) => (await import("./autoscaler.ts")).undoAutoscaler(access, ...given),

@@ -1,4 +1,4 @@
-import { type Command, nothing } from "./command.ts";
+import { type Command, nothing } from "../message.ts";
 
 /** What the BMC reports about itself in Get Device ID (IPMI 2.0 §20.1). */
 export interface DeviceId {

@@ -1,5 +1,5 @@
 import type { BootOverride, BootTarget } from "../../port.ts";
-import { type Command, nothing } from "./command.ts";
+import { type Command, nothing } from "../message.ts";
 
 /** System boot options (IPMI 2.0 §28.12 to §28.14, table 28-14). */
 

@@ -1,4 +1,4 @@
-import { type Command, nothing } from "./command.ts";
+import { type Command, nothing } from "../message.ts";
 
 /** From Get Chassis Status (IPMI 2.0 §28.2). */
 export interface ChassisStatus {

@@ -1,4 +1,4 @@
-import type { Command } from "./command.ts";
+import type { Command } from "../message.ts";
 
 /** Inventory of field replaceable unit 0, the system itself (IPMI 2.0 §34, FRU Information Storage Definition 1.0). */
 export interface Fru {

@@ -1,5 +1,5 @@
 import type { LogEntry } from "../../port.ts";
-import type { Command } from "./command.ts";
+import type { Command } from "../message.ts";
 import { readEvent } from "./sel-events.ts";
 
 /** The system event log (IPMI 2.0 §31, §32). */

@@ -1,4 +1,4 @@
-import { type Command, nothing } from "./command.ts";
+import { type Command, nothing } from "../message.ts";
 
 /** Payload type 1 (serial over LAN), instance 1. */
 const firstSol = [0x01, 0x01];

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { requestsOf } from "#adapters/cluster/kubernetes/requests.ts";
 import { nodeFacts } from "#adapters/cluster/kubernetes/scheduling/node.ts";
-import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-load.ts";
+import { loadOf } from "#adapters/cluster/kubernetes/scheduling/read-once.ts";
 import { spareCapacity } from "#functions/rules/spare-capacity.ts";
 
 interface Shape {

@@ -1,4 +1,4 @@
-import type { IpmiPowerOptions } from "#adapters/power/ipmi/mod.ts";
+import type { IpmiPowerOptions } from "#adapters/power/ipmi/power.ts";
 import { simulated } from "#test/contracts/power/rig.ts";
 import { powerContract, powerFaultContract } from "#test/contracts/power.ts";
 import { makeRig } from "./rig.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { getSelEntry, type SelRecord } from "#adapters/power/ipmi/commands/sel.ts";
+import type { Conversation } from "#adapters/power/ipmi/conversation.ts";
 import { readNewest } from "#adapters/power/ipmi/eventlog.ts";
-import type { Talk } from "#adapters/power/ipmi/talk.ts";
 import { DeviceError, type DeviceErrorCode, type Effect } from "#events";
 
 /** A conversation with a BMC whose log has this record under every id. */
@@ -14,7 +14,7 @@ const talkWith = (recordOf: (id: number) => Pick<SelRecord, "id" | "next">) =>
     },
     fail: (code: DeviceErrorCode, effect: Effect, message: string, hint?: string) =>
       new DeviceError(code, { target: "m1", operation: "read event log", effect }, message, hint === undefined ? {} : { hint }),
-  }) as unknown as Talk;
+  }) as unknown as Conversation;
 
 test.each([
   ["returns to the same record", () => ({ id: 7, next: 7 }), "record 7 appears again after 2 records"],

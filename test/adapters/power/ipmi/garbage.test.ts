@@ -11,11 +11,10 @@ import {
 } from "#adapters/power/ipmi/commands/app.ts";
 import { getBootFlags, inForce, setBootFlags } from "#adapters/power/ipmi/commands/boot.ts";
 import { chassisControl, chassisIdentify, getChassisStatus, getPowerReading } from "#adapters/power/ipmi/commands/chassis.ts";
-import type { Command } from "#adapters/power/ipmi/commands/command.ts";
 import { areaLength, fruAreas, fruFields, getFruInfo, readFru, readFruData } from "#adapters/power/ipmi/commands/fru.ts";
 import { getSelEntry, getSelInfo, lastPowerEvent, readSelRecord } from "#adapters/power/ipmi/commands/sel.ts";
 import { contradiction, readGuid } from "#adapters/power/ipmi/identity.ts";
-import { decodeRequest, decodeResponse, encodeRequest, encodeResponse } from "#adapters/power/ipmi/message.ts";
+import { type Command, decodeRequest, decodeResponse, encodeRequest, encodeResponse } from "#adapters/power/ipmi/message.ts";
 import { consoleIdOf, decodePacket, encodeSessionless, encodeSetup } from "#adapters/power/ipmi/packet.ts";
 import { decodeOpenResponse, decodeRakp2, decodeRakp4 } from "#adapters/power/ipmi/rakp.ts";
 import { createWindow } from "#adapters/power/ipmi/session.ts";

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { createIpmiPower, createIpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { DeviceError } from "#events";
 import { steadyClock } from "#events/testing/mod.ts";
 import { createHost } from "#test/lab/host.ts";

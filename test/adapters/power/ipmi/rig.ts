@@ -1,6 +1,7 @@
 import { inspect } from "node:util";
 import { afterEach, expect, vi } from "vitest";
-import { createIpmiPower, createIpmiTransport, type IpmiPowerOptions } from "#adapters/power/ipmi/mod.ts";
+import { createIpmiPower, type IpmiPowerOptions } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Power } from "#adapters/power/port.ts";
 import { type ActVerb, type Clock, DeviceError, type Permit } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";

@@ -1,6 +1,8 @@
 import { inspect } from "node:util";
 import { describe, expect, it, vi } from "vitest";
-import { type CipherSuite, createIpmiPower, createIpmiTransport } from "#adapters/power/ipmi/mod.ts";
+import type { CipherSuite } from "#adapters/power/ipmi/algorithms.ts";
+import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
+import { createIpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import { systemClock } from "#events";
 import { isOpenRequest, isOpenResponse, isRakp1, isRakp2, isRakp3, isSessionless, type Pass } from "./relay.ts";
 import { failure, rigsPerTest, timeouts } from "./rig.ts";

@@ -1,4 +1,5 @@
-import { createRedfishPower, type RedfishOptions } from "#adapters/power/redfish/mod.ts";
+import { createRedfishPower } from "#adapters/power/redfish/power.ts";
+import type { RedfishOptions } from "#adapters/power/redfish/session.ts";
 import { type ActVerb, type Clock, DeviceError, type Permit } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
 import { steadyClock } from "#events/testing/mod.ts";

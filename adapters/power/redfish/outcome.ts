@@ -1,4 +1,4 @@
-import { type Clock, DeviceError, explain } from "#events";
+import { type Clock, DeviceError, explain, type Permit } from "#events";
 import { pathOf, text } from "../fields.ts";
 import { type Client, retryAfter } from "./client.ts";
 import type { Reply } from "./reply.ts";
@@ -38,4 +38,27 @@ export async function follow(
 function isRunning(reply: Reply): boolean {
   const state = text(reply.body, "TaskState");
   return reply.status === 202 || ["New", "Starting", "Running", "Pending", "Stopping", "Service"].includes(state ?? "");
+}
+
+/**
+ * Reads a changed value up to three times, two seconds apart, because some firmware shows a change only after a moment. Returns the last
+ * value, even if it is not the expected one. If a read fails, the effect is unknown.
+ */
+export async function readBack<Seen>(
+  context: { readonly machine: string; readonly clock: Clock; readonly permit: Permit },
+  what: string,
+  reread: () => Promise<Seen>,
+  isDone: (seen: Seen) => boolean,
+): Promise<Seen> {
+  try {
+    let seen = await reread();
+    for (let more = 2; more > 0 && !isDone(seen); more -= 1) {
+      await context.clock.sleep(2000, context.permit.signal);
+      seen = await reread();
+    }
+    return seen;
+  } catch (cause) {
+    const about = { target: context.machine, operation: "boot-once", effect: "unknown" } as const;
+    throw new DeviceError("LO_BMC_TIMEOUT", about, `${what} was accepted, but could not be read back`, { cause });
+  }
 }

@@ -3,14 +3,14 @@ import type { Form } from "../forms.ts";
 import { type ConfigProblem, error, isSet, type Rule, type Subject } from "./rule.ts";
 
 /** Judges one value that is written in a configuration. */
-export type Demand = (value: unknown, path: string, subject: Subject) => readonly ConfigProblem[];
+export type Constraint = (value: unknown, path: string, subject: Subject) => readonly ConfigProblem[];
 
 /**
  * Makes a rule of demands by their places. A place is the kind of a document and keys, or keys of the v1alpha1 document; `*` stands for
  * every item of a list. Spaces separate several places.
  */
-export function ruleOf(demands: Readonly<Record<string, readonly Demand[]>>): Rule {
-  const rows = Object.entries(demands).flatMap(([places, all]) =>
+export function ruleOf(constraints: Readonly<Record<string, readonly Constraint[]>>): Rule {
+  const rows = Object.entries(constraints).flatMap(([places, all]) =>
     places.split(" ").map((place) => {
       const keys = place.split(".");
       return { kind: /^[A-Z]/.test(place) ? keys.shift() : undefined, keys, all };
@@ -21,7 +21,7 @@ export function ruleOf(demands: Readonly<Record<string, readonly Demand[]>>): Ru
       rows
         .filter(({ kind }) => kind === document.kind)
         .flatMap(({ all, keys }) =>
-          found(document, keys, pathIn(document)).flatMap(([value, path]) => all.flatMap((demand) => demand(value, path, subject))),
+          found(document, keys, pathIn(document)).flatMap(([value, path]) => all.flatMap((constraint) => constraint(value, path, subject))),
         ),
     );
 }
@@ -35,7 +35,7 @@ function found(value: unknown, [key, ...rest]: readonly string[], path: string):
 
 /** The map has a value under one of these keys. Dots separate nested keys. */
 export const needs =
-  (...keys: readonly string[]): Demand =>
+  (...keys: readonly string[]): Constraint =>
   (value, path) =>
     !isMap(value) || keys.some((key) => isSet(at(value, ...key.split("."))))
       ? []
@@ -43,26 +43,26 @@ export const needs =
 
 /** The scalar has this form. */
 export const is =
-  (...[wanted, fits]: Form): Demand =>
+  (...[wanted, fits]: Form): Constraint =>
   (value, path) =>
     typeof value === "object" || fits(String(value)) ? [] : [error("value-wrong", path, "Talos refuses this value", `Write ${wanted}`)];
 
 /** The scalar is one of these words. */
-export const oneOf = (...words: readonly string[]): Demand => is(`one of ${words.join(", ")}`, (text) => words.includes(text));
+export const oneOf = (...words: readonly string[]): Constraint => is(`one of ${words.join(", ")}`, (text) => words.includes(text));
 
 /** Talos refuses a map for which `wrong` holds. */
 export const refuses =
-  (what: string, fix: string, wrong: (map: Document, subject: Subject) => unknown): Demand =>
+  (what: string, fix: string, wrong: (map: Document, subject: Subject) => unknown): Constraint =>
   (value, path, subject) =>
     isMap(value) && wrong(value, subject) ? [error("value-wrong", path, `Talos refuses ${what}`, fix)] : [];
 
 /** The map has at most one of two keys. */
-export const notBoth = (one: string, other: string): Demand =>
+export const notBoth = (one: string, other: string): Constraint =>
   refuses(`${one} together with ${other}`, "Keep one", (map) => isSet(map[one]) && isSet(map[other]));
 
 /** No two items of the list have the same value under this key. */
 export const unique =
-  (key: string): Demand =>
+  (key: string): Constraint =>
   (list, path) =>
     Array.isArray(list) && new Set(list.map((item) => at(item, key) || 0)).size < list.length
       ? [error("value-wrong", path, `Talos refuses two items with the same ${key}`, "Keep one; a patch appends to this list")]
@@ -70,6 +70,6 @@ export const unique =
 
 /** The demands count only where the condition holds. */
 export const when =
-  (holds: (value: unknown, subject: Subject) => unknown, ...demands: readonly Demand[]): Demand =>
+  (holds: (value: unknown, subject: Subject) => unknown, ...constraints: readonly Constraint[]): Constraint =>
   (value, path, subject) =>
-    holds(value, subject) ? demands.flatMap((demand) => demand(value, path, subject)) : [];
+    holds(value, subject) ? constraints.flatMap((constraint) => constraint(value, path, subject)) : [];

@@ -1,6 +1,6 @@
 import { type Clock, DeviceError, type DeviceErrorCode, type Effect, GateClosedError, type Permit, UnsupportedError } from "#events";
-import type { Command } from "./commands/command.ts";
 import { completionText, isBusy, mayHaveActed, unknownCommand, wrongState } from "./completion.ts";
+import type { Command } from "./message.ts";
 import type { Session } from "./session.ts";
 import { type IpmiTimeouts, waits } from "./timing.ts";
 
@@ -19,7 +19,7 @@ interface Written {
 }
 
 /** One conversation in one session: first reads, then the writes of at most one act. */
-export interface Talk {
+export interface Conversation {
   readonly session: Session;
   readonly signal: AbortSignal;
   /**
@@ -41,18 +41,18 @@ export interface Talk {
 }
 
 /** Creates a conversation in `session`. Every error contains the name `operation`. */
-export function createTalk(options: {
+export function createConversation(options: {
   machine: string;
   operation: string;
   session: Session;
   signal: AbortSignal;
   timeouts: IpmiTimeouts;
   clock: Clock;
-}): Talk {
+}): Conversation {
   const { machine, operation, session, signal, timeouts, clock } = options;
   let hasWritten = false;
 
-  const fail: Talk["fail"] = (code, effect, message, hint, cause) =>
+  const fail: Conversation["fail"] = (code, effect, message, hint, cause) =>
     new DeviceError(code, { target: machine, operation, effect }, message, { ...(hint !== undefined && { hint }), cause });
 
   const once = async <T>(command: Command<T>): Promise<Reply<T>> => {
@@ -81,7 +81,7 @@ export function createTalk(options: {
     return { ok: true, value };
   };
 
-  const talk: Talk = {
+  const bmc: Conversation = {
     session,
     signal,
     fail,
@@ -101,7 +101,7 @@ export function createTalk(options: {
       }
     },
     async need(command) {
-      const reply = await talk.ask(command);
+      const reply = await bmc.ask(command);
       if (reply.ok) return reply.value;
       throw fail("LO_BMC_REFUSED", hasWritten ? "unknown" : "none", `${command.name}: ${completionText(reply.completion)}`);
     },
@@ -138,5 +138,5 @@ export function createTalk(options: {
       throw fail(isBusy(response.completion) ? "LO_BMC_BUSY" : "LO_BMC_REFUSED", effect, answer);
     },
   };
-  return talk;
+  return bmc;
 }

@@ -1,7 +1,8 @@
-import type { PendingPod } from "../../../scheduling/port.ts";
+import type { Load, PendingPod } from "../../../scheduling/port.ts";
 import type { KubeClient } from "../client.ts";
 import { refusal } from "../failures.ts";
 import { createLoadIndex, isAbsent } from "./load.ts";
+import { taintsOf } from "./node.ts";
 import { completePod, podFacts } from "./pod.ts";
 import type { Row, Table } from "./table.ts";
 
@@ -28,4 +29,18 @@ export async function readPod(client: KubeClient, name: string, signal?: AbortSi
   const { related, tables } = createLoadIndex();
   if (facts.uses) await Promise.all([tables.volumes, tables.claims, tables.classes].map(fill));
   return completePod(facts, related);
+}
+
+/** Implements `Cluster.load`. It needs none of the permissions for scaling. */
+export async function readLoad(client: KubeClient, signal?: AbortSignal): Promise<Load> {
+  const list = async (path: string) => (await client.list({ path, target: path, operation: "check spare capacity", signal })).items;
+  return loadOf(...(await Promise.all([list("/api/v1/nodes"), list("/api/v1/pods")])));
+}
+
+/** Converts Nodes and pods from the API. A taint such as disk pressure counts, because this load is not remembered. */
+export function loadOf(nodes: readonly unknown[], pods: readonly unknown[]): Load {
+  const { load, tables } = createLoadIndex(taintsOf);
+  tables.nodes.replace(nodes.map(tables.nodes.convert));
+  tables.pods.replace(pods.map(tables.pods.convert));
+  return load();
 }
