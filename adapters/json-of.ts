@@ -1,4 +1,4 @@
-/** Parses JSON; `undefined` if it is none. The parser's error would quote the text, which may repeat a secret. */
+/** Parses JSON; `undefined` if it is not valid. The parser's error would quote the text, which may repeat a secret. */
 export function jsonOf(text: string): unknown {
   try {
     return JSON.parse(text);

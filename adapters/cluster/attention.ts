@@ -36,7 +36,7 @@ function createMarkCleanup(
       if (!left || !placeOf(machine)) continue;
       nodeOf ??= new Map(nodes.map((node) => [node.machine, node]));
       const node = nodeOf.get(machine);
-      // The Node of a sleeper comes back with its cordon.
+      // The Node of a sleeping machine is restored with its cordon.
       if (!node && want === "off") continue;
       const present = { cordon: node && cordonedByUs(node, site) !== undefined, "out-of-service-taint": node?.outOfService };
       const gone = (["cordon", "out-of-service-taint"] as const).filter((kind) => {

@@ -4,12 +4,12 @@ import { type Cluster, workloadsOn } from "./port.ts";
 
 /** The cluster is asked about a machine at most this often. */
 const keptMs = 90_000;
-/** How long an answer counts while the cluster gives no new one, so that a short outage of its API wakes nobody. */
+/** How long the last answer is used while the API does not answer, so that a short outage pages nobody. */
 const staleMs = 10 * 60_000;
 
 /**
  * Returns a test of whether other machines cover for one that is down: it is neither a control plane nor a pet, and each of its workloads
- * has a Ready pod elsewhere. If that cannot be read, they do not.
+ * has a Ready pod elsewhere. If that cannot be read, the result is false.
  */
 export function createIsCovered(
   { cluster, inventory }: { readonly cluster: Cluster; readonly inventory: Inventory },

@@ -203,7 +203,7 @@ export interface PodView {
   readonly toleratesOutOfService: boolean;
 }
 
-/** How long a drain may take, and who hears of its progress. */
+/** How long a drain may take, and the callback for its progress. */
 export interface DrainRequest {
   readonly deadlineMs: number;
   /** Called again and again while pods hold the drain up, with their names and the reasons. */
@@ -255,7 +255,7 @@ export const keepsGpuPodsOffForUs = (node: Pick<NodeView, "labels"> | undefined)
 export const keepsAllPodsOff = (node: Pick<NodeView, "taints"> | undefined): boolean =>
   node?.taints.some((taint) => taint.startsWith(noGpuPods)) === true;
 
-/** Whether this extended resource is among a Node's `gpus`. NVIDIA's plugin has names of their own for shares and for MIG. */
+/** Whether this extended resource is among a Node's `gpus`. NVIDIA's plugin uses separate names for shared GPUs and for MIG. */
 export const countsGpus = (name: string): boolean =>
   /^(nvidia\.com\/(gpu|gpu\.shared|mig-.+)|amd\.com\/gpu|gpu\.intel\.com\/(i915|xe))$/.test(name);
 

@@ -10,7 +10,7 @@ import { secretRule } from "./rules/secrets.ts";
 import { valueRule } from "./rules/values.ts";
 
 const ownRules: readonly Rule[] = [clusterRule, versionRule, secretRule, installRule, nvidiaRule, hostnameRule, networkRule, nodeRule];
-/** What Talos refuses today, and a later release may take. */
+/** Rules for what Talos refuses today. A later release may accept it. */
 const talosRules: readonly Rule[] = [documentRule, conflictRule, kubeSpanRule, valueRule];
 
 /**

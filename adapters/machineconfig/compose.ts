@@ -30,7 +30,7 @@ export interface MachineFacts {
   readonly taints?: Readonly<Record<string, string>>;
   /** Kernel modules to load, such as those of NVIDIA. */
   readonly modules?: readonly string[];
-  /** Places that only Talos judges. */
+  /** Paths that Lightsout does not check, and leaves to Talos. */
   readonly unchecked?: readonly string[];
 }
 

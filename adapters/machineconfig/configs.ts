@@ -36,7 +36,7 @@ export interface Declaration {
   /** Machines with the same profile have the same hardware. */
   readonly profile: string;
   readonly dhcpHostname?: boolean;
-  /** Places that only Talos judges. */
+  /** Paths that Lightsout does not check, and leaves to Talos. */
   readonly unchecked?: readonly string[];
 }
 

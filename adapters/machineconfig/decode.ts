@@ -62,7 +62,7 @@ export function sortOf(given: unknown): string {
   return isMap(value) ? "map" : typeof value === "string" ? "text" : typeof value;
 }
 
-/** What the shape wants, and the value as that; `undefined` if it is something else. */
+/** A description of the expected type, and the value converted to it; `undefined` if the value does not fit. */
 type Attempt = readonly [wanted: string, read: unknown];
 
 function attempt(value: unknown, shape: Shape, path: string, reading: Reading): Attempt {
@@ -94,7 +94,7 @@ function asInteger(given: unknown, type: string): Attempt {
   return [`a whole number${range}, without quotes`, fits ? (Number.isSafeInteger(value) ? value : given) : undefined];
 }
 
-/** Talos passes over an item without a value, unless it keeps pointers to the items. */
+/** Talos skips an item without a value, unless it keeps pointers to the items. */
 function decodeList(list: readonly unknown[], shape: Shape, path: string, reading: Reading): unknown[] {
   return list.flatMap((item, index) =>
     item === null && !shape.pointer && shape.is !== "interface" ? [] : [decodeItem(item, shape, `${path}[${index}]`, reading)],

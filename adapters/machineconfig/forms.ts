@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 
-/** The bytes of a size such as `10GiB` or `1.5 TB`; `undefined` if it is none. */
+/** The bytes of a size such as `10GiB` or `1.5 TB`; `undefined` if it is not a size. */
 export function bytesOf(text: string): number | undefined {
   const [, amount = "none", unit = " ", binary] = /^([\d.,]+) *(?:([kmgtpe])(i)?)?b?$/i.exec(text.trimEnd()) ?? [];
   const bytes = Number(amount.replaceAll(",", "")) * (binary ? 1024 : 1000) ** " kmgtpe".indexOf(unit.toLowerCase());
@@ -9,7 +9,7 @@ export function bytesOf(text: string): number | undefined {
 
 const units: Readonly<Record<string, number>> = { ns: 1e-9, us: 1e-6, µs: 1e-6, ms: 1e-3, s: 1, m: 60, h: 3600 };
 
-/** The seconds of a duration as Go writes it, such as `1h30m`; `undefined` if it is none. */
+/** The seconds of a duration as Go writes it, such as `1h30m`; `undefined` if it is not a duration. */
 export function secondsOf(text: string): number | undefined {
   if (!/^[-+]?(0|((\d+(\.\d*)?|\.\d+)([nuµm]?s|m|h))+)$/.test(text)) return undefined;
   const parts = [...text.matchAll(/([\d.]+)([^\d.]+)/g)].map(([, amount, unit = ""]) => Number(amount) * (units[unit] ?? 0));

@@ -29,7 +29,7 @@ export interface Release {
   /** It is newer than every table, so it may read more than `kinds` says. */
   readonly newer: boolean;
   readonly kinds: ReadonlyMap<string, DocumentShape>;
-  /** Places that it reads although its table says otherwise, according to the user. */
+  /** Paths that the user has declared valid, although the table does not allow them. */
   readonly unchecked?: readonly string[] | undefined;
 }
 

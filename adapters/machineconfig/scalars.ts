@@ -1,5 +1,5 @@
 /**
- * A scalar without quotes whose spelling no number or boolean keeps, such as `1.10`, `0644`, `True` or a date. Its key decides what it
+ * An unquoted scalar whose spelling a number or boolean would lose, such as `1.10`, `0644`, `True` or a date. Its key decides what it
  * means: Talos takes the spelling where it wants a text, and the value elsewhere. It is printed as it was written.
  */
 export class Unquoted {

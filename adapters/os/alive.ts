@@ -10,7 +10,7 @@ import type { Os, Probed } from "./port.ts";
 
 const timeoutMs = 3000;
 
-/** What a machine that is off or boots causes. Other errors, such as an unknown name or certificate, say nothing about the machine. */
+/** The errors for a machine that is off or booting. Others, such as an unknown name or certificate, say nothing about the machine. */
 const silences = ["ECONNREFUSED", "ECONNRESET", "EHOSTUNREACH", "EHOSTDOWN", "ETIMEDOUT", "UND_ERR_SOCKET"];
 
 /** Tries a sign of life once, for at most three seconds. */

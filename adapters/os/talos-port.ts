@@ -80,7 +80,7 @@ export interface Talos {
   events(options?: { actor?: string; from?: "new" | "all" | { after: string } }, signal?: AbortSignal): AsyncIterable<TalosEvent>;
   /**
    * Waits for the end of the sequence that an acknowledgement named. Only events of the current boot are known. Pass a signal with a
-   * timeout: a sequence may hang, and one of an earlier boot has no events. Nor has one that another sequence has locked out.
+   * timeout: a sequence may hang, and one of an earlier boot has no events. Neither does one that another sequence has locked out.
    */
   follow(actor: string, signal?: AbortSignal): Promise<SequenceEnd>;
   /** Kernel and Talos messages, one line each. `tail` skips the messages that already exist. */

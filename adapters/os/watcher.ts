@@ -82,7 +82,7 @@ export function watchTalos(options: {
     }
   };
 
-  /** Each sleeper would delay the round by a timeout. */
+  /** Leaves out sleeping machines, because each would delay the round by a timeout. */
   const awake = async () => {
     const ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
     return machines().filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);

@@ -36,7 +36,7 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
       try {
         const status = await real().state(signal);
         if (status.state === "on" && (await attestation(machine))) await end(machine, `its BMC reads ${status.raw}`);
-        // That reading has looked for signs of life. A second look would outlast the gate of the taint.
+        // That reading has already checked for signs of life. Checking again would take longer than the gate of the taint allows.
         const given = status.seems && (await attestation(machine));
         return given ? { state: "off", attested: true, raw: textOf(given) } : status;
       } catch (error) {

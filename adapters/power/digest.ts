@@ -4,7 +4,7 @@ import { createHash, randomBytes } from "node:crypto";
  * HTTP digest authentication (RFC 7616) with one device. Sends nothing itself.
  *
  * A read that gets 401 calls `learn` and is sent once more; a second 401 means that the password is wrong. An act must not be sent twice,
- * so it reads before its gate, and its one request uses the challenge that this read has left.
+ * so it reads before its gate, and its one request uses the challenge from this read.
  */
 export interface Digest {
   /** The `Authorization` header for the next request, or `undefined` before the first challenge. Every call counts as one request. */
@@ -40,13 +40,13 @@ export function createDigest(login: { user: string; password: string }, cnonce =
       const { algorithm, nonce, opaque, realm } = challenge;
       const hash = (...parts: string[]) => createHash(hashes[algorithm]).update(parts.join(":")).digest("hex");
       count += 1;
-      // AMT 16.1.25 and later refuse a count that has not eight digits.
+      // AMT 16.1.25 and later refuse a count that does not have eight digits.
       const nc = count.toString(16).padStart(8, "0");
       const ours = cnonce();
       const response = hash(hash(login.user, realm, login.password), nonce, nc, ours, "auth", hash(method, uri));
       const texts = { username: login.user, realm, nonce, uri, response, cnonce: ours, ...(opaque !== undefined && { opaque }) };
       const quoted = Object.entries(texts).map(([name, text]) => `${name}="${text.replace(/["\\]/g, "\\$&")}"`);
-      // MD5 is the default, and devices that do not name it are not told it.
+      // MD5 is the default, so it is left out.
       return `Digest ${[...quoted, "qop=auth", `nc=${nc}`, ...(algorithm === "MD5" ? [] : [`algorithm=${algorithm}`])].join(", ")}`;
     },
   };

@@ -17,7 +17,7 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
   /** Products that speak it. People who write such a name as `bmc.kind` are told the right one. */
   readonly products?: readonly string[];
   readonly port: number;
-  /** The port without TLS, if that is another one. */
+  /** The port without TLS, if it differs. */
   readonly plainPort?: number;
   /**
    * The device shares the network card of its machine, so `bmc.address` defaults to the machine's address. It answers ping and these ports
@@ -107,7 +107,7 @@ export interface Recognised {
   readonly version: string;
   /** For example `Dell Integrated Dell Remote Access Controller`. */
   readonly maker?: string;
-  /** If it is not the one of its driver: a PiKVM must not get the password of the servers. */
+  /** Replaces the driver's `usualLogin`, so that a PiKVM does not get the password of the servers. */
   readonly usualLogin?: PowerDriver["usualLogin"];
   /** The certificate that it shows. `lightsout init` asks a person to trust it, and pins it. */
   readonly certificate?: ShownCertificate;
@@ -125,7 +125,7 @@ export const network = {
   spacing: duration("1m").optional().describe("Least time between two requests; default none, for amt 1s."),
 };
 
-/** Keys of every BMC that knows its users by name and password. */
+/** Keys of every BMC that needs a user name and a password. */
 export const login = {
   user: user.describe("The user's name, itself or a reference; the operator role is enough for power."),
   password: secret.describe("Reference to the user's password."),

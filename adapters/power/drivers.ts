@@ -20,15 +20,12 @@ export type AnyBmc = {
 export const kindCalled = (word: string): BmcKind | undefined =>
   bmcKinds.find((kind) => kind === word) ?? bmcKinds.find((kind) => (drivers[kind] as PowerDriver).products?.includes(word));
 
-/** The default port of this kind of BMC. An unknown kind gets the port of Redfish, the most common one. */
-function usualPort(kind: string, plain: boolean): number {
-  const { plainPort, port }: PowerDriver = drivers[kindCalled(kind) ?? "redfish"];
-  return plain && plainPort !== undefined ? plainPort : port;
-}
-
 /** Which machine is meant, if several share the address of their `bmc`. */
 export const unitOf = (bmc: AnyBmc, machine: Pick<DrivenMachine, "macs">): string | undefined =>
   (drivers[bmc.kind] as PowerDriver).unit?.(bmc, machine);
 
 /** The port that is configured, or else the usual one. */
-export const portOf = (bmc: AnyBmc): number => bmc.port ?? usualPort(bmc.kind, "tls" in bmc && bmc.tls.verify === "plain");
+export function portOf(bmc: AnyBmc): number {
+  const { port, plainPort = port }: PowerDriver = drivers[bmc.kind];
+  return bmc.port ?? ("tls" in bmc && bmc.tls.verify === "plain" ? plainPort : port);
+}

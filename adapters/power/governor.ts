@@ -71,7 +71,7 @@ export function createGovernor(options: { machine: string; clock: Clock; spacing
   };
 }
 
-/** The most delay that is caught up, so that a process does not ask all BMCs at once after a pause. */
+/** The longest delay that is made up for, so that a process does not ask all BMCs at once after a pause. */
 const catchUpMs = 1000;
 /** Node reads 32 datagrams from a socket in one turn of its event loop, and a batch of BMCs sends about a hundred. */
 const turnsWhenLate = 4;

@@ -1,7 +1,7 @@
 import type { Os, Probed } from "../os/port.ts";
 import type { DrivenMachine } from "./driver.ts";
 
-/** Asks whether anything on one machine answers. `undefined` if nothing could be asked, which is not silence. */
+/** Asks whether anything on one machine answers. `undefined` if there is no address to ask; that does not mean that it is silent. */
 export type Life = (signal?: AbortSignal) => Promise<Probed | undefined>;
 
 /** Asks the machine's kubelet, its Talos and its `alive`, for devices that cannot read the power themselves. */

@@ -3,7 +3,7 @@ import { withLowPriority } from "./governor.ts";
 import type { Mains, Outlet } from "./mains/port.ts";
 import type { PowerStatus, Powers } from "./port.ts";
 
-/** A reading above this, and above twice the machine's peak, counts only if the next reading is so high too. */
+/** A reading above this, and above twice the machine's peak, counts only if the next reading is that high too. */
 const outlierWatts = 2000;
 
 /** Keeps the stored value unless the reading differs by more than 5 % and 2 W. */

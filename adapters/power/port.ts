@@ -28,8 +28,8 @@ export interface Power {
   /** The boot override that the BMC reports now. */
   bootOverride(signal?: AbortSignal): Promise<BootOverride>;
   /**
-   * A device that knows nothing about its machine returns `{ uuids: [] }`. Guards then refuse every act that uses it, unless it says what
-   * it is `configured` for.
+   * A device that knows nothing about its machine returns `{ uuids: [] }`. Guards then refuse every act that uses it, unless `configured`
+   * names what it switches.
    */
   identity(signal?: AbortSignal): Promise<BmcIdentity>;
   /** A fingerprint that changes when the host was reset or power-cycled, or `undefined` where the BMC has none. */
@@ -59,14 +59,14 @@ export interface Power {
 
 export interface ConsoleListener {
   output(bytes: Uint8Array): void;
-  /** Called once for a console that was open, whoever has closed it. */
+  /** Called once for a console that was open, no matter who closed it. */
   ended(why: string): void;
 }
 
 export interface SerialConsole {
   /** The BMC refuses to cut the power while this console is open. */
   readonly blocksCut?: true;
-  /** Resolves when the BMC has taken the keys. They arrive in order, and none twice. */
+  /** Resolves when the BMC has accepted the keystrokes. They arrive in order, and never twice. */
   type(keys: Uint8Array): Promise<void>;
   close(): Promise<void>;
 }
@@ -76,7 +76,7 @@ export interface SerialConsole {
  * end only with their signal. Those that write check the machine's identity first.
  */
 export interface BmcEvents {
-  /** The subscriptions of everybody. If events are turned off at the BMC, `off` says how to turn them on. */
+  /** All subscriptions, also those of other programs. If events are turned off at the BMC, `off` says how to turn them on. */
   subscriptions(signal: AbortSignal): Promise<{ readonly subscriptions: readonly Subscription[]; readonly off?: string }>;
   subscribe(destination: string, signal: AbortSignal): Promise<void>;
   unsubscribe(id: string, signal: AbortSignal): Promise<void>;
@@ -126,7 +126,7 @@ export type Capability =
 export interface PowerStatus {
   readonly state: "on" | "off" | "unknown";
   /**
-   * With `unknown`: the machine looks off, and the device can tell no more, because it has only silence or a dark LED to go by. That is
+   * With `unknown`: the machine seems to be off, but the only evidence is silence or a dark LED. That is
    * enough to switch it on, and to end a shutdown. It is never enough to take its storage or its etcd member.
    */
   readonly seems?: "off";

@@ -35,7 +35,7 @@ export const tls = section({
   .prefault({})
   .describe("How to check the certificate of a BMC that uses HTTPS.");
 
-/** The key `tls` of a server that is no BMC. It is checked in the same way, but never with old TLS or none. */
+/** The key `tls` of a server that is not a BMC. It is checked in the same way, but `legacy` and `plain` are not allowed. */
 export const serverTls = section({
   ca: path.optional().describe("PEM file with the certificate authority that signs the server's certificate."),
   pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),

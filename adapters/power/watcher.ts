@@ -32,9 +32,9 @@ const perSecond = 50;
 const atOnce = 10;
 /** A round does not wait longer for BMCs that do not answer. They are asked again when their requests have ended. */
 const slowMs = 10_000;
-/** How long the identity and the capabilities of a BMC count as known. */
+/** How long the identity and the capabilities of a BMC are cached. */
 const knownMs = 24 * 3_600_000;
-/** How soon they are asked for again if the BMC did not tell them. */
+/** How soon they are read again after a failure. */
 const identityRetryMs = 3_600_000;
 /**
  * Minimum time before this worker stores again that a BMC does not respond. Without it, this worker and one that can reach the BMC would
@@ -56,7 +56,7 @@ export interface PowerWatcher extends Stop {
 
 /**
  * Polls the power state of every machine and publishes changes: `power-changed`, and `machine-found-off` for a machine that went off
- * although nobody requested it and no run holds it. The live workers share the machines between them. BMCs are asked side by side, so those
+ * although nobody requested it and no run holds it. The live workers share the machines between them. BMCs are asked in parallel, so those
  * that do not respond delay no other.
  *
  * The store keeps the last known state. If there are several workers, the one that writes a change to the store publishes it. A change that
@@ -78,7 +78,7 @@ export function watchPower(options: {
   const measure = createMeter(options, runtime);
   /** BMCs that do not respond to this worker, and when this worker last stored that. */
   const silent = new Map<string, number>();
-  /** When this worker last asked a BMC for its identity and capabilities, and was not told. */
+  /** When this worker last failed to read the identity and the capabilities of a BMC. */
   const identityFailedAt = new Map<string, number>();
   /** The machines whose BMCs are being asked. */
   const asking = new Map<string, Promise<void>>();
@@ -118,7 +118,7 @@ export function watchPower(options: {
       await publishChange(now);
       written = await write(told, written);
     }
-    // A BMC that was away may have got new firmware, or belong to another machine now.
+    // A BMC that was silent may have new firmware, or belong to another machine now.
     if (written === undefined || (!silence && (!identifies || isKnown(now)))) return;
     const bmc = await readBmc(machine, signal);
     if (bmc) await write({ ...told, bmc }, written);

@@ -2,7 +2,7 @@ import type { Json, Stop } from "#events";
 
 /** What the cluster's scheduler sees: the pods that wait for a Node, and the room that each Node has. Failures are those of `Cluster`. */
 export interface Scheduling {
-  /** Watches pods, Nodes and devices. Calls `onChange` soon after `seen` has changed. Renewed leases are no change. */
+  /** Watches pods, Nodes and devices. Calls `onChange` soon after `seen` has changed. A renewed lease does not count as a change. */
   watch(onChange: () => void): Promise<Stop>;
   /** What the watch knows. `undefined` before it has read everything, and while the API does not answer. The same object until it changes. */
   seen(): Load | undefined;

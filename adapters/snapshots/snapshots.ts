@@ -40,8 +40,8 @@ const checksumSuffix = ".sha256";
  * Snapshots in a folder or a bucket. A snapshot is read back after it is written, and listed only if it is intact. The retention decides
  * which snapshots are kept.
  *
- * @param options.site only snapshots of this site are deleted, besides those whose names say no site; default: those of every site, each by
- * itself
+ * @param options.site only snapshots of this site are deleted, besides those whose names contain no site; default: those of every site,
+ * each with its own retention
  * @param options.mostBytes largest snapshot, so that a machine that never stops sending cannot fill the storage; default 16 GiB, twice the size
  * that etcd is meant for
  */

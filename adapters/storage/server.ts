@@ -16,7 +16,7 @@ export interface GateServer {
 const timeoutMs = 10_000;
 const mostBytes = 16 * 2 ** 20;
 
-/** A text from a server, made fit for one line of a message. */
+/** A text from a server, shortened and without control characters, for messages. */
 export const line = z.string().transform((text) => text.replace(/\p{C}/gu, "?").slice(0, 200));
 
 /** Why the answer of a server is of no use, and what to do about it. */

@@ -14,7 +14,7 @@ const sessions = z.array(z.object({ initiator_addr: z.string(), target: line }))
 
 const version = "Check that it is TrueNAS 25.04 or newer";
 
-/** Reads the iSCSI sessions of TrueNAS, by JSON-RPC 2.0 over a WebSocket. Always with TLS: TrueNAS revokes a key that is sent without. */
+/** Reads the iSCSI sessions of TrueNAS, by JSON-RPC 2.0 over a WebSocket. Needs TLS: TrueNAS revokes a key sent in plain text. */
 export function readTrueNas(server: GateServer, at: { address: string; port: number; user: string; key: Secret }): Promise<readonly Use[]> {
   const { address, key, port, user } = at;
   return readFrom(server, async (agent) => {
@@ -28,7 +28,7 @@ export function readTrueNas(server: GateServer, at: { address: string; port: num
     if (!listed.success) throw badAnswer("its answer is not a list of sessions", version);
     return listed.data.map(({ initiator_addr: from, target }) => {
       const client = ipOf(from);
-      if (client === undefined) throw badAnswer(`a session to ${target} comes from ${shown(from)}, which is no IP address`, version);
+      if (client === undefined) throw badAnswer(`a session to ${target} comes from ${shown(from)}, which is not an IP address`, version);
       return { client, what: `an iSCSI session to ${target}` };
     });
   });

@@ -18,7 +18,7 @@ interface Login {
 function drivenAs({ plain, type }: ImportedNode["bmc"]): { readonly kind: BmcKind; readonly plain: boolean } | undefined {
   const kind = type === "wol" ? undefined : kindCalled(type);
   // Nightwatch speaks to AMT only without TLS, so TLS may not be set up there.
-  return kind && { kind, plain: (plain || kind === "amt") && "tls" in drivers[kind].keys };
+  return kind && { kind, plain: (plain || type === "amt") && "tls" in drivers[kind].keys };
 }
 
 /** What Nightwatch's other keys mean for Lightsout. */

@@ -14,9 +14,9 @@ const actions = new Map<string, GpuReport["asks"]>([
   ["CONTACT_SUPPORT", "service"],
   ["REPLACE_VM", "service"],
 ]);
-/** A semicolon alone ends no fault, because a process may have one in its name. */
+/** A semicolon alone does not end a fault, because a process may have one in its name. */
 const endOfFault = /(?<=Recommended ?Action[=:] ?\w{1,30});/;
-/** Of one Node. */
+/** The most reports that are kept for one Node. */
 const mostReports = 32;
 
 /** Reads one part of a message, such as `ErrorCode:119 PCI:0000:03:00 GPU_UUID:GPU-… what happened Recommended Action=COMPONENT_RESET`. */
@@ -125,7 +125,7 @@ export function followGpuTaints(
   };
   const nameOf = (slice: unknown) => textAt(slice, "metadata", "name");
   return follow(
-    // A cluster without DRA refuses for ever, so it is seldom asked again.
+    // A cluster without DRA always refuses, so it is rarely asked again.
     { ...options, path: slicesOf(), maxBackoffMs: 600_000 },
     {
       all(slices) {

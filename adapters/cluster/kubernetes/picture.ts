@@ -45,7 +45,7 @@ export function startPicture(options: PictureOptions): () => Promise<void> {
     if (stopped.signal.aborted || (!reachable && reported === false)) return;
     reported = reachable;
     const now = [...changed].flatMap((name) => nodes.get(name) ?? []);
-    // Nobody concludes anything from a picture while the API is lost, so the changes are told again with the next one.
+    // Nobody concludes anything from a picture while the API is lost, so the next picture repeats the changes.
     if (reachable) changed = new Set();
     try {
       onChange({ reachable, nodes: [...nodes.values()], changed: now });
@@ -59,7 +59,7 @@ export function startPicture(options: PictureOptions): () => Promise<void> {
     due = at;
     void clock.sleep(ms, stopped.signal).then(
       () => {
-        // A sooner report has already told this change.
+        // An earlier report has already included this change.
         if (due !== at) return;
         due = Number.POSITIVE_INFINITY;
         if (read.nodes && read.leases) report();

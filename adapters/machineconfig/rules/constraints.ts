@@ -6,7 +6,7 @@ import { type ConfigProblem, error, isSet, type Rule, type Subject } from "./rul
 export type Constraint = (value: unknown, path: string, subject: Subject) => readonly ConfigProblem[];
 
 /**
- * Makes a rule of demands by their places. A place is the kind of a document and keys, or keys of the v1alpha1 document; `*` stands for
+ * Makes a rule from constraints by place. A place is the kind of a document and keys, or keys of the v1alpha1 document; `*` stands for
  * every item of a list. Spaces separate several places.
  */
 export function ruleOf(constraints: Readonly<Record<string, readonly Constraint[]>>): Rule {
@@ -68,7 +68,7 @@ export const unique =
       ? [error("value-wrong", path, `Talos refuses two items with the same ${key}`, "Keep one; a patch appends to this list")]
       : [];
 
-/** The demands count only where the condition holds. */
+/** The constraints apply only where the condition holds. */
 export const when =
   (holds: (value: unknown, subject: Subject) => unknown, ...constraints: readonly Constraint[]): Constraint =>
   (value, path, subject) =>

@@ -25,7 +25,7 @@ export interface Expected {
   readonly kernelArgs?: readonly string[];
   /** The DHCP server sends host names. */
   readonly dhcpHostname?: boolean;
-  /** Places that only Talos judges. */
+  /** Paths that Lightsout does not check, and leaves to Talos. */
   readonly unchecked?: readonly string[];
 }
 
@@ -57,7 +57,7 @@ export const warning = (code: string, path: string, message: string, fix: string
 export const softened = (problems: readonly ConfigProblem[], { newer, unchecked }: Release): ConfigProblem[] =>
   problems.map((problem) => (newer || unchecked?.includes(problem.path) ? { ...problem, level: "warning" } : problem));
 
-/** Whether a value says anything: it is not absent, empty, false or 0, nor a map of only such values. */
+/** Whether a value is set: it is not absent, empty, false or 0, nor a map of only such values. */
 export const isSet = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 : isMap(value) ? Object.values(value).some(isSet) : Boolean(value);
 

@@ -193,5 +193,5 @@ const system = {
   "WatchdogTimerConfig.timeout": [is("10s or more", (text) => (secondsOf(text) || 10) >= 10)],
 };
 
-/** Checks what Talos demands of values beyond their types. It has the common demands of Talos's `Validate` methods, not all. */
+/** Checks values beyond their types. Covers the common constraints of Talos's `Validate` methods, but not all. */
 export const valueRule: Rule = ruleOf({ ...network, ...storage, ...kubernetes, ...system });

@@ -3,7 +3,7 @@ import { isPair, parseAllDocuments, visit } from "yaml";
 
 const hidden = "(hidden)";
 
-/** Names of document types, which are no secret. */
+/** Names of document types, which are not secret. */
 const typeName = /^(v1alpha1|[A-Z][A-Za-z\d]*Config)$/;
 
 /** Whether the machine has sent this error. Others arise on our side. */

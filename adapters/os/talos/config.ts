@@ -62,7 +62,7 @@ export async function diffConfiguration(
   );
 }
 
-/** From 1.13 on a machine looks at one configuration at a time, and rejects others meanwhile. These are the pauses between tries. */
+/** From 1.13 on a machine checks one configuration at a time, and rejects others meanwhile. These are the pauses between tries. */
 const whileBusyMs = [100, 200, 400, 800, 1600];
 
 /** Returns why the machine's Talos would refuse to install a configuration. */

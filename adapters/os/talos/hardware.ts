@@ -59,14 +59,14 @@ export const isNvidiaGpu = (device: PciDevice): boolean => device.vendorId === "
 /** The extensions that hold NVIDIA's kernel modules. Their versions look like `580.95.05-v1.13.9`. */
 const driverExtension = /^(nvidia-open-gpu-kernel-modules|nonfree-kmod-nvidia)/;
 
-/** Reads the GPUs on the bus, and asks the driver who each one is. */
+/** Reads the GPUs on the bus, and asks the driver for the uuid and model of each. */
 export async function readGpus(ask: Ask, machine: string, signal: AbortSignal | undefined): Promise<TalosGpus> {
   const [devices, extensions] = await Promise.all([readPciDevices(ask, signal), readExtensions(ask, signal)]);
   // An empty list must not look like GPUs that are missing.
   if (devices.length === 0)
     throw talosError({ machine, operation: "GPUs", sent: false }, "LO_TALOS_PROTOCOL", "it lists no PCI device yet");
   const identify = async ({ address, product }: PciDevice) => {
-    // The file is missing without a driver, forbidden to lesser roles, and may hang when the GPU has failed.
+    // The file is missing without a driver, readable only by os:admin, and may hang when the GPU has failed.
     const path = `/proc/driver/nvidia/gpus/${address}/information`;
     const file = await readFileStart(ask, path, { operation: "GPU information", signal }).catch(() => "");
     const [uuid, model] = [/^GPU UUID:\s{1,20}(GPU-[0-9a-f-]{36})$/m, /^Model:\s{1,20}(?!Unknown)(\w[ -~]{0,60})$/m].map(

@@ -57,7 +57,7 @@ export async function upgrade(
     throw new UnsupportedError(
       client.machine,
       "upgrade with reboot or stage",
-      `since Talos 1.13 an upgrade onlyMessage installs, and the machine runs ${tag}`,
+      `since Talos 1.13 an upgrade only installs, and the machine runs ${tag}`,
     );
   }
   return await install(act, image, timeoutMs);

@@ -34,7 +34,7 @@ async function request(
   }
 }
 
-/** Switches the machine on, or wakes it. One in modern standby is asked for full power instead, because it ignores "on". */
+/** Switches the machine on, or wakes it. A machine in modern standby is asked for full power instead, because it ignores "on". */
 export async function switchOn(writer: Writer): Promise<Receipt> {
   const before = await readPowerAndStandby(writer);
   if (isAwake(before)) return already(before);

@@ -20,7 +20,7 @@ const sources = {
   cd: "Intel(r) AMT: Force CD/DVD Boot",
 } as const;
 
-/** The options of AMT_BootSettingData that are switched off, so that nothing that somebody has left set happens at our start. */
+/** The options of AMT_BootSettingData that are switched off, so that options that somebody has left set do not affect our boot. */
 const flags = new Set([
   ...["BIOSPause", "BIOSSetup", "ConfigurationDataReset", "ForcedProgressEvents", "PlatformErase", "ReflashBIOS", "SecureErase"],
   ...["LockKeyboard", "LockPowerButton", "LockResetButton", "LockSleepButton", "UseIDER", "UseSOL", "UseSafeMode", "UserPasswordBypass"],

@@ -35,7 +35,7 @@ const lengths: Readonly<Record<number, readonly [fixed: number, more?: (head: Bu
   [sent.keepAlive]: [8],
 };
 
-/** Splits what AMT sends into messages. Throws at one that it does not know. */
+/** Splits what AMT sends into messages. Throws for a message of an unknown type. */
 export async function* messagesIn(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer, undefined> {
   let rest = Buffer.alloc(0);
   for await (const chunk of chunks) {
@@ -167,7 +167,7 @@ function run(socket: Socket, messages: AsyncGenerator<Buffer, undefined>, listen
     sequence += 1;
     return new Promise<Error | null | undefined>((written) => socket.write(message([type, 0, 0, 0], sequence, body), written));
   };
-  // Raises the lines that tell the machine that a terminal is there.
+  // Sets the modem control lines, which tell the machine that a terminal is connected.
   void send(sent.control, Buffer.of(0, 0, 0x1b, 0, 0, 0));
   const keepAlive = setInterval(() => void send(sent.keepAlive), keepAliveMs);
   const read = async () => {

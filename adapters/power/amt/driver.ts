@@ -22,7 +22,7 @@ export const amt = powerDriver({
   open: (options) => ({ create: (machine, bmc) => createAmtPower({ ...httpDeviceOf(machine.name, bmc, options), expect: machine }) }),
 });
 
-/** AMT names itself in the `Server` header, and its digest realm has a form of its own. An answer without a certificate came over HTTP. */
+/** AMT names itself in the `Server` header, and its digest realm has a form of its own. Uses HTTP if the port has no TLS. */
 async function probe({ host, legacy, port: asked, signal }: ProbeTarget): Promise<Recognised | undefined> {
   const shown = () => fetchBmcCertificate({ target: host, host, port: asked, legacy, signal });
   const certificate = asked === port ? await shown() : asked === plainPort ? undefined : await shown().catch(() => undefined);

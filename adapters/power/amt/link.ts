@@ -14,11 +14,11 @@ export interface Reader {
 }
 
 export interface Writer extends Reader {
-  /** Passes the gate and sends one request: never again, and never with a new login. Call it after a read, which brings the challenge. */
+  /** Passes the gate and sends one request: never again, and never with a new login. Call it after a read, which fetches the challenge. */
   write(operation: string, message: string): Promise<Element>;
 }
 
-/** The way to one AMT: one request at a time. */
+/** Sends requests to one AMT, one at a time. */
 export interface Link {
   reader(signal?: AbortSignal): Promise<Reader>;
   /** Runs an act on one connection, with no other request in between. Its requests are not spaced, because the gate closes after 5 s. */

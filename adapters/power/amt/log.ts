@@ -69,7 +69,7 @@ const firmwareProgress: Readonly<Record<number, string>> = {
   19: "starting the operating system",
 };
 
-/** The events that are AMT's own. Others mean what they mean in IPMI. */
+/** Describes the events that are specific to AMT. All others have the same meaning as in IPMI. */
 function ownMeaning(sensorType: number, offset: number, data: Buffer): string | undefined {
   const code = data.readUInt8(1);
   if (sensorType === 6) return `${data.readUInt16LE(1)} logins to AMT have failed`;

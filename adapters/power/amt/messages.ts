@@ -17,7 +17,7 @@ export interface Messages {
 
 let loaded: Promise<Messages> | undefined;
 
-/** Loads the libraries at the first call, so that a site without AMT does not. */
+/** Loads the libraries at the first call, so that a site without AMT never loads them. */
 export function loadMessages(): Promise<Messages> {
   loaded ??= load();
   return loaded;

@@ -23,10 +23,10 @@ export function readGuid(raw: Buffer): string[] {
   return [...new Set(sorted.map(dashed))];
 }
 
-/** Half of all uuids have a valid version in a wrong byte order too, so the kinds that makers use come first. */
+/** Half of all uuids have a valid version in a wrong byte order too, so the versions that manufacturers use come first. */
 function likelihood(bytes: Buffer): number {
   const version = bytes.readUInt8(6) >> 4;
-  // Dell's begin with its name, and have a character of the service tag in place of a version.
+  // Dell's uuids begin with "DELL", and have a character of the service tag in place of a version.
   if (bytes.toString("hex", 0, 4) === "4c4c4544") return 3;
   if (version < 1 || version > 8 || bytes.readUInt8(8) >> 6 !== 2) return 0;
   // Random, or version 1 with a time before 2039.
@@ -58,7 +58,7 @@ export interface IdentityReader {
   check(bmc: Conversation): Promise<void>;
 }
 
-/** The inventory of one BMC, checked against `expect`. */
+/** Creates the reader for one BMC, which should report `expect`. */
 export function createIdentityReader(expect: Expectation): IdentityReader {
   const read = new WeakMap<Session, Fru>();
 

@@ -22,7 +22,7 @@ export interface Link {
    * `ipmi_sim` accepts every sequence number from 16 behind the newest to 15 ahead of it.
    */
   act<T>(operation: string, privilege: number, signal: AbortSignal | undefined, work: (bmc: Conversation) => Promise<T>): Promise<T>;
-  /** Opens another session, which the caller must close. Conversations go on beside it. */
+  /** Opens another session, which the caller must close. Conversations continue in the shared session. */
   ownSession(operation: string, privilege: number, signal: AbortSignal): Promise<Session>;
   /** Drops the session after a request that ended it, such as a reset of the BMC. The next conversation opens a new session. */
   forget(): void;

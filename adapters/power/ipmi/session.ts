@@ -33,7 +33,7 @@ export interface Session {
     command: { netFn: number; cmd: number; data: Uint8Array },
     options: { waits: readonly number[]; signal: AbortSignal; gate?: () => Promise<void> },
   ): Promise<Answer>;
-  /** Sends a payload that is no request, once. */
+  /** Sends a payload that is not a request, once. */
   send(type: number, payload: Uint8Array): void;
   /** Passes every payload of this type to `listener`, until the session is closed. */
   listen(type: number, listener: (payload: Buffer) => void): void;

@@ -131,14 +131,14 @@ function run(session: Session, { clock, machine, timeouts }: SolOptions, listene
 
   const failed = (message: string) => new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation: "type", effect: "unknown" }, message);
   let sequence = 0;
-  /** Sends one packet until it is acknowledged, and returns how many characters were taken. The BMC knows a copy by its number. */
+  /** Sends one packet until it is acknowledged, and returns how many characters were taken. The BMC detects copies by their number. */
   const offer = async (data: Uint8Array): Promise<number> => {
     sequence = (sequence % 15) + 1;
     const acked = new AbortController();
     let taken: number | undefined;
     onAck = ({ accepted, acks, flags }) => {
       if (acks !== sequence) return;
-      // Some BMCs count nothing when they take everything.
+      // Some BMCs report a count of 0 when they accept all characters.
       taken ??= accepted === 0 && !(flags & solFlags.nack) ? data.length : accepted;
       acked.abort();
     };

@@ -14,7 +14,7 @@ export interface Address {
   readonly port: number;
 }
 
-/** One conversation with one BMC, identified by its own console session id. */
+/** The datagrams of one session with one BMC, identified by the console's session id. */
 export interface Line {
   readonly consoleId: number;
   /** Passes one datagram to the kernel before it returns. A datagram that cannot be sent counts as lost. */

@@ -14,7 +14,7 @@ export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   readonly keys: Keys;
   /** Finds values that are valid by themselves, but not for this kind. */
   misfits?(settings: OutletSettings<Keys>): readonly Misfit[];
-  /** Tells the outlet from the others of its device, such as `outlet 5`. Empty for the first one of a plug. */
+  /** Names the outlet within its device, such as `outlet 5`. Empty for the first one of a plug. */
   which(settings: OutletSettings<Keys>): string;
   /** Finds out whether a device is of this kind. Sends no secret and changes nothing. If it is not, returns `undefined` or rejects. */
   probe(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
@@ -81,7 +81,7 @@ export const direct = {
 export const countedFromOne = (outlet: number | undefined): Misfit[] =>
   outlet === 0 ? [{ key: "outlet", message: "This device counts its outlets from 1", fix: "Write the number that it shows" }] : [];
 
-/** The state for what a device has reported, if that is one of its two values for on and off. */
+/** Converts the value that a device has reported. Every value except `on` and `off` is `unknown`. */
 export const statusOf = <Value>(value: Value, on: Value, off: Value, raw: string): PowerStatus => ({
   state: value === on ? "on" : value === off ? "off" : "unknown",
   raw,

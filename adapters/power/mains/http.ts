@@ -12,7 +12,7 @@ export interface Call {
   readonly operation: string;
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Is posted as JSON. Without it the request is a GET. */
+  /** Sent as JSON in a POST. Without it the request is a GET. */
   readonly body?: unknown;
   readonly signal?: AbortSignal | undefined;
   /** Given for a request that switches. Its gate is passed once the connection is open. */
@@ -22,7 +22,7 @@ export interface Call {
 export interface Answer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** `undefined` if the body is no JSON. */
+  /** `undefined` if the body is not JSON. */
   readonly json: unknown;
 }
 
@@ -106,5 +106,7 @@ export function accepted({ json, status }: Answer, target: string, { operation, 
   const about = { target, operation, effect: permit && !isRefusal ? "unknown" : "none" } as const;
   if (status === 429 || status === 503) throw new DeviceError("LO_BMC_BUSY", about, `the device is busy: HTTP ${status}`);
   if (status >= 400) throw new DeviceError("LO_BMC_REFUSED", about, `the device answers HTTP ${status}`, { hint: unknown });
-  throw new DeviceError("LO_BMC_PROTOCOL", about, `the answer (HTTP ${status}) is no JSON`, { hint: "Check mains.kind, address and port" });
+  throw new DeviceError("LO_BMC_PROTOCOL", about, `the answer (HTTP ${status}) is not JSON`, {
+    hint: "Check mains.kind, address and port",
+  });
 }

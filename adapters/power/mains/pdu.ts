@@ -12,7 +12,7 @@ interface Mib {
   readonly command: { readonly oid: string; readonly on: number; readonly off: number };
   readonly state: { readonly oid: string; readonly on: number; readonly off: number };
   readonly serial: string;
-  /** `decimals` says how many digits of the value are behind the point. */
+  /** `decimals` says how many digits of the value follow the decimal point. */
   readonly watts?: { readonly oid: string; readonly decimals?: string };
   /** The seconds after which the outlet goes on when the PDU gets mains; -1 means never. */
   readonly onDelay?: string;
@@ -20,7 +20,7 @@ interface Mib {
   readonly otherwise?: string;
 }
 
-/** What PDUs are delivered with. */
+/** The factory setting of PDUs. */
 const factoryCommunity = "private";
 
 const keys = {
@@ -93,7 +93,7 @@ const pduDriver = (mib: Mib) =>
 
 const powerNet = "1.3.6.1.4.1.318.1.1";
 
-/** PowerNet-MIB, rPDU2: AP8000 and later. Its state has 1 and 2 the other way round than its command. */
+/** PowerNet-MIB, rPDU2: AP8000 and later. The values 1 and 2 have opposite meanings in its state and its command. */
 export const apc = pduDriver({
   name: "APC",
   command: { oid: `${powerNet}.26.9.2.4.1.5.#`, on: 1, off: 2 },

@@ -8,7 +8,7 @@ import type { Mains, Outlet } from "./port.ts";
 const silentMs = 10_000;
 /** A BMC that was silent the last time gets only this long before the outlets are read, because the gate of an act cannot wait. */
 const stillSilentMs = 1000;
-/** After a reading has waited in vain, the next ones fail at once for this long. The plan of a revival would wait a dozen times otherwise. */
+/** After a read has timed out, further reads fail at once for this long. Otherwise planning `revive` would wait a dozen times. */
 const failFastMs = 5000;
 
 /**
@@ -17,7 +17,7 @@ const failFastMs = 5000;
  */
 export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: Inventory; clock: Clock }): Powers {
   const { clock, inventory, mains } = sources;
-  /** The machines whose BMC has not answered since it was last asked. Outlets must not outvote a BMC that is only slow. */
+  /** The machines whose BMC has not answered since it was last asked. Outlets must not overrule a BMC that is only slow. */
   const silent = new Set<string>();
   const failFast = createFailFast(clock);
   return {
@@ -62,7 +62,7 @@ export function withOutlets(powers: Powers, sources: { mains: Mains; inventory: 
   };
 }
 
-/** Returns a function that reads a BMC, unless a reading of it has just waited in vain. */
+/** Returns a function that reads a BMC, or fails at once if a read of that BMC has just timed out. */
 function createFailFast(clock: Clock) {
   const last = new Map<string, { readonly at: number; readonly error: DeviceError }>();
   return async <Answer>(machine: string, read: (signal?: AbortSignal) => Promise<Answer>, signal?: AbortSignal): Promise<Answer> => {

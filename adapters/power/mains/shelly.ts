@@ -68,7 +68,7 @@ export const shelly = outletDriver({
       known = described(accepted(await send(call), target, call, "Check mains.kind, address and port"));
       if (known) return known;
       const about = { target, operation: call.operation, effect: "none" } as const;
-      throw new DeviceError("LO_BMC_PROTOCOL", about, "this is no Shelly", { hint: "Check mains.kind, address and port" });
+      throw new DeviceError("LO_BMC_PROTOCOL", about, "this is not a Shelly", { hint: "Check mains.kind, address and port" });
     };
     const generation = async (signal: AbortSignal | undefined) =>
       ((known ?? (await describe(signal))).generation > 1 ? laterGenerations : firstGeneration)(outlet);

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { isIPv6 } from "node:net";
 import type { ProbeTarget } from "../driver.ts";
 
-/** The request with which every client of SNMP v3 begins: no user, no values, and a wish for a report (RFC 3414, section 4). */
+/** The request with which every client of SNMP v3 begins: no user, no values, and the flag that requests a report (RFC 3414, section 4). */
 const discovery = Buffer.from(
   [
     "303a020103",
@@ -17,7 +17,7 @@ const answerMs = 2000;
 
 /**
  * Whether an agent of SNMP v3 says that this maker has built it. Its report holds its engine id, which begins with the maker's enterprise
- * number (RFC 3411, SnmpEngineID). An agent with only SNMP v2c answers nothing without its community.
+ * number (RFC 3411, SnmpEngineID). An agent with only SNMP v2c does not answer without its community.
  */
 export async function isMadeBy(enterprise: number, { host, port, signal }: Omit<ProbeTarget, "legacy">): Promise<boolean> {
   const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");

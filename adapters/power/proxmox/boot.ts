@@ -3,7 +3,7 @@ import type { BootOverride } from "../port.ts";
 import { cardsOf, devicesOf, property } from "./vm.ts";
 
 // A VM has no override for one start, only its boot order. The request that changes the order also writes the old one into the VM's notes.
-// So whoever comes next can set it back, also after a crash, and can tell whether a person has changed it since.
+// So any worker can restore it, also after a crash, and can tell whether a person has changed it since.
 // The old form of an order, such as `cdn`, names its disk in `bootdisk`. Proxmox deletes that key when it gets an `order=` (qemu-server,
 // PVE/API2/Qemu.pm), and the old form boots no disk without it. So it is noted and set back too.
 
@@ -30,7 +30,7 @@ function read(config: unknown) {
   return { boot, isNoted: found !== undefined, isOurs, own, description: description.replace(notePattern, "") };
 }
 
-/** An order that a person has set is no override. A note that is left of one counts as `other`, so that it is removed too. */
+/** A boot order that a person has set is not an override. A leftover note of ours counts as `other`, so that it is removed too. */
 export function overrideOf(config: unknown): BootOverride {
   const { boot, isNoted, isOurs } = read(config);
   const raw = boot === "" ? "default order" : boot;

@@ -41,8 +41,8 @@ const listAgainMs = 5000;
 const listMs = 30_000;
 
 /**
- * All VMs of a cluster share one list. It only says whom to ask: a node refuses to answer for a VM that has left it, and only then, or if
- * the node is silent, is the cluster listed again.
+ * All VMs of a cluster share one list. It only says which node to ask. A node refuses to answer for a VM that has left it. The
+ * list is read again only after such a refusal, or if the node is silent or the VM is missing.
  */
 export function createNodes(clock: Clock): Nodes {
   let nodes = new Map<number, string>();

@@ -20,7 +20,7 @@ export interface ProxmoxOptions extends HttpDevice {
 const always = ["on", "off", "graceful-off", "prove-off", "reset", "identity"] as const;
 export const proxmoxCan: readonly Capability[] = [...always, "boot-once", "keeps-on"];
 
-/** A task that has not ended after so many looks goes on unwatched. The act then reads the power, as it does in any case. */
+/** A task that has not ended after this many polls is no longer followed. The act then reads the power, as it does in any case. */
 const taskPolls = 10;
 const taskPollMs = 500;
 /** How long Proxmox waits for a guest to shut down. After that its HA stops the VM by force. */

@@ -25,7 +25,7 @@ export function powerOf(status: unknown): PowerStatus {
   return { state: lock === undefined ? "off" : "unknown", raw };
 }
 
-/** States of QEMU in which the guest is silent because of a person or of the host, so that a restart is no cure. */
+/** States of QEMU in which the guest is silent because of a person or of the host, so a restart would not help. */
 const held = ["paused", "suspended", "io-error", "inmigrate", "postmigrate", "finish-migrate", "save-vm", "restore-vm", "debug"];
 
 /** Why the VM must be left alone now; `undefined` if it need not. */

@@ -20,6 +20,10 @@ export function createConsole(
   return {
     async openConsole(listener, how) {
       const { service, system } = await session.system(reads, how.signal);
+      if (service.quirks.frontPanel) {
+        const hint = "Use its web page, which shows the machine's screen";
+        throw new UnsupportedError(machine, "console", `${service.quirks.vendor} offers no serial console over Redfish`, { hint });
+      }
       const read = async (path: string | undefined) => (path === undefined ? {} : optional(reads, path, how.signal));
       const manager = await read(service.manager);
       const protocols = await read(link(manager, "NetworkProtocol"));

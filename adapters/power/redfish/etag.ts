@@ -1,5 +1,4 @@
-import type { Fields } from "../fields.ts";
-import { text } from "../fields.ts";
+import { type Fields, text } from "../fields.ts";
 import type { Client } from "./client.ts";
 import type { Reply } from "./reply.ts";
 
@@ -21,7 +20,7 @@ export function etagVariants(etag: string | undefined): readonly (string | undef
 }
 
 /**
- * PATCHes `path` with each If-Match value of `ladder` in turn. Tries the next value only if the BMC refused the last one with a failed
+ * PATCHes `path` with each of the `etagVariants` in turn. Tries the next value only if the BMC refused the last one with a failed
  * precondition, which has no effect. Awaits the gate before each request.
  */
 export async function patch(

@@ -18,7 +18,7 @@ export function statusOf(system: Fields): PowerStatus {
 export async function readPower(service: Service, system: Fields, life: Life | undefined, signal?: AbortSignal): Promise<PowerStatus> {
   const status = statusOf(system);
   if (!service.quirks.frontPanel || status.state !== "off") return status;
-  // A sign that cannot be tried leaves the LED to go by.
+  // If the signs of life cannot be checked, only the LED counts.
   const sign = await life?.(signal).catch(() => signal?.throwIfAborted());
   if (sign?.answered) return { state: "on", raw: `on (${sign.seen}, but its power LED reads dark: check that wire)` };
   return { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
@@ -59,7 +59,7 @@ export async function readWatts(machine: string, client: Client, service: Servic
   throw new UnsupportedError(machine, "power-reading", "the BMC reports no power meter");
 }
 
-/** The processors of the system that are GPUs, as far as they have a uuid and a serial (DMTF's schema Processor). */
+/** The processors of the system that are GPUs, if they have a uuid and a serial (DMTF's schema Processor). */
 export async function readGpus(client: Client, system: Fields, signal?: AbortSignal): Promise<{ uuid: string; serial: string }[]> {
   const collection = link(system, "Processors");
   const gpus = [];

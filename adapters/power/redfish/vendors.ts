@@ -26,7 +26,7 @@ export interface Quirks {
   readonly updating?: { readonly path: readonly string[]; readonly idle: readonly string[] };
   /** For a service that gives no name: the Id of its root, and all links that the root may have. */
   readonly root?: { readonly id: string; readonly links: readonly string[] };
-  /** What its resources seem to offer, and it cannot do. */
+  /** Capabilities that its resources advertise, but that do not work. */
   readonly lacks?: readonly Capability[];
   /** It is wired to the buttons and the power LED of a machine, and knows nothing else about it. */
   readonly frontPanel?: true;

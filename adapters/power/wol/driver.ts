@@ -23,7 +23,7 @@ export const wol = powerDriver({
   can: wolCan,
   // Talos stops answering before the power is gone, and a card ignores packets until then.
   offFor: "1m",
-  // A card answers nothing.
+  // A network card never answers a magic packet.
   probe: async () => undefined,
   open: ({ os }) => ({
     create: (machine, { address, port, secureOn }) =>

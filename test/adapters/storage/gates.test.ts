@@ -76,7 +76,7 @@ test.each([
   [{ fault: "hangs up" }, "closed the WebSocket"],
   [{ sessions: null }, "not a list of sessions"],
   [{ sessions: [{ target: "db" }] }, "not a list of sessions"],
-  [{ sessions: [session("")] }, "which is no IP address"],
+  [{ sessions: [session("")] }, "which is not an IP address"],
 ])("a TrueNAS with %j never says detached, and the error has no key", async (state, why) => {
   const { nas, truenas } = await startNas();
   Object.assign(nas, state);

@@ -58,7 +58,7 @@ function operationsOf(node: unknown): string[] {
   return [op === "call" || op === "rcall" ? String(items(args)[0]) : op, ...operationsOf(args)];
 }
 
-/** A name without a domain belongs to that of the driver. An unknown domain is empty, and no error. */
+/** A name without a domain belongs to that of the driver. An unknown domain is empty, not an error. */
 function byDomain(driver: string, named: unknown, convert: (value: unknown) => unknown): Map<string, Map<string, unknown>> {
   const domains = new Map<string, Map<string, unknown>>();
   const get = (domain: string) => domains.get(domain) ?? new Map<string, unknown>();

@@ -6,7 +6,7 @@ import type { LoadWatch, WatchOptions } from "./watch.ts";
 /**
  * Scheduling over the Kubernetes API. Its parts are loaded at their first use, because most sites never need them.
  *
- * @param stops holds the stop of each running watch, for whoever closes the client
+ * @param stops collects the stop function of each running watch, so that closing the cluster ends them
  */
 export function createScheduling(access: NodeAccess, options: WatchOptions, stops: Set<() => Promise<void>>): Scheduling {
   const listeners = new Set<{ onChange(): void }>();

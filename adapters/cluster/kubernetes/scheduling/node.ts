@@ -74,7 +74,7 @@ export function nodeLoad({ offer, ...state }: NodeFacts, here: OnNode, classes: 
   return same && isSameJson({ ...before, template: 0, pods: 0 }, { ...load, template: 0, pods: 0 }) ? before : load;
 }
 
-/** What pods leave of `room`. Rounds to thousandths, as the scheduler counts, so that the order of the pods makes no difference. */
+/** Subtracts the pods' requests from `room`. Rounds to thousandths, like the scheduler, so that the order of the pods does not matter. */
 function beside(room: Amounts, pods: readonly BoundPod[]): Amounts {
   const left = (key: string, amount: number) => pods.reduce((rest, { shape }) => rest - (shape.requests[key] ?? 0), amount);
   return Object.fromEntries(Object.entries(room).map(([key, amount]) => [key, Math.max(0, Number(left(key, amount).toFixed(3)) || 0)]));
