@@ -11,13 +11,13 @@ const longest = 1024 * 1024;
  * Limit for comparisons of keys, which a map with about 4,000 keys reaches. Each key is compared with all keys before it, so a hundred
  * thousand keys would take minutes.
  */
-const mostCompared = 10_000_000;
+const maxCompared = 10_000_000;
 
 /**
  * Creates the function with which the YAML library compares keys. Above the limit it throws, which the library reports as a parse error.
  */
 function sameKey(): (a: ParsedNode, b: ParsedNode) => boolean {
-  let left = mostCompared;
+  let left = maxCompared;
   return (a, b) => {
     left -= 1;
     if (left < 0) throw new Error("too many keys");

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { at, type Document, isMap, unpatchable, without } from "./documents.ts";
 
 /** Every `copy` can double the configuration, so its values are counted. */
-const mostValues = 100_000;
+const maxValues = 100_000;
 
 /**
  * Applies a JSON patch (RFC 6902) as Talos does: only to a configuration of one document. Unlike the RFC, Talos reads a missing key of a
@@ -14,7 +14,7 @@ export function applyJsonPatch(documents: readonly Document[], operations: reado
   }
   const patched = operations.reduce((root, operation, index) => {
     const changed = perform(root, operation, (what) => unpatchable(`operation ${index + 1}: ${what}`));
-    if (count(changed) > mostValues) throw unpatchable(`after operation ${index + 1} it is too large or nested too deeply`);
+    if (count(changed) > maxValues) throw unpatchable(`after operation ${index + 1} it is too large or nested too deeply`);
     return changed;
   }, documents[0]);
   if (!isMap(patched)) throw unpatchable("the result is not a map");

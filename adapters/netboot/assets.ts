@@ -44,9 +44,9 @@ export interface AssetOptions {
 
 const sums = "SHA256SUMS";
 /** Largest asset accepted, in bytes: an image with many extensions has less than one gigabyte. */
-const mostBytes = 8 * 1024 ** 3;
+const maxBytes = 8 * 1024 ** 3;
 /** Largest `SHA256SUMS` of a mirror that is read, in bytes. */
-const mostOfList = 4 * 1024 * 1024;
+const maxListBytes = 4 * 1024 * 1024;
 /** Timeout for fetching one asset. The next attempt resumes the transfer. */
 const fetchMs = 3_600_000;
 
@@ -164,7 +164,7 @@ async function download(url: string, path: string, part: string, signal: AbortSi
   const length = reply.headers.get("content-length");
   try {
     const file = createWriteStream(part, { flags: resumed ? "a" : "w", flush: true });
-    await pipeline(Readable.fromWeb(reply.body), (bytes) => limitBytes(mostBytes - (resumed ? have : 0), bytes), file, { signal });
+    await pipeline(Readable.fromWeb(reply.body), (bytes) => limitBytes(maxBytes - (resumed ? have : 0), bytes), file, { signal });
   } catch (error) {
     throw failed(
       path,
@@ -184,7 +184,7 @@ async function published(url: string, path: string, signal: AbortSignal): Promis
   const reply = await fetch(list, { signal }).catch((error: unknown) => {
     throw failed(path, `${list} does not answer (${reason(error)})`, "Try again", error);
   });
-  const text = await readAll(mostOfList, reply.ok && reply.body ? reply.body : Readable.from([])).catch((error: unknown) => {
+  const text = await readAll(maxListBytes, reply.ok && reply.body ? reply.body : Readable.from([])).catch((error: unknown) => {
     throw failed(path, `${list} cannot be read (${reason(error)})`, "Repair the mirror's list with sha256sum", error);
   });
   const sha256 = readSums(text.toString("utf8")).get(basename(path));

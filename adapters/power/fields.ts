@@ -6,7 +6,7 @@ const longestText = 2000;
  * Most entries to read from a list inside a resource; the others are ignored. A collection with too many members is refused instead
  * (`collection.ts`).
  */
-const mostEntries = 1000;
+const maxEntries = 1000;
 
 /** A JSON object from a BMC. Its members can be missing or have any type. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -49,7 +49,7 @@ export function numeric(value: unknown, ...path: readonly string[]): number | un
 /** The first 1,000 entries of the list at `path`. A single object counts as a list of one, because iDRAC sends single messages that way. */
 export function list(value: unknown, ...path: readonly string[]): readonly unknown[] {
   const found = at(value, ...path);
-  if (Array.isArray(found)) return found.length > mostEntries ? found.slice(0, mostEntries) : found;
+  if (Array.isArray(found)) return found.length > maxEntries ? found.slice(0, maxEntries) : found;
   return isFields(found) ? [found] : [];
 }
 

@@ -21,7 +21,7 @@ export interface Exchange {
   readonly gate?: (() => Promise<void>) | undefined;
   readonly signal?: AbortSignal | undefined;
   /** The largest response to read. Default 2 MiB. */
-  readonly mostBytes?: number | undefined;
+  readonly maxBytes?: number | undefined;
 }
 
 /** One response, whatever its status. */
@@ -123,7 +123,7 @@ export function createConnection(options: {
 
   return {
     origin,
-    async exchange({ method, path, headers, body, changes = false, gate, signal, mostBytes = sizeLimit, operation = `${method} ${path}` }) {
+    async exchange({ method, path, headers, body, changes = false, gate, signal, maxBytes = sizeLimit, operation = `${method} ${path}` }) {
       const about = (reached: boolean) => ({ target: machine, operation, effect: reached && changes ? "unknown" : "none" }) as const;
       // Sockets run in real time, so this timeout does not use the Clock.
       const bound = signal ? AbortSignal.any([signal, AbortSignal.timeout(requestMs)]) : AbortSignal.timeout(requestMs);
@@ -155,7 +155,7 @@ export function createConnection(options: {
           reset: breaksReused,
         });
         answered += 1;
-        const text = await read(response.body, mostBytes, changes);
+        const text = await read(response.body, maxBytes, changes);
         return { status: response.statusCode, reason: response.statusText, header: (name) => [response.headers[name]].flat()[0], text };
       } catch (error) {
         if (closed) throw closed.error;
@@ -175,9 +175,9 @@ export function createConnection(options: {
   };
 }
 
-async function read(body: AsyncIterable<Uint8Array>, mostBytes: number, changes: boolean): Promise<string> {
+async function read(body: AsyncIterable<Uint8Array>, maxBytes: number, changes: boolean): Promise<string> {
   try {
-    return (await readAll(mostBytes, body)).toString("utf8");
+    return (await readAll(maxBytes, body)).toString("utf8");
   } catch (error) {
     // The status alone answers a change. If the body breaks off, the request was still accepted.
     if (changes) return "";

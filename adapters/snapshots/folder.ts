@@ -7,7 +7,7 @@ import type { Keep } from "./retention.ts";
 import { createSnapshots, failed, type SnapshotStorage } from "./snapshots.ts";
 
 /** Snapshots in a local folder, created when missing. A snapshot is synced to disk before it is listed, and only its owner can read it. */
-export function createFolderSnapshots(options: { folder: string; keep: Keep; clock: Clock; site?: string; mostBytes?: number }): Snapshots {
+export function createFolderSnapshots(options: { folder: string; keep: Keep; clock: Clock; site?: string; maxBytes?: number }): Snapshots {
   return createSnapshots(folderStorage(resolve(options.folder)), options);
 }
 

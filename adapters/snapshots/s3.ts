@@ -26,7 +26,7 @@ export interface S3Options {
 /** Limits for listing a bucket. A page holds up to a thousand files, but a server may send smaller pages. */
 const most = { files: 100_000, pages: 1000 };
 /** Largest page of a list, in bytes. A page with a thousand files has a few hundred thousand bytes. */
-const mostOfPage = 4 * 1024 * 1024;
+const maxPageBytes = 4 * 1024 * 1024;
 /** Timeout of a whole request, and of one that transfers a snapshot, as a multiple of `idleMs`. */
 const timeoutFactors = { request: 10, transfer: 240 };
 
@@ -56,7 +56,7 @@ function s3Storage({ endpoint, bucket, region, accessKey, secretKey, prefix, idl
       const result = await next(args);
       const response = result.response as { body?: unknown };
       if (context.commandName === "ListObjectsV2Command" && response.body instanceof Readable)
-        response.body = Readable.from([await readAll(mostOfPage, response.body)]);
+        response.body = Readable.from([await readAll(maxPageBytes, response.body)]);
       return result;
     },
     { step: "deserialize", priority: "low" },

@@ -32,7 +32,7 @@ function aboutOf(name: string): { readonly site: string; readonly at: number } |
 export const isOfSite = (name: string, site: string): boolean => (aboutOf(name)?.site ?? site) === site;
 
 /** Largest checksum file that is read, in bytes. */
-const mostChecksumBytes = 4096;
+const maxChecksumBytes = 4096;
 /** Suffix of the checksum file, which `sha256sum -c` can read. It is written last: a snapshot without it is incomplete and is ignored. */
 const checksumSuffix = ".sha256";
 
@@ -42,18 +42,18 @@ const checksumSuffix = ".sha256";
  *
  * @param options.site only snapshots of this site are deleted, besides those whose names contain no site; default: those of every site,
  * each with its own retention
- * @param options.mostBytes largest snapshot, so that a machine that never stops sending cannot fill the storage; default 16 GiB, twice the size
+ * @param options.maxBytes largest snapshot, so that a machine that never stops sending cannot fill the storage; default 16 GiB, twice the size
  * that etcd is meant for
  */
 export function createSnapshots(
   storage: SnapshotStorage,
-  options: { keep: Keep; clock: Clock; site?: string; mostBytes?: number },
+  options: { keep: Keep; clock: Clock; site?: string; maxBytes?: number },
 ): Snapshots {
-  const { keep, clock, mostBytes = 16 * 1024 ** 3, site } = options;
+  const { keep, clock, maxBytes = 16 * 1024 ** 3, site } = options;
 
   async function* limited(name: string, bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
     try {
-      yield* limitBytes(mostBytes, bytes);
+      yield* limitBytes(maxBytes, bytes);
     } catch (error) {
       if (!(error instanceof TooLongError)) throw error;
       throw failed(storage, `${name}: ${error.message}`, "Look at the size of etcd's database: talosctl etcd status");
@@ -77,7 +77,7 @@ export function createSnapshots(
     return records.filter(({ sha256 }) => sha256 !== "").toSorted((a, b) => b.at - a.at);
   }
   async function readChecksum(name: string, signal: AbortSignal | undefined): Promise<string> {
-    const text = await readAll(mostChecksumBytes, storage.read(name + checksumSuffix, signal)).catch((error: unknown) => {
+    const text = await readAll(maxChecksumBytes, storage.read(name + checksumSuffix, signal)).catch((error: unknown) => {
       if (error instanceof TooLongError) return "";
       throw error;
     });

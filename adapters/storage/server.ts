@@ -14,7 +14,7 @@ export interface GateServer {
 }
 
 const timeoutMs = 10_000;
-const mostBytes = 16 * 2 ** 20;
+const maxBytes = 16 * 2 ** 20;
 
 /** A text from a server, shortened and without control characters, for messages. */
 export const line = z.string().transform((text) => text.replace(/\p{C}/gu, "?").slice(0, 200));
@@ -27,8 +27,8 @@ export async function readFrom<Result>({ clock, connect, name }: GateServer, rea
   const over = new AbortController();
   const sockets: Socket[] = [];
   const agent = new Agent({
-    maxResponseSize: mostBytes,
-    webSocket: { maxPayloadSize: mostBytes },
+    maxResponseSize: maxBytes,
+    webSocket: { maxPayloadSize: maxBytes },
     connect: (target, done) =>
       connect(target, (error, socket) => {
         if (error) {

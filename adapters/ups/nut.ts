@@ -3,7 +3,7 @@ import { explain, harmless, LightsoutError } from "#events";
 import type { Ups, UpsReading } from "./port.ts";
 
 /** A large UPS lists a few hundred variables. */
-const mostCharacters = 256 * 1024;
+const maxCharacters = 256 * 1024;
 
 const hints: Readonly<Record<string, string>> = {
   "ERR UNKNOWN-UPS": "Use the name that `upsc -l` shows on that server",
@@ -25,7 +25,7 @@ export function createNut(options: { name: string; server: string; port: number;
     // Leaving the loop closes the socket.
     for await (const chunk of socket) {
       text += chunk;
-      if (text.length > mostCharacters) throw new Error("the answer is too long");
+      if (text.length > maxCharacters) throw new Error("the answer is too long");
       const [, first] = /^(.*)\r?\n/.exec(text) ?? [];
       if (first !== undefined && !first.startsWith("BEGIN LIST VAR ")) throw new Error(harmless(first.slice(0, 80)));
       if (text.includes("\nEND LIST VAR ")) return text;

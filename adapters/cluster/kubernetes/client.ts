@@ -3,8 +3,7 @@ import { request as send } from "undici";
 import { type Clock, DeviceError, readAll, TooLongError } from "#events";
 import { jsonOf } from "../../json-of.ts";
 import { raceAbort } from "../../race-abort.ts";
-import type { ApiCall } from "./failures.ts";
-import { protocolError, refusedError, transportError } from "./failures.ts";
+import { type ApiCall, protocolError, refusedError, transportError } from "./failures.ts";
 import { field, text as textOf } from "./json.ts";
 import type { KubeconfigSource } from "./kubeconfig.ts";
 import { createLogins } from "./login.ts";
@@ -12,11 +11,11 @@ import { createLogins } from "./login.ts";
 /** Objects requested per page, as kubectl does. */
 const pageSize = 500;
 /** Maximum number of objects read from one collection. Kubernetes itself is designed for 150,000 pods. */
-const mostObjects = 200_000;
+const maxObjects = 200_000;
 /** Maximum number of pages read from one collection, in case the server sends pages that are not full. */
-const mostPages = 2000;
+const maxPages = 2000;
 /** Largest response read, in bytes. 500 Nodes have about ten million. Parsing blocks this process. */
-const mostBytes = 32 * 1024 * 1024;
+const maxBytes = 32 * 1024 * 1024;
 
 /** For large collections. */
 export interface ListOptions {
@@ -114,7 +113,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
           dispatcher,
         });
         if (answer.statusCode === 401) credentials.refused();
-        const text = (await readAll(mostBytes, answer.body)).toString("utf8");
+        const text = (await readAll(maxBytes, answer.body)).toString("utf8");
         const body = jsonOf(text);
         if (answer.statusCode >= 400) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers));
         if (body === undefined) throw protocolError(call, text);
@@ -156,9 +155,9 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       version = textOf(field(body, "metadata", "resourceVersion"));
       next = textOf(field(body, "metadata", "continue"));
       if (!next) return { items: found, version };
-      if (found.length > mostObjects || pages === mostPages)
+      if (found.length > maxObjects || pages === maxPages)
         throw wrong(
-          `the list has more than ${found.length} objects on ${pages} pages, and Lightsout reads at most ${mostObjects} on ${mostPages}`,
+          `the list has more than ${found.length} objects on ${pages} pages, and Lightsout reads at most ${maxObjects} on ${maxPages}`,
         );
     }
   };
@@ -189,7 +188,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
           return answer;
         });
         if (statusCode !== 200) {
-          const text = await withTimeout(signal, (reading) => raceAbort(readAll(mostBytes, body), reading)).then(String);
+          const text = await withTimeout(signal, (reading) => raceAbort(readAll(maxBytes, body), reading)).then(String);
           throw refusedError(call, statusCode, jsonOf(text), text, undefined);
         }
         return body;

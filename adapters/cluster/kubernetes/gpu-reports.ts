@@ -17,7 +17,7 @@ const actions = new Map<string, GpuReport["asks"]>([
 /** A semicolon alone does not end a fault, because a process may have one in its name. */
 const endOfFault = /(?<=Recommended ?Action[=:] ?\w{1,30});/;
 /** The most reports that are kept for one Node. */
-const mostReports = 32;
+const maxReports = 32;
 
 /** Reads one part of a message, such as `ErrorCode:119 PCI:0000:03:00 GPU_UUID:GPU-… what happened Recommended Action=COMPONENT_RESET`. */
 function reportOf(type: string, since: string, message: string): GpuReport {
@@ -47,7 +47,7 @@ export function conditionReports(node: unknown): GpuReport[] {
     .flatMap((one) => {
       const parts = textAt(one, "message")
         .slice(0, 50_000)
-        .split(endOfFault, mostReports)
+        .split(endOfFault, maxReports)
         .map((part) => part.trim().slice(0, 2000))
         .filter(Boolean);
       const since = textAt(one, "lastTransitionTime");
@@ -57,7 +57,7 @@ export function conditionReports(node: unknown): GpuReport[] {
         ...(written && { written }),
       }));
     })
-    .slice(0, mostReports);
+    .slice(0, maxReports);
 }
 
 const driver = "gpu.nvidia.com";
@@ -95,7 +95,7 @@ async function readSlices(client: KubeClient, node: string, signal: AbortSignal 
 
 /** Implements `Cluster.gpuTaints`. */
 export const readGpuTaints = async (client: KubeClient, node: string, signal?: AbortSignal): Promise<GpuReport[]> =>
-  (await readSlices(client, node, signal)).flatMap(taintReports).slice(0, mostReports);
+  (await readSlices(client, node, signal)).flatMap(taintReports).slice(0, maxReports);
 
 /** Implements `Cluster.draGpus`. A card with a taint counts, because the taint is a sign of its own. */
 export async function countDraGpus(client: KubeClient, node: string, signal?: AbortSignal): Promise<number> {

@@ -4,7 +4,7 @@ import type { ClassName } from "./messages.ts";
 import { child, type Element, escaped, text } from "./xml.ts";
 
 /** The most pages of one list. AMT's longest lists have a few. */
-const mostPages = 12;
+const maxPages = 12;
 
 /** The error for a response that does not hold what was asked for. */
 export const unexpected = ({ machine }: Reader, operation: string, what: string): DeviceError =>
@@ -24,7 +24,7 @@ export async function list(reader: Reader, className: ClassName): Promise<Elemen
   const messages = reader.messages.of(className);
   let context = text(await reader.read(operation, messages.Enumerate()), "EnumerationContext");
   let items: Element[] = [];
-  for (let pages = 0; context !== undefined && pages < mostPages; pages += 1) {
+  for (let pages = 0; context !== undefined && pages < maxPages; pages += 1) {
     const page = await reader.read(operation, messages.Pull(escaped(context)));
     items = items.concat(child(page, "Items")?.children ?? []);
     if (child(page, "EndOfSequence")) return items;

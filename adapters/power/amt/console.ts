@@ -21,7 +21,7 @@ const busy = 2;
 const settings = [10_000, 100, 0, 10_000, 100, 0];
 /** In real milliseconds. AMT ends a session that is silent for its receive timeout, so a crash leaves none open. */
 const keepAliveMs = 2000;
-const mostKeys = 1000;
+const maxKeys = 1000;
 
 /** For each message of AMT: its fixed bytes, and how many follow. */
 const lengths: Readonly<Record<number, readonly [fixed: number, more?: (head: Buffer) => number]>> = {
@@ -197,8 +197,8 @@ function run(socket: Socket, messages: AsyncGenerator<Buffer, undefined>, listen
     close: () => end("it was closed"),
     async type(keys) {
       const writes = [];
-      for (let at = 0; at < keys.length; at += mostKeys) {
-        const part = keys.subarray(at, at + mostKeys);
+      for (let at = 0; at < keys.length; at += maxKeys) {
+        const part = keys.subarray(at, at + maxKeys);
         writes.push(send(sent.keys, Buffer.concat([shorts(part.length), part])));
       }
       const error = (await Promise.all(writes)).find(Boolean);

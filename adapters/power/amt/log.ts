@@ -8,7 +8,7 @@ import { text, texts } from "./xml.ts";
 // A record is a Platform Event Trap (PET 1.0) of 21 bytes. The meanings are those of Intel's go-wsman-messages, amt/messagelog.
 
 const recordBytes = 21;
-const mostPages = 12;
+const maxPages = 12;
 /** ReturnValue of GetRecords. */
 const noRecords = "3";
 
@@ -18,7 +18,7 @@ export async function readLog(reader: Reader, limit: number): Promise<LogEntry[]
   const { MessageLog } = reader.messages.amt;
   let position = Number(text(await reader.read(operation, MessageLog.PositionToFirstRecord()), "IterationIdentifier") ?? 1);
   let records: string[] = [];
-  for (let pages = 0; pages < mostPages && records.length < limit && Number.isSafeInteger(position); pages += 1) {
+  for (let pages = 0; pages < maxPages && records.length < limit && Number.isSafeInteger(position); pages += 1) {
     const page = await reader.read(operation, MessageLog.GetRecords(position));
     const returned = text(page, "ReturnValue");
     if (returned !== "0" && returned !== noRecords) throw unexpected(reader, operation, `AMT returned ${returned ?? "no value"}`);

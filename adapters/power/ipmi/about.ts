@@ -3,7 +3,7 @@ import { getUserAccess, getUserName } from "./commands/app.ts";
 import type { Conversation } from "./conversation.ts";
 
 /** Most users to read: BMCs have 10 to 16. */
-const mostUsers = 16;
+const maxUsers = 16;
 const roles: Readonly<Record<number, string>> = { 1: "callback", 2: "user", 3: "operator", 4: "administrator", 5: "OEM" };
 
 const checkSuite = (suite: number): BmcCheck =>
@@ -20,7 +20,7 @@ export async function readAbout(bmc: Conversation, user: string): Promise<BmcAbo
 async function readAccount(bmc: Conversation, user: string): Promise<BmcAbout["account"]> {
   const first = await bmc.ask(getUserAccess(1));
   if (!first.ok) return undefined;
-  for (let id = 1; id <= Math.min(first.value.users, mostUsers); id += 1) {
+  for (let id = 1; id <= Math.min(first.value.users, maxUsers); id += 1) {
     const name = await bmc.ask(getUserName(id));
     if (!name.ok || name.value !== user) continue;
     const access = await bmc.ask(getUserAccess(id));

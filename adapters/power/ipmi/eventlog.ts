@@ -3,7 +3,7 @@ import { completionText, noSuchRecord } from "./completion.ts";
 import type { Conversation } from "./conversation.ts";
 
 /** Most records to read from one log: BMCs keep some thousands, and each record takes a request. */
-const mostRecords = 4096;
+const maxRecords = 4096;
 
 /**
  * Reads the newest `limit` records and returns them oldest first. Reads backwards from the last record by record id. If the ids have gaps,
@@ -39,7 +39,7 @@ async function walk(bmc: Conversation, limit: number): Promise<SelRecord[]> {
     if (record.next === lastRecord || record.next === firstRecord) break;
     id = record.next;
     if (seen.has(id)) throw endless(bmc, `record ${id} appears again after ${found.length} records`);
-    if (found.length === mostRecords) throw endless(bmc, `it has more than ${mostRecords} records, and Lightsout reads no more`);
+    if (found.length === maxRecords) throw endless(bmc, `it has more than ${maxRecords} records, and Lightsout reads no more`);
   }
   return found.slice(-limit);
 }

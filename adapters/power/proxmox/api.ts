@@ -6,7 +6,7 @@ import { createConnection, type Exchange, type HttpDevice } from "../http.ts";
 
 /** The API of Proxmox VE (pve.proxmox.com/pve-docs/api-viewer). Calls return the `data` of the answer. */
 export interface Api {
-  get(path: string, signal?: AbortSignal, mostBytes?: number): Promise<unknown>;
+  get(path: string, signal?: AbortSignal, maxBytes?: number): Promise<unknown>;
   /** Passes the permit's gate and sends one request. */
   change(method: "POST" | "PUT", path: string, body: Fields, permit: Permit): Promise<unknown>;
   close(): Promise<void>;
@@ -36,7 +36,7 @@ export function createApi(options: HttpDevice): Api {
   };
 
   return {
-    get: (path, signal, mostBytes) => send({ method: "GET", path, signal, mostBytes }),
+    get: (path, signal, maxBytes) => send({ method: "GET", path, signal, maxBytes }),
     change: (method, path, body, permit) =>
       send({ method, path, body: JSON.stringify(body), changes: true, gate: () => permit.gate(), signal: permit.signal }),
     close: () => http.close(),

@@ -12,11 +12,11 @@ export interface ListedVm {
 }
 
 /** The list has no pages, and takes about 500 bytes for each VM. So this is enough for 30,000. */
-const mostListBytes = 16 * 1024 * 1024;
+const maxListBytes = 16 * 1024 * 1024;
 
 /** All VMs that the token may see, without containers and templates. */
 export async function listVms(api: Api, signal?: AbortSignal): Promise<ListedVm[]> {
-  const entries = await api.get("/cluster/resources?type=vm", signal, mostListBytes);
+  const entries = await api.get("/cluster/resources?type=vm", signal, maxListBytes);
   return (Array.isArray(entries) ? entries : []).flatMap((entry: unknown) => {
     const [vmid, node] = [numeric(entry, "vmid"), text(entry, "node")];
     if (text(entry, "type") !== "qemu" || numeric(entry, "template") === 1 || vmid === undefined || node === undefined) return [];

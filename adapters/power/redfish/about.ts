@@ -4,15 +4,15 @@ import { type Client, optional } from "./client.ts";
 import type { Service } from "./discovery.ts";
 
 /** Most accounts to read: an iDRAC lists 17 slots. */
-const mostAccounts = 32;
-const mostCards = 16;
+const maxAccounts = 32;
+const maxCards = 16;
 
 /** Reads the account of `user`, the BMC's clock and the machine's MAC addresses, as far as the account may read them. */
 export async function readAbout(client: Client, service: Service, user: string, signal?: AbortSignal): Promise<BmcAbout> {
   const read = async (path: string | undefined): Promise<Fields> => (path === undefined ? {} : optional(client, path, signal));
   const account = await readAccount(read, service.accounts, user);
   const clock = Date.parse(text(await read(service.manager), "DateTime") ?? "");
-  const cards = links(await read(link(service.shape, "EthernetInterfaces")), "Members").slice(0, mostCards);
+  const cards = links(await read(link(service.shape, "EthernetInterfaces")), "Members").slice(0, maxCards);
   const macs = new Set<string>();
   for (const path of cards) {
     const card = await read(path);
@@ -27,7 +27,7 @@ async function readAccount(
   service: string | undefined,
   user: string,
 ): Promise<BmcAbout["account"]> {
-  for (const path of links(await read(link(await read(service), "Accounts")), "Members").slice(0, mostAccounts)) {
+  for (const path of links(await read(link(await read(service), "Accounts")), "Members").slice(0, maxAccounts)) {
     const found = await read(path);
     if (text(found, "UserName") !== user) continue;
     const role = text(found, "RoleId");

@@ -3,9 +3,9 @@ import { at, type Fields, link, pathOf } from "../fields.ts";
 import type { Client } from "./client.ts";
 
 /** Most pages to read from one collection. */
-const mostPages = 100;
+const maxPages = 100;
 /** Most members to read from a collection other than a log: a multi-node chassis lists dozens of systems. */
-const mostMembers = 1000;
+const maxMembers = 1000;
 
 /**
  * Yields the members of a collection page by page, until the caller stops. Throws `LO_BMC_PROTOCOL` (effect none) if the collection has
@@ -21,7 +21,7 @@ export async function* pagesOf(client: Client, collection: string, most: number,
   let members = 0;
   for (let page: string | undefined = collection; page !== undefined; ) {
     if (read.has(page)) throw endless(`its pages form a loop: after ${read.size} of them, ${page} comes again`);
-    if (read.size === mostPages) throw endless(`it has more than ${mostPages} pages; ${members} members were read until then`);
+    if (read.size === maxPages) throw endless(`it has more than ${maxPages} pages; ${members} members were read until then`);
     read.add(page);
     const { body }: { body: Fields } = await client.get(page, signal);
     const found = at(body, "Members");
@@ -36,7 +36,7 @@ export async function* pagesOf(client: Client, collection: string, most: number,
 /** The links of a collection's members, from all pages. Throws like `pagesOf`, here for more than 1,000 members. */
 export async function members(client: Client, collection: string, signal?: AbortSignal): Promise<readonly string[]> {
   const found: string[] = [];
-  for await (const page of pagesOf(client, collection, mostMembers, signal)) {
+  for await (const page of pagesOf(client, collection, maxMembers, signal)) {
     for (const member of page) {
       const path = link(member);
       if (path !== undefined) found.push(path);

@@ -6,7 +6,7 @@ import { members, pagesOf } from "./collection.ts";
 import { idOf, type Service } from "./discovery.ts";
 
 /** Most entries to read from one log: BMCs keep some thousands. */
-const mostEntries = 10_000;
+const maxEntries = 10_000;
 
 /** An entry, and the number that gives its position in the log. */
 interface Listed {
@@ -24,7 +24,7 @@ export async function readLog(machine: string, client: Client, service: Service,
   if (limit <= 0) return [];
   const found: Listed[] = [];
   const unread: { readonly path: string; readonly number: number }[] = [];
-  for await (const page of pagesOf(client, entries, mostEntries, signal)) {
+  for await (const page of pagesOf(client, entries, maxEntries, signal)) {
     for (const member of page) {
       const path = link(member);
       if (text(member, "Message") !== undefined) found.push(listedOf(member as Fields));

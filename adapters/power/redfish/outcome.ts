@@ -4,7 +4,7 @@ import { type Client, retryAfter } from "./client.ts";
 import type { Reply } from "./reply.ts";
 
 /** Most requests to one task monitor. */
-const mostPolls = 60;
+const maxPolls = 60;
 
 /**
  * Polls the task of an accepted request until the task ends (202 and Location, DSP0266 12.2), and returns a summary. Throws a `DeviceError`
@@ -19,7 +19,7 @@ export async function follow(
   if (reply.status !== 202 || monitor === undefined) return reply.summary;
   let last = reply;
   try {
-    for (let poll = 0; poll < mostPolls && isRunning(last); poll += 1) {
+    for (let poll = 0; poll < maxPolls && isRunning(last); poll += 1) {
       await clock.sleep(retryAfter(last, clock) ?? 2000, signal);
       last = await client.poll(monitor, signal);
     }

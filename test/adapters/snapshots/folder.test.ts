@@ -34,7 +34,7 @@ snapshotContract(open);
 test("stops a machine that sends data without end before the disk is full", async () => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-snapshots-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const snapshots = createFolderSnapshots({ folder, keep: { last: 1, daily: 0, weekly: 0 }, clock: systemClock, mostBytes: 1_000_000 });
+  const snapshots = createFolderSnapshots({ folder, keep: { last: 1, daily: 0, weekly: 0 }, clock: systemClock, maxBytes: 1_000_000 });
   async function* endless() {
     for (;;) yield Buffer.alloc(65_536);
   }

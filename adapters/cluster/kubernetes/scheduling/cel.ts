@@ -16,7 +16,7 @@ export interface Program {
 const longest = 10 * 1024;
 /** Each of these can double a value, and a timeout does not interrupt one huge allocation. */
 const growing = new Set(["+", "bytes", "hex", "base64", "map"]);
-const mostGrowing = 6;
+const maxGrowing = 6;
 const slow = new Set(["all", "exists", "exists_one", "filter", "map", "bind", "matches", "matchesGo", "duration"]);
 let environment: Environment | undefined;
 
@@ -30,7 +30,7 @@ export function compile(expression: string): Program | undefined {
   try {
     const parsed = environment.parse(forLibrary(expression));
     const used = operationsOf(parsed.ast);
-    if (used.includes("join") || used.filter((one) => growing.has(one)).length > mostGrowing) return undefined;
+    if (used.includes("join") || used.filter((one) => growing.has(one)).length > maxGrowing) return undefined;
     const run = ({ attributes, capacity, driver }: Device) => {
       try {
         const amount = (one: unknown) => new Quantity(field(one, "value"));

@@ -10,8 +10,8 @@ interface Selector {
   creditMs: number;
 }
 
-const mostSelectors = 2000;
-const mostCreditMs = 250;
+const maxSelectors = 2000;
+const maxCreditMs = 250;
 const perDeviceMs = 2;
 const selectors = new Map<string, Selector>();
 let context: { work?: () => boolean } | undefined;
@@ -20,8 +20,8 @@ let context: { work?: () => boolean } | undefined;
 export function selects(expression: string, device: Device): boolean {
   let selector = selectors.get(expression);
   if (!selector) {
-    if (selectors.size >= mostSelectors) selectors.delete(selectors.keys().next().value ?? "");
-    selector = { program: compile(expression), answers: new WeakMap(), creditMs: mostCreditMs };
+    if (selectors.size >= maxSelectors) selectors.delete(selectors.keys().next().value ?? "");
+    selector = { program: compile(expression), answers: new WeakMap(), creditMs: maxCreditMs };
     selectors.set(expression, selector);
   }
   const answer = selector.answers.get(device) ?? evaluate(selector, device);
@@ -44,7 +44,7 @@ function evaluate(selector: Selector, device: Device): boolean {
       if (field(error, "code") !== "ERR_SCRIPT_EXECUTION_TIMEOUT") return false;
     } finally {
       const { system, user } = process.threadCpuUsage(before);
-      selector.creditMs = Math.min(mostCreditMs, selector.creditMs + perDeviceMs - (system + user) / 1000);
+      selector.creditMs = Math.min(maxCreditMs, selector.creditMs + perDeviceMs - (system + user) / 1000);
     }
   }
   return false;
