@@ -6,7 +6,6 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
-import { createTestMessages } from "#adapters/notify/test-messages.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, type EventStore, type RuntimeLog, systemClock, type Worker } from "#events";
@@ -28,7 +27,7 @@ import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
 import { openNetboot } from "./netboot.ts";
 import { serveNightwatch } from "./nightwatch.ts";
 import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
-import { openChats, tellPeople } from "./people.ts";
+import { openChats } from "./people.ts";
 import { createPins } from "./pins.ts";
 import { stormLimits } from "./policy.ts";
 import { createMains, createPowers, earlyLogin, openSupplies } from "./powers.ts";
@@ -162,7 +161,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
     ...createDeclared({ config, ports, arms, refused }),
     stopFile: parts.stopped,
     consoleOf: parts.powers.consoleOf,
-    testMessages: createTestMessages(config.site, chats),
+    testMessages: async (test) => (await import("#adapters/notify/test-messages.ts")).createTestMessages(config.site, chats)(test),
     clusterHealth: cluster.health,
     limits: stormLimits(config),
     pinOf: async (machine, from) => createPins(from).get(machine),
@@ -172,7 +171,7 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
   const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
   const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
   const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
-  const app = createApp(operator, { pages, ...access, log, triggers, onUse: tokenUses.note, now: () => clock.now() });
+  const app = createApp(operator, { pages, ...access, log, triggers, onUse: tokenUses.note });
   return { operator, chats, sessions, app };
 }
 
@@ -207,14 +206,15 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
   started(() => worker.stop());
 
   if (config.store.kind === "nats") started(await openNatsIngress(config.store, config.site, worker, log));
-  const notifier = tellPeople(config, { runtime, operator, chats, inventory });
-  stopAfterWorker(notifier.stop);
+  const notifies = chats.length > 0 || config.notify.heartbeat !== undefined;
+  const notifier = notifies ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory }) : undefined;
+  if (notifier) stopAfterWorker(notifier.stop);
   const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
   const { readNow } = await startWatchers(config, {
     ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
     watchesCluster: cluster.configured,
     watchesTalos: !ports.talos.absent,
-    sources: { notify: notifier.troubles, alerts },
+    sources: { notify: notifier?.troubles ?? (async () => []), alerts },
   });
   if (config.autoscaler) {
     const { serveAutoscaler } = await import("./autoscaler.ts");

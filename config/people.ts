@@ -1,15 +1,6 @@
-import { Cron } from "croner";
 import type { Chat } from "#adapters/chat/port.ts";
 import { services } from "#adapters/chat/services.ts";
-import { finderOf } from "#adapters/inventory/mod.ts";
-import type { Inventory } from "#adapters/inventory/port.ts";
-import type { NotifierContext, NotifyPolicy } from "#adapters/notify/context.ts";
-import { startNotifier } from "#adapters/notify/notifier.ts";
-import { createHeartbeat } from "#adapters/notify/watchdog.ts";
-import { memoize, milliseconds, systemClock } from "#events";
-import { ingressName } from "./ingress.ts";
-import { createQuietUntil } from "./quiet.ts";
-import { reachable } from "./schema/people.ts";
+import { systemClock } from "#events";
 import type { Config } from "./schema.ts";
 
 /** The services on which somebody has an address. Connects to none. */
@@ -20,40 +11,4 @@ export function openChats({ notify, people, site }: Config): Promise<Chat[]> {
     return addresses.size === 0 ? [] : service.open({ site, addresses, account: notify.accounts[kind], clock: systemClock });
   });
   return Promise.all(opening);
-}
-
-/** Starts to tell people, if the configuration names anybody or a heartbeat. */
-export function tellPeople(
-  config: Config,
-  { everyMs, inventory, ...parts }: Pick<NotifierContext, "runtime" | "operator" | "chats"> & { inventory: Inventory; everyMs?: number },
-): ReturnType<typeof startNotifier> {
-  const { heartbeat } = config.notify;
-  if (parts.chats.length === 0 && !heartbeat) return { stop: async () => undefined, troubles: async () => [] };
-  const site: NotifierContext = {
-    ...parts,
-    policy: notifyPolicyOf(config),
-    placeOf: finderOf(inventory),
-    ingressOf: ingressName,
-    heartbeat: heartbeat && createHeartbeat(heartbeat),
-  };
-  return startNotifier(site, everyMs);
-}
-
-/** Who is told what and when, with the defaults of the lists. */
-export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
-  const urgent = notify.urgent ?? notify.normal ?? reachable(people);
-  const mornings = new Cron("0 9 * * *", { timezone });
-  const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });
-  const quietUntil = memoize(createQuietUntil(quiet, timezone), 10);
-  return {
-    roles: new Map(Object.entries(people).map(([name, { role }]) => [name, role])),
-    urgent,
-    normal: notify.normal ?? urgent.slice(0, 1),
-    news: notify.news ?? [],
-    escalateMs: milliseconds(notify.escalateAfter),
-    url: http.url,
-    quietUntil: (now) => quietUntil(now - (now % 60_000)),
-    nextMorning: memoize((time: number) => mornings.nextRun(new Date(time))?.getTime() ?? time, 1000),
-    localTime: (time) => local.format(time),
-  };
 }

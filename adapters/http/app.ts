@@ -31,8 +31,6 @@ export interface AppOptions extends AccessOptions {
   readonly onUse?: (token: string, from: string) => void;
   /** Default: the system clock. Clients live in real time, even if the clock of a simulated lab runs fast. */
   readonly clock?: Clock;
-  /** The runtime's wall clock, by which holds expire. Default: `clock`. */
-  readonly now?: () => number;
 }
 
 /** The API, ready to be served. */
@@ -59,7 +57,6 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     streams,
     triggers: options.triggers ?? {},
     clock,
-    now: options.now ?? clock.now,
     document: () => {
       document ??= createDocument(routes, operator);
       return document;

@@ -29,8 +29,6 @@ export interface RouteRequest<Query = unknown, Body = unknown> {
   readonly triggers: Triggers;
   readonly streams: Streams;
   readonly clock: Clock;
-  /** The runtime's wall clock. */
-  now(): number;
   /** The OpenAPI document of all routes. */
   document(): object;
 }

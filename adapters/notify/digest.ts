@@ -1,24 +1,23 @@
 import { listed, type RunSummary } from "#events";
 import { cut } from "../cut.ts";
 import type { NotifierContext } from "./context.ts";
-import { type Matters, newMatter } from "./matter.ts";
+import { type Matter, type Matters, newMatter } from "./matter.ts";
 
 /** The digest is stored as a matter that never ends, and that has a new alarm each morning. */
 export const digestId = "digest";
 const maxRuns = 20_000;
 
 /** Writes the digest if a morning has come since the last one. The first call only notes where the first digest begins. */
-export async function writeDigest(context: NotifierContext, matters: Matters): Promise<void> {
+export async function writeDigest(context: NotifierContext, last: Matter | undefined, change: Matters["change"]): Promise<void> {
   const { operator, policy, runtime } = context;
   if (policy.news.length === 0) return;
   const now = runtime.clock.now();
-  const last = await matters.get(digestId);
   const wasSetBack = last !== undefined && last.alarm.at > now + 24 * 3_600_000;
   if (last && !wasSetBack && now < policy.nextMorning(last.alarm.at)) return;
   const { saved } = await operator.capacity();
   if (!last || wasSetBack) {
     const first = newMatter(digestId, now);
-    await matters.change(digestId, () => ({ ...first, severity: "news", savedKWh: saved?.kWh ?? 0 }), first);
+    await change(digestId, () => ({ ...first, severity: "news", savedKWh: saved?.kWh ?? 0 }), first);
     return;
   }
   const entries = await operator.attention();
@@ -34,7 +33,7 @@ export async function writeDigest(context: NotifierContext, matters: Matters): P
   const needs = open === 0 ? "nothing needs" : open === 1 ? "1 thing needs" : `${open} things need`;
   const text = `${operator.site} since ${policy.localTime(last.alarm.at)}: ${needs} you.`;
   const alarm = { ...last.alarm, count: last.alarm.count + 1, at: now };
-  await matters.change(digestId, (stored) =>
+  await change(digestId, (stored) =>
     stored.alarm.count === last.alarm.count ? { ...stored, text, lines, alarm, savedKWh: saved?.kWh ?? 0, sent: {} } : stored,
   );
 }

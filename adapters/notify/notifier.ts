@@ -52,8 +52,7 @@ function lead(context: NotifierContext): { readonly stop: Stop; troubles(): read
   const round = async () => {
     // The next leader may have begun before this one is stopped.
     if (!(await isLeader(context.runtime))) return;
-    await update();
-    const all = await matters.all();
+    const all = await update();
     if (control.ended) return;
     for (const delivery of deliveries.values()) delivery.deliver(all);
     isBusy = all.some(({ severity }) => severity !== "news");

@@ -13,24 +13,29 @@ const confirmMs = 3 * 60_000;
 /** A matter that is over is kept at most this long for a service that does not take its last edit. */
 const keptMs = 24 * 3_600_000;
 
-/** Returns a function that compares the matters with the attention list and stores what has changed. It sends nothing. */
-export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<void> {
+/** Returns a function that brings the stored matters in line with the attention list, and returns them. It sends nothing. */
+export function createUpdate(context: NotifierContext, matters: Matters): () => Promise<Matter[]> {
   const { clock, picture } = context.runtime;
   /** Since when a matter has had neither entries nor runs. */
   const idleSince = new Map<string, number>();
+  /** How long that has lasted. The first call starts the count. */
   const idleMs = ({ id }: Matter) => {
     const since = idleSince.get(id) ?? clock.mono();
     idleSince.set(id, since);
     return clock.mono() - since;
   };
 
-  /** A machine that boots quickly is back before its power is read again. Until then, the list says that it is off. */
-  async function isOutdated(matter: Matter, items: readonly Item[]): Promise<boolean> {
-    if (matter.state !== "working" || items.length === 0 || items.some(({ kind }) => kind !== "off")) return false;
+  /**
+   * Whether the entries only say that machines are off, although the matter's run has just succeeded. A machine that boots quickly is back
+   * before its BMC is read again, so such entries are ignored for `confirmMs`.
+   */
+  async function isStaleOff(matter: Matter, items: readonly Item[]): Promise<boolean> {
+    const saysOnlyOff = items.length > 0 && items.every(({ kind }) => kind === "off");
+    if (!saysOnlyOff || matter.state !== "working") return false;
     return idleMs(matter) < confirmMs && (await readLastRun(matter, context.operator)).isOk;
   }
 
-  /** How a matter without entries goes on. */
+  /** Returns the change for a matter without entries: it follows its runs, waits a moment, and then ends. */
   async function follow(matter: Matter, runs: readonly RunSummary[], now: number): Promise<(matter: Matter) => Matter> {
     if (runs.length > 0) {
       idleSince.delete(matter.id);
@@ -50,26 +55,34 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
   return async () => {
     const now = clock.now();
     const all = await matters.all();
+    const current = new Map(all.map((matter) => [matter.id, matter]));
+    const change: Matters["change"] = async (id, next, first) => {
+      const stored = await matters.change(id, next, first);
+      if (stored) current.set(id, stored);
+      else current.delete(id);
+      return stored;
+    };
     const indexed = [...(await picture.records<RunSummary>("runs"))];
     const runs = new Map(indexed.flatMap(([key, { value }]) => (key === value.run ? [[key, value]] : [])));
     const restrictions = activeSettings(await picture.records("settings"), now);
     const problems = all.filter(({ id }) => id !== digestId);
     for (const [matter, items] of group(await readItems(context, runs), problems, now)) {
-      if (await isOutdated(matter, items)) continue;
+      if (await isStaleOff(matter, items)) continue;
       const responses = await readResponses(matter, items, restrictions, context);
       if (items.length > 0) idleSince.delete(matter.id);
       const next =
         items.length > 0
           ? (stored: Matter) => withItems(stored, items, now, context.policy)
           : await follow(matter, runsOf(matter, runs.values()), now);
-      await matters.change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
+      await change(matter.id, (stored) => (stored.state === "over" ? stored : next(withResponses(stored, responses))), matter);
     }
-    for (const { id } of all.filter((matter) => isDone(matter, now))) await matters.change(id, () => null);
-    await writeDigest(context, matters);
+    for (const { id } of all.filter((matter) => isDone(matter, now))) await change(id, () => null);
+    await writeDigest(context, current.get(digestId), change);
+    return [...current.values()];
   };
 }
 
-/** The record stays for some minutes in any case: a message may be on its way, and the problem may return. */
+/** Whether a matter can be deleted. It stays for some minutes after its end: a message may be on its way, and the problem may return. */
 function isDone({ sent, state, stateSince }: Matter, now: number): boolean {
   const allKnow = Object.values(sent).every(({ over, replaces }) => over && replaces.length === 0);
   return state === "over" && !isWithin(allKnow ? groupingMs : keptMs, stateSince, now);

@@ -16,14 +16,19 @@ export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";
 
-/** What the HTTP API, and the CLI on top of it, can read and request. The composition root builds it from the worker and the ports. */
+/** An event whose sender and conditions were checked. Only `submitEvent` creates one, so no interface can skip those checks. */
+export type CheckedEvent = Incoming & { readonly checked: never };
+
+/** What people can read and request, through HTTP, the CLI, the dashboard, chat and MQTT. `functions/operator/` implements it. */
 export interface OperatorApi extends ConsoleApi {
   readonly site: string;
   readonly version: string;
   /** All known events: the built-in ones and those of the site's own functions. */
   readonly events: readonly EventDefinition[];
-  /** Accepts an event. Throws LightsoutError with LO_EVENT_* or LO_UNKNOWN_MACHINE. */
-  accept(incoming: Incoming): Promise<Accepted>;
+  /** The runtime's wall clock, by which holds and attestations expire. */
+  now(): number;
+  /** Accepts an event for `submitEvent`. Throws LightsoutError with LO_EVENT_* or LO_UNKNOWN_MACHINE. */
+  accept(event: CheckedEvent): Promise<Accepted>;
   /** Runs, the newest first; with `machine`, only the runs about it. Reads only as many as are used. */
   runs(machine?: string): AsyncIterable<RunSummary>;
   /**

@@ -7,6 +7,7 @@ import {
   type Incoming,
   inventoryAccepted,
   LightsoutError,
+  offAttested,
   peakCorrected,
   type RunSummary,
   runCancelRequested,
@@ -14,9 +15,12 @@ import {
   scaleUpRequested,
   trustChanged,
 } from "#events";
-import type { OperatorApi, Question, Role } from "./port.ts";
+import type { CheckedEvent, OperatorApi, Question, Role } from "./port.ts";
 
 const rank: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
+
+/** How long a person's statement that a machine is off may count. */
+export const maxAttestationMs = 24 * 3_600_000;
 
 /** Whether a role is `needed` or higher. */
 export const hasRole = (role: Role, needed: Role): boolean => rank[role] >= rank[needed];
@@ -38,7 +42,7 @@ export async function submitEvent(
     requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
     isAllowed = true;
     await conditions.get(event.type)?.(operator, event.data, event.actor);
-    return await operator.accept(event);
+    return await operator.accept(event as Incoming as CheckedEvent);
   } catch (error) {
     if (!isAllowed || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
       operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });
@@ -46,7 +50,7 @@ export async function submitEvent(
   }
 }
 
-/** A check before an event is sent. It refuses the request at once, where the runtime would accept the event and then ignore it. */
+/** A check before an event is sent. It refuses what the runtime would accept, but is not allowed or would have no effect. */
 type Condition = (operator: OperatorApi, data: unknown, actor: string) => Promise<unknown>;
 
 const condition = <Data>(
@@ -73,10 +77,16 @@ const conditions: ReadonlyMap<string, Condition> = new Map([
     if ((await operator.capacity()).causes.some((known) => known.cause === cause)) return;
     throw new LightsoutError("LO_EVENT_INVALID", `no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
   }),
+  condition(offAttested, async (operator, { until }) => {
+    if (Date.parse(until) <= operator.now() + maxAttestationMs) return;
+    throw new LightsoutError("LO_EVENT_INVALID", `until: ${until} is more than 24h from now`, {
+      hint: "Check the machine again later, and repeat the statement",
+    });
+  }),
   condition(inventoryAccepted, (operator, { id }) => checkUnaccepted(operator, id)),
 ]);
 
-/** The event types that need the role admin, and how errors call them. */
+/** The event types that need the role admin, and their names in errors. */
 const adminOnly: Readonly<Record<string, string>> = {
   [peakCorrected.type]: "Correcting a peak of watts",
   [trustChanged.type]: "Changing trust",

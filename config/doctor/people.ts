@@ -1,7 +1,8 @@
 import type { Chat } from "#adapters/chat/port.ts";
 import { type Recipient, recipientsOf } from "#adapters/notify/audience.ts";
 import { listed } from "#events";
-import { notifyPolicyOf, openChats } from "../people.ts";
+import { notifyPolicyOf } from "../notifier.ts";
+import { openChats } from "../people.ts";
 import type { Config } from "../schema.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";
 

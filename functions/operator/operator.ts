@@ -82,6 +82,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     site: runtime.site,
     version,
     events: [...runtime.bus.known.values()],
+    now: () => runtime.clock.now(),
     accept: (incoming) => worker.accept({ ingress, ...incoming }),
     runs: runs.newest,
     async run(id) {

@@ -11,7 +11,7 @@ import { createDeclared } from "#config/declared.ts";
 import { loadFunctions, withBudgets } from "#config/functions.ts";
 import { parseConfig } from "#config/load.ts";
 import { machinesOf, patienceOf } from "#config/machines.ts";
-import { tellPeople } from "#config/people.ts";
+import { tellPeople } from "#config/notifier.ts";
 import { stormLimits } from "#config/policy.ts";
 import type { Config } from "#config/schema.ts";
 import { createSiteWorker } from "#config/site-worker.ts";
@@ -216,15 +216,18 @@ export async function startProcess(options: {
       tokens: async () => [],
       attested: async () => ({ counts: false, power: "unknown" }),
     });
-    const notifier = tellPeople(config, {
-      runtime: worker.runtime,
-      operator,
-      chats: chats.map((chat) => sabotage.chat?.(chat) ?? chat),
-      inventory: ports.inventory,
-      everyMs: pace.leases.heartbeatMs,
-    });
-    stops.push(notifier.stop);
-    const sources = { notify: notifier.troubles };
+    const notifier =
+      chats.length === 0
+        ? undefined
+        : tellPeople(config, {
+            runtime: worker.runtime,
+            operator,
+            chats: chats.map((chat) => sabotage.chat?.(chat) ?? chat),
+            inventory: ports.inventory,
+            everyMs: pace.leases.heartbeatMs,
+          });
+    if (notifier) stops.push(notifier.stop);
+    const sources = { notify: notifier?.troubles ?? (async () => []) };
     const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
     const { cluster, readinessOf } = rememberCluster(ports.cluster);
     const seeing = { ...ports, cluster: { ...ports.cluster, watch: cluster.watch } };

@@ -16,7 +16,7 @@ export const attentionRoutes: readonly Route[] = [
     summary: "everything that needs a person, with the commands to type",
     notes: "Urgent entries come first, and of these the oldest. An entry ends by itself when its cause does.",
     responses: { 200: z.strictObject({ now: timestamp.describe("by the server's clock"), attention: z.array(attentionEntry) }) },
-    handle: async ({ operator, now }) => json({ now: new Date(now()).toISOString(), attention: await operator.attention() }),
+    handle: async ({ operator }) => json({ now: new Date(operator.now()).toISOString(), attention: await operator.attention() }),
   }),
 ];
 

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { attestationEnded, milliseconds, offAttested } from "#events";
+import { maxAttestationMs } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
 import { type Route, route } from "../route.ts";
 import { accepted as acceptedSchema } from "../schema/fleet.ts";
@@ -9,7 +10,6 @@ import { duration, timestampOf } from "../time.ts";
 
 const attest = z.strictObject({ reason: z.string().min(1), for: duration.default("4h").describe("at most 24h") });
 const withdraw = z.strictObject({ reason: z.string().min(1) });
-const longestMs = milliseconds("24h");
 
 /** A person's statement that a machine is off, with their name, a reason and an expiry. */
 export const attestationRoutes: readonly Route[] = [
@@ -29,12 +29,12 @@ export const attestationRoutes: readonly Route[] = [
     },
     async handle(request) {
       const { reason, for: lasting } = request.body;
-      if (milliseconds(lasting) > longestMs) {
+      if (milliseconds(lasting) > maxAttestationMs) {
         throw new ProblemError(422, "LO_HTTP_INVALID", `for: ${lasting} is longer than 24h`, {
           hint: "Check the machine again later, and repeat the statement",
         });
       }
-      const until = timestampOf(request.now() + milliseconds(lasting));
+      const until = timestampOf(request.operator.now() + milliseconds(lasting));
       const data = { machine: request.param("name"), reason, until };
       const event = await submit(request, { type: offAttested.type, data });
       return accepted(event, { until, ...(await request.operator.attested(data.machine)) });

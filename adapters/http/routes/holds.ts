@@ -40,7 +40,7 @@ export const holdRoutes: readonly Route[] = [
     responses: { 202: acceptedSchema.extend({ until: timestamp.exactOptional() }) },
     async handle(request) {
       const { for: lasting, until, ...rest } = request.body;
-      const end = lasting === undefined ? until : timestampOf(request.now() + milliseconds(lasting));
+      const end = lasting === undefined ? until : timestampOf(request.operator.now() + milliseconds(lasting));
       const data = { ...rest, ...(end === undefined ? {} : { until: end }) };
       return accepted(await submit(request, { type: holdRequested.type, data }), end === undefined ? {} : { until: end });
     },

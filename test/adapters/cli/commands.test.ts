@@ -272,9 +272,9 @@ describe("what is shown", () => {
 
   it("attention shows what needs a person with what to type; machines counts it, and why begins with it", async () => {
     const { run, operator } = await createRig({
-      app: { now: createFakeTime().clock().now },
       hooks: { clock: createFakeTime().clock({ wallOffsetMs: 86_400_000 }) },
     });
+    operator.now = createFakeTime().clock().now;
     expect((await run("attention")).out).toBe("Nothing needs a person");
     const off: AttentionEntry = {
       id: "off/rack a",

@@ -103,6 +103,7 @@ export function createFakeOperator(): FakeOperator {
     accepted,
     planned,
     lit,
+    now: () => Date.now(),
     accept: async (incoming) => answer(incoming),
     async *runs(machine) {
       const all = [...runs.values()].map(({ summary }) => summary).filter(({ key }) => machine === undefined || key === machine);

@@ -161,7 +161,8 @@ describe("machines, holds, freeze", () => {
   });
 
   it("a hold's duration is measured by the server's clock", async () => {
-    const { send, operator } = createRig({ clock: clock() });
+    const { send, operator } = createRig();
+    operator.now = clock().now;
     const hold = { scope: "machine", name: "r740-01", reason: "disk swap" };
     const { status, body } = await send("POST", "/v1/holds", { ...hold, for: "2h" });
     expect([status, body.until]).toEqual([202, "2026-01-01T02:00:00.000Z"]);
