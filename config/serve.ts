@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { machineTable } from "#adapters/cli/mod.ts";
 import { createPause, explain, LightsoutError, listed, type RuntimeLog, type Trust } from "#events";
 import { viewFleet } from "#functions/operator/fleet-view.ts";
-import { trustedNow } from "#functions/operator/machines.ts";
+import { trustedNow } from "#functions/operator/machine-state.ts";
 import type { Lightsout } from "./compose.ts";
 import { startServing } from "./live-reload.ts";
 import { loadForStart } from "./start.ts";

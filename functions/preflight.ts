@@ -68,7 +68,7 @@ export function createPreflight(
       // Nothing is reserved or approved here, so this needs less than `askGuards` does. A list asks it for thousands of machines.
       for (const guard of asked) {
         try {
-          note(one.prospect, guard.name, await guard.check(intent));
+          if (guard.concerns?.(intent) !== false) note(one.prospect, guard.name, await guard.check(intent));
         } catch (error) {
           note(one.prospect, guard.name, verdictOfError(guard.name, error));
         }

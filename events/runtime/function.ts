@@ -256,6 +256,8 @@ export interface Guard {
   ended?(run: { readonly machine: string; readonly run: string }, entries: readonly Entry[]): Promise<void>;
   /** For guards that reserve after a run's first act: whether the run has its reservation already, and keeps it if other guards object. */
   has?(intent: ActIntent): Promise<boolean>;
+  /** False only where the guard allows the act without reading anything. Lists then skip the guard, which adds up over many machines. */
+  concerns?(intent: ActIntent): boolean;
   /** The verdict of a reserving guard without reserving anything, for plans. */
   preview?(intent: ActIntent): Promise<Omit<Verdict, "guard">>;
   /**

@@ -33,6 +33,7 @@ export function againGuard(options: {
 }): Guard {
   return {
     name: "again",
+    concerns: recovers,
     async check(intent) {
       const { machine, run, event } = intent;
       if (!recovers(intent) || !(intent.verb === "cordon" || cutsPower(intent.verb))) return allow("no new recovery");

@@ -23,7 +23,6 @@ export function freeAgain(
   used: readonly Use[],
   now: number,
 ): { readonly rate: Rate; readonly at: number; readonly by: readonly Use[] } | undefined {
-  if (used.length === 0) return undefined;
   const broken = rates.flatMap((rate) => {
     const { count, windowMs } = parseRate(rate);
     const by = used.filter((use) => use.at > now - windowMs).toSorted((a, b) => a.at - b.at);
@@ -60,13 +59,14 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
   /** Names the budget that is free again last; `undefined` if none is used up. */
   const spent = async (intent: ActIntent): Promise<Answer | undefined> => {
     const { function: spec, machine, run } = intent;
-    const found = await Promise.all(
-      budgets(intent).map(async ({ key, rates, whose }) => {
-        const others = (await reservations.uses(key)).filter((use) => use.run !== run);
-        return { whose, free: freeAgain(rates, others, now()) };
-      }),
-    );
-    const [last] = found.flatMap(({ free, whose }) => (free ? [{ free, whose }] : [])).toSorted((a, b) => b.free.at - a.free.at);
+    const all = budgets(intent);
+    const used = await Promise.all(all.map(({ key }) => reservations.uses(key)));
+    if (used.every((uses) => uses.length === 0)) return undefined;
+    const found = all.flatMap(({ rates, whose }, index) => {
+      const free = freeAgain(rates, used[index]?.filter((use) => use.run !== run) ?? [], now());
+      return free ? [{ free, whose }] : [];
+    });
+    const [last] = found.toSorted((a, b) => b.free.at - a.free.at);
     if (!last) return undefined;
     const { free, whose } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
@@ -81,6 +81,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
   return {
     name: "budget",
     reserves: true,
+    concerns: counts,
     preview,
     has: async ({ machine, run }) => (await reservations.uses(`machine/${machine}`)).some((use) => use.run === run),
     giveBack,

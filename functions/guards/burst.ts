@@ -107,6 +107,7 @@ export function burstGuard(options: {
   return {
     name: "burst",
     reserves: true,
+    concerns: begins,
     preview: async (intent) => (begins(intent) ? (await judge(intent)).answer : allow("no new recovery")),
     giveBack: ({ run }) => reservations.giveBack(begun, run),
     async check(intent) {

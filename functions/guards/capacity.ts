@@ -40,6 +40,7 @@ export function capacityGuard({
   return {
     name: "capacity",
     reserves: true,
+    concerns: isJudged,
     preview: async (intent) => (isJudged(intent) ? judge(intent) : other),
     async check(intent) {
       if (!isJudged(intent)) return other;

@@ -42,6 +42,7 @@ export function quorumGuard(options: QuorumOptions): Guard {
   return {
     name: "quorum",
     reserves: true,
+    concerns: (intent) => mayStopWork(intent) || intent.verb === "bootstrap",
     preview: async (intent) => (await exemption(intent, options)) ?? (await judged(intent)),
     async check(intent) {
       // Before its bootstrap etcd has no quorum to check. The slot keeps two runs from bootstrapping etcd at the same time.

@@ -23,9 +23,10 @@ export function storageGuard(options: {
   const { clock, node, storage } = options;
   const slot = createSlot("storage", { ...options, now: () => clock.now() });
 
+  const skipsStorage = (intent: ActIntent) => recovers(intent) || isHardOrder(intent) || intent.function.aim === "off";
   const isExempt = async (intent: ActIntent): Promise<string | undefined> => {
     if (!mayStopWork(intent)) return "it takes no machine away";
-    if (recovers(intent) || isHardOrder(intent) || intent.function.aim === "off") return "it does not wait for the storage";
+    if (skipsStorage(intent)) return "it does not wait for the storage";
     return (await node(intent.machine))?.ready === "true" ? undefined : "its Node does not serve, so the storage loses nothing more";
   };
 
@@ -47,6 +48,7 @@ export function storageGuard(options: {
   return {
     name: "storage",
     reserves: true,
+    concerns: (intent) => mayStopWork(intent) && !skipsStorage(intent),
     async preview(intent) {
       const exempt = await isExempt(intent);
       if (exempt !== undefined) return allow(exempt);

@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { Clock, Guard, Storm } from "#events";
+import type { ActIntent, Clock, Guard, Storm } from "#events";
 import { readCutOff } from "../outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
@@ -21,10 +21,12 @@ export function stormGuard(options: {
 }): Guard {
   const { clock, limits, nodes, sources, storms } = options;
   const groupsNow = cached(clock, async () => stormsIn(await readCutOff(await nodes(), sources), limits));
+  const concerns = (intent: ActIntent) => intent.function.recovery && mayStopWork(intent);
   return {
     name: "storm",
+    concerns,
     async check(intent) {
-      if (!intent.function.recovery || !mayStopWork(intent)) return allow("no new recovery");
+      if (!concerns(intent)) return allow("no new recovery");
       const mine = [fleet, ...sources.inventory.machine(intent.machine).domains];
       const all = `To list the lost machines, or to recover them anyway: lightsout recover`;
       const storm = nextStorms(await storms(), [], clock.now(), limits.cooldownMs).find(({ group }) => mine.includes(group));

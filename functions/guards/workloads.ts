@@ -1,15 +1,17 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type Guard, type Incident, isGpuRepair } from "#events";
+import { type ActIntent, type Guard, type Incident, isGpuRepair } from "#events";
 import { byOperator, disrupts, takesDown } from "../rules/acts.ts";
 import { allow, ask, refuse } from "./verdict.ts";
 
 /** Never interrupts a machine that runs Lightsout or its event store, unless a person confirms the machine's name in the request. */
 export function selfProtectionGuard(inventory: Inventory): Guard {
+  const concerns = (intent: ActIntent) => inventory.machine(intent.machine).carriesLightsout && disrupts(intent);
   return {
     name: "self-protection",
+    concerns,
     async check(intent) {
-      if (!inventory.machine(intent.machine).carriesLightsout || !disrupts(intent)) return allow("it does not interrupt Lightsout");
+      if (!concerns(intent)) return allow("it does not interrupt Lightsout");
       const { confirm } = intent.event.data as { confirm?: string };
       if (confirm === intent.machine && byOperator(intent) !== undefined)
         return allow("the operator has confirmed its name, although it runs Lightsout");
@@ -22,6 +24,7 @@ export function selfProtectionGuard(inventory: Inventory): Guard {
 export function petGuard(options: { inventory: Inventory; pods: (machine: string) => Promise<readonly PodView[]> }): Guard {
   return {
     name: "pet",
+    concerns: disrupts,
     async check(intent) {
       if (!disrupts(intent)) return allow("no disruption");
       const { machine } = intent;
@@ -50,10 +53,12 @@ export function repeatGuard(options: {
 }): Guard {
   const dayMs = 86_400_000;
   const nothingShared = allow("no workload in common with another lost machine");
+  const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isGpuRepair(intent.event.type);
   return {
     name: "repeat",
+    concerns,
     async check(intent) {
-      if (!intent.function.recovery || !intent.first || isGpuRepair(intent.event.type)) return allow("not a first act of recovery");
+      if (!concerns(intent)) return allow("not a first act of recovery");
       const all = await options.incidents();
       const since = options.now() - dayMs;
       const mine = all.find(({ machine, openedAt }) => openedAt > since && machine === intent.machine);

@@ -1,35 +1,15 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
-import type { DrillRow, Held, MachineFilter, MachineList, MachineRow, Trusted, Way } from "#adapters/operator/port.ts";
+import type { MachineFilter, MachineList, MachineRow } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
-import {
-  type Claim,
-  covers,
-  createPause,
-  type EventStore,
-  explain,
-  type Guard,
-  isPlaceholderUuid,
-  type LedgerEntry,
-  UnsupportedError,
-} from "#events";
-import {
-  annotationText,
-  drillLapsed,
-  heldAsLastSeen,
-  heldByNode,
-  holdText,
-  judgeIdentity,
-  judgeNode,
-  trustNow,
-  witnessesThatAgree,
-} from "../guards/mod.ts";
+import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, UnsupportedError } from "#events";
+import { judgeIdentity, judgeNode, witnessesThatAgree } from "../guards/mod.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
-import { hasOnlyOutlets, isCutByOutlets, whyUnproven } from "../rules/mains.ts";
-import { wakesOnly, waysOf } from "../rules/ways.ts";
+import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
+import { wakesOnly } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 import { gpuCountText } from "./gpus.ts";
+import { drillOf, holdsOn, leftOn, trustedNow, waysWith } from "./machine-state.ts";
 
 /** How many machines are judged at the same time. */
 const atOnce = 25;
@@ -97,8 +77,7 @@ async function rowOf(
     objections(name),
   ]);
   const pinned = await pinOf(name);
-  // Only outlets need more than what was read already.
-  const ways = machine.mains ? await waysNow(machine, look) : waysOf(machine, { can });
+  const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
   // Outlets that answer prove nothing before a drill.
   const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
   return {
@@ -221,84 +200,4 @@ function witnessesOf(machine: Machine, told: BmcIdentity | undefined, view: Node
 function identifiers(uuid: string | undefined, serial: string | undefined): string | undefined {
   if (!uuid) return serial && `serial ${serial}`;
   return serial ? `uuid ${uuid}, serial ${serial}` : `uuid ${uuid}`;
-}
-
-/** What each way to switch the machine can do and prove, as far as it has been read. */
-export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
-  const read = async () => ports.power.of(machine.name).capabilities();
-  const drill = machine.mains && (await runtime.settings.drill(machine.name));
-  const outlets = machine.mains && {
-    outletsProven: whyUnproven(machine, drill) === undefined,
-    startsWithMains: drill?.startsWithMains === true,
-  };
-  return waysOf(machine, { can: machine.bmc && (await read().catch(() => undefined)), ...outlets });
-}
-
-/** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */
-export async function holdsOn(
-  machine: Machine,
-  { runtime: { clock, settings } }: FleetSources,
-  /** `undefined` without a Node; `"silent"` while the cluster does not answer. */
-  node: NodeView | undefined | "silent",
-): Promise<string[]> {
-  const now = clock.now();
-  const told = (await settings.holds(now)).filter((hold) => covers(hold, machine)).map(holdText);
-  const written = node === "silent" ? heldAsLastSeen(machine.name, await settings.nodeHold(machine.name), now) : heldByNode(node, now);
-  return written === undefined ? told : [...told, written];
-}
-
-/** The holds on a machine without asking the cluster. For its Node, what was last seen there counts. */
-export async function heldByStore(machine: Machine, { clock, incidents, ledger, settings }: FleetSources["runtime"]): Promise<Held> {
-  const now = clock.now();
-  const [holds, seen, { quarantine }, incident] = await Promise.all([
-    settings.holds(now),
-    settings.nodeHold(machine.name),
-    ledger.of(machine.name),
-    incidents.of(machine.name),
-  ]);
-  const ended = incident?.state === "open" ? incident.ended : undefined;
-  const onNode = annotationText(seen, now);
-  const mine = holds.filter((hold) => covers(hold, machine));
-  const own = mine.filter(({ scope }) => scope === "machine");
-  return {
-    own: [
-      ...(quarantine ? [`quarantine: ${quarantine.reason}`] : []),
-      ...own.map(({ by, reason }) => `hold: ${reason} (${by})`),
-      ...(ended ? [`its recovery was ended (${ended.why}) and begins again now`] : []),
-    ],
-    others: [
-      ...mine.filter((hold) => !own.includes(hold)).map(holdText),
-      ...(onNode === undefined ? [] : [`its Node was last seen with the annotation ${onNode}`]),
-    ],
-  };
-}
-
-/**
- * What runs left on a machine that no run has claimed, each with the command that undoes it. Empty for a machine that is meant to be off,
- * because it may keep these marks.
- */
-export function leftOn(node: NodeView | undefined, entry: LedgerEntry, holder: Claim | undefined, site: string): string[] {
-  const { left, want } = entry;
-  if (holder || want === "off") return [];
-  const marks = (left?.obligations ?? []).map(({ kind, undo }) => `${kind} of run ${left?.run}: ${undo}`);
-  const run = node && isForgotten(entry, holder) ? cordonedByUs(node, site) : undefined;
-  return run === undefined ? marks : [`cordon of run ${run}: kubectl uncordon ${node?.name}`, ...marks];
-}
-
-/**
- * @param drills whether trust `auto` requires a passed drill
- */
-export async function trustedNow({ name }: Machine, { runtime: { settings }, ports }: FleetSources, drills: boolean): Promise<Trusted> {
-  const lapsed = drills ? (machine: string) => drillLapsed(machine, settings, ports) : undefined;
-  const { inForce, set, why } = await trustNow(name, settings, ports.inventory, lapsed);
-  return { trust: set, trustInForce: inForce, ...(why === undefined ? {} : { trustWhy: why }) };
-}
-
-/** The last drill that the machine passed, and why it no longer counts, if so. */
-export async function drillOf({ name }: Machine, { runtime: { settings }, ports }: FleetSources): Promise<DrillRow | undefined> {
-  const drill = await settings.drill(name);
-  if (!drill) return undefined;
-  const { at, bootMs, gpus, offMs, run } = drill;
-  const lapsed = await drillLapsed(name, settings, ports);
-  return { at, run, offMs, bootMs, gpus, ...(lapsed === undefined ? {} : { lapsed }) };
 }

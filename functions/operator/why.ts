@@ -2,7 +2,7 @@ import type { Arms, Refused } from "#adapters/netboot/port.ts";
 import type { OperatorApi, RefusedBoot, Why } from "#adapters/operator/port.ts";
 import { type Claim, humanDuration, type LedgerEntry, type RunSummary, readJournal } from "#events";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
-import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machines.ts";
+import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 
 const recentRuns = 5;
 

@@ -18,7 +18,7 @@ const askMs = 24 * 3_600_000;
 export const previews = (guards: readonly Guard[]): readonly Guard[] =>
   guards.flatMap((guard): Guard[] => {
     if (!guard.reserves) return [guard];
-    return guard.preview ? [{ name: guard.name, check: guard.preview }] : [];
+    return guard.preview ? [{ name: guard.name, check: guard.preview, ...(guard.concerns && { concerns: guard.concerns }) }] : [];
   });
 
 /** The text that represents a person's approval of one thing, for the guard that asked about it. */

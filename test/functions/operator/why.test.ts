@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { powerKey } from "#events";
 import type { Ports } from "#functions/define.ts";
-import { heldByStore } from "#functions/operator/machines.ts";
+import { heldByStore } from "#functions/operator/machine-state.ts";
 import { explainMachine } from "#functions/operator/why.ts";
 import { lost, rack, startRig } from "#test/functions/rig.ts";
 

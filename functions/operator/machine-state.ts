@@ -1,0 +1,100 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
+import { type Claim, covers, type Drill, type LedgerEntry } from "#events";
+import { annotationText, drillLapsed, heldAsLastSeen, heldByNode, holdText, trustNow } from "../guards/mod.ts";
+import { whyUnproven } from "../rules/mains.ts";
+import { type WayFacts, waysOf } from "../rules/ways.ts";
+import type { FleetSources } from "./fleet-view.ts";
+
+// The parts of a machine's state that the list of machines and `why` both show.
+
+/**
+ * What each way to switch the machine can do and prove.
+ *
+ * @param can what its `bmc` has said that it can do, if it has been read
+ */
+export function waysWith(machine: Machine, can: WayFacts["can"], drill: Drill | undefined): Way[] {
+  if (!machine.mains) return waysOf(machine, { can });
+  return waysOf(machine, {
+    can,
+    outletsProven: whyUnproven(machine, drill) === undefined,
+    startsWithMains: drill?.startsWithMains === true,
+  });
+}
+
+/** `waysWith` for what was last read of the machine. */
+export async function waysNow(machine: Machine, { ports, runtime }: FleetSources): Promise<Way[]> {
+  const read = async () => ports.power.of(machine.name).capabilities();
+  return waysWith(machine, machine.bmc && (await read().catch(() => undefined)), await runtime.settings.drill(machine.name));
+}
+
+/** All holds on a machine: those that people gave to Lightsout, and the one on its Node. */
+export async function holdsOn(
+  machine: Machine,
+  { runtime: { clock, settings } }: FleetSources,
+  /** `undefined` without a Node; `"silent"` while the cluster does not answer. */
+  node: NodeView | undefined | "silent",
+): Promise<string[]> {
+  const now = clock.now();
+  const told = (await settings.holds(now)).filter((hold) => covers(hold, machine)).map(holdText);
+  const written = node === "silent" ? heldAsLastSeen(machine.name, await settings.nodeHold(machine.name), now) : heldByNode(node, now);
+  return written === undefined ? told : [...told, written];
+}
+
+/** The holds on a machine without asking the cluster. For its Node, what was last seen there counts. */
+export async function heldByStore(machine: Machine, { clock, incidents, ledger, settings }: FleetSources["runtime"]): Promise<Held> {
+  const now = clock.now();
+  const [holds, seen, { quarantine }, incident] = await Promise.all([
+    settings.holds(now),
+    settings.nodeHold(machine.name),
+    ledger.of(machine.name),
+    incidents.of(machine.name),
+  ]);
+  const ended = incident?.state === "open" ? incident.ended : undefined;
+  const onNode = annotationText(seen, now);
+  const mine = holds.filter((hold) => covers(hold, machine));
+  const own = mine.filter(({ scope }) => scope === "machine");
+  return {
+    own: [
+      ...(quarantine ? [`quarantine: ${quarantine.reason}`] : []),
+      ...own.map(({ by, reason }) => `hold: ${reason} (${by})`),
+      ...(ended ? [`its recovery was ended (${ended.why}) and begins again now`] : []),
+    ],
+    others: [
+      ...mine.filter((hold) => !own.includes(hold)).map(holdText),
+      ...(onNode === undefined ? [] : [`its Node was last seen with the annotation ${onNode}`]),
+    ],
+  };
+}
+
+/**
+ * What runs left on a machine that no run has claimed, each with the command that undoes it. Empty for a machine that is meant to be off,
+ * because it may keep these marks.
+ */
+export function leftOn(node: NodeView | undefined, entry: LedgerEntry, holder: Claim | undefined, site: string): string[] {
+  const { left, want } = entry;
+  if (holder || want === "off") return [];
+  const marks = (left?.obligations ?? []).map(({ kind, undo }) => `${kind} of run ${left?.run}: ${undo}`);
+  const run = node && isForgotten(entry, holder) ? cordonedByUs(node, site) : undefined;
+  return run === undefined ? marks : [`cordon of run ${run}: kubectl uncordon ${node?.name}`, ...marks];
+}
+
+/**
+ * @param drills whether trust `auto` requires a passed drill
+ */
+export async function trustedNow({ name }: Machine, { runtime: { settings }, ports }: FleetSources, drills: boolean): Promise<Trusted> {
+  const lapsed = drills ? (machine: string) => drillLapsed(machine, settings, ports) : undefined;
+  const { inForce, set, why } = await trustNow(name, settings, ports.inventory, lapsed);
+  return { trust: set, trustInForce: inForce, ...(why === undefined ? {} : { trustWhy: why }) };
+}
+
+/** The last drill that the machine passed, and why it no longer counts, if so. */
+export async function drillOf({ name }: Machine, { runtime: { settings }, ports }: FleetSources): Promise<DrillRow | undefined> {
+  const drill = await settings.drill(name);
+  if (!drill) return undefined;
+  const { at, bootMs, gpus, offMs, run } = drill;
+  const lapsed = await drillLapsed(name, settings, ports);
+  return { at, run, offMs, bootMs, gpus, ...(lapsed === undefined ? {} : { lapsed }) };
+}
