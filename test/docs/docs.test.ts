@@ -62,10 +62,21 @@ test("every link between pages has a target", () => {
   }
 });
 
-test("what ARCHITECTURE.md says is in a file is there", () => {
-  const rows = [...read("ARCHITECTURE.md").matchAll(/^\|.*\| `([\w/-]+\.ts)` \| `(\w+)`/gm)];
-  expect(rows.length).toBeGreaterThan(20);
-  for (const [, file = "", name = ""] of rows) expect(read(file)).toMatch(new RegExp(`\\b${name}\\b`));
+test("every file and folder that the pages name exists, and has the names that ARCHITECTURE.md gives beside it", () => {
+  const folders = ["adapters", "config", "deploy", "docs", "events", "functions", "test"];
+  const paths = folders.flatMap((folder) =>
+    readdirSync(new URL(folder, root), { recursive: true, encoding: "utf8" }).map((path) => `${folder}/${path}`),
+  );
+  // A page may name a file by the end of its path.
+  const find = (named: string) => [...folders, ...paths].filter((path) => `/${path}`.endsWith(`/${named.replace(/\/$/, "")}`));
+  const quoted = (text: string, form: RegExp) => [...text.matchAll(/`([^`\n]+)`/g)].flatMap(([, one = ""]) => (form.test(one) ? one : []));
+  const path = new RegExp(`^((${folders.join("|")})/[\\w./-]+|\\w[\\w./-]*\\.ts)$`);
+  const missing = pages.flatMap((page) => quoted(read(page), path).filter((named) => find(named).length === 0));
+  for (const row of read("ARCHITECTURE.md").match(/^\|.*\.ts`.*/gm) ?? []) {
+    const code = quoted(row, /\.ts$/).flatMap(find).map(read).join();
+    missing.push(...quoted(row, /^\w*[a-z][A-Z]\w*$|^[a-z]+$/).filter((name) => !new RegExp(`\\b${name}\\b`).test(code)));
+  }
+  expect(missing).toEqual([]);
 });
 
 test("every npm script that the pages name exists", () => {

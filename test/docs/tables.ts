@@ -53,11 +53,12 @@ function promises(): Readonly<Record<string, string>> {
   const files = readdirSync(new URL("test", root), { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".test.ts"));
   const held = new Map<string, string[]>();
   for (const file of files.toSorted()) {
-    for (const [, quote = "", numbers = "", name = ""] of readFileSync(new URL(`test/${file}`, root), "utf8").matchAll(
-      /(["`])promise ([\d and]+): (.+?)\1[,:] /g,
+    for (const [, numbers = "", name = ""] of readFileSync(new URL(`test/${file}`, root), "utf8").matchAll(
+      /["`]promise ([\d and]+): (.+?)["`][,:]\s/g,
     )) {
-      const said = quote === "`" ? name.replaceAll(/\$\{\w+\}/g, "…") : name;
-      for (const number of numbers.split(" and ")) held.set(number, [...(held.get(number) ?? []), `- ${said} (${code(`test/${file}`)})`]);
+      // A test with several cases names the case in brackets at the end.
+      const title = name.replace(/ \([^()]*[$%][^()]*\)$/, "");
+      for (const number of numbers.split(" and ")) held.set(number, [...(held.get(number) ?? []), `- ${title} (${code(`test/${file}`)})`]);
     }
   }
   return Object.fromEntries([...held].map(([number, tests]) => [`promise-${number}`, tests.join("\n")]));

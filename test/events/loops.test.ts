@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { forEachConcurrently, jittered, startPolling } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 
-test("looks at once and again after each pause, never twice at the same time, and stopping waits for the current look", async () => {
+test("polls at once and again after each pause, never twice at the same time, and stopping waits for the current poll", async () => {
   const clock = createFakeTime().clock();
   const began = clock.mono();
   const looks: string[] = [];
@@ -22,7 +22,7 @@ test("looks at once and again after each pause, never twice at the same time, an
   expect(looks).toHaveLength(4);
 });
 
-test("a spread pause varies by a tenth, minus the duration of the look, and lasts at least a second", () => {
+test("a jittered pause varies by a tenth, minus the duration of the poll, and lasts at least a second", () => {
   for (let tries = 0; tries < 100; tries += 1) {
     expect(jittered(100_000)(5000)).toBeGreaterThanOrEqual(85_000);
     expect(jittered(100_000)(5000)).toBeLessThanOrEqual(105_000);
@@ -30,7 +30,7 @@ test("a spread pause varies by a tenth, minus the duration of the look, and last
   expect(jittered(100_000)(200_000)).toBe(1000);
 });
 
-test("a slow item does not delay the others, and the number of simultaneous looks is limited", async () => {
+test("a slow item does not delay the others, and the number of simultaneous calls is limited", async () => {
   const slow = Promise.withResolvers<void>();
   const seen: number[] = [];
   let under = 0;

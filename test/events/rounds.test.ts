@@ -63,7 +63,7 @@ for (const [type, data] of [
   ["freeze-released", {}],
   ["trust-changed", { scope: "pool", name: "workers", trust: "auto" }],
 ] as const) {
-  test(`promise 3: ${type} starts the next round of an open incident that no run works on`, async () => {
+  test(`promise 3: a release or a change of trust starts the next round of an open incident that no run works on (${type})`, async () => {
     const { clock, rounds, say, lose, runs } = await rig();
     await lose();
     await clock.sleep(finished);

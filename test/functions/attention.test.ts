@@ -110,7 +110,7 @@ test("runs that wait for a run that asks a person are listed with its question",
   expect(await rig.ids()).toEqual([`question/${recovery}`]);
 });
 
-test("all runs that wait because of a freeze are one entry, some minutes later, until the freeze is released", async () => {
+test("promise 20: all runs that wait because of a freeze are one entry, some minutes later, until the freeze is released", async () => {
   const rig = await watched();
   await rig.say("freeze-requested", { reason: "a leak" });
   for (const machine of ["gpu-01", "gpu-02", "gpu-03"]) await rig.say("power-cycle", { machine });
@@ -122,7 +122,7 @@ test("all runs that wait because of a freeze are one entry, some minutes later, 
   await rig.over("freeze");
 });
 
-test("runs that a guard holds back are one entry, unless the cause is already on the list", async () => {
+test("promise 20: runs that a guard holds back are one entry, unless the cause is already on the list", async () => {
   const rig = await watched();
   rig.stopFile = "./STOP";
   for (const machine of ["gpu-01", "gpu-02"]) await rig.say("power-cycle", { machine });
@@ -188,7 +188,7 @@ test("silent BMCs behind one switch are one entry with their number", async () =
   await rig.over("bmc/switch:1");
 });
 
-test("a cordon that Lightsout left is listed while the machine serves, and a person's cordon is not", async () => {
+test("promise 18: a cordon that Lightsout left is listed while the machine serves, and a person's cordon is not", async () => {
   const rig = await watched();
   Object.assign(rig.world.machine("gpu-02").node, { unschedulable: true, cordonedBy: "test/a-run" });
   Object.assign(rig.world.machine("gpu-03").node, { unschedulable: true });

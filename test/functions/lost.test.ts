@@ -15,7 +15,7 @@ test("a repeated old event with the same id starts nothing new", async () => {
   expect(rig.world.machine("gpu-02").writes).toHaveLength(2);
 });
 
-test("an old event with a new id, for a healthy node, ends without touching the machine", async () => {
+test("promise 4: an old event with a new id, for a healthy node, ends without touching the machine", async () => {
   const rig = await startRig({ machines: rack });
   const run = await rig.say("node-lost", { machine: "gpu-02" }, { origin: "external" });
   expect(await rig.ended(run)).toBe("ok");
@@ -40,7 +40,7 @@ test("a node that returns by itself in time is left alone", async () => {
   expect((await rig.runtime.incidents.of("gpu-02"))?.state).toBe("closed");
 });
 
-test("a machine whose kubelet answers is not lost, whatever its Node shows", async () => {
+test("promise 4: a machine whose kubelet answers is not lost, whatever its Node shows", async () => {
   const rig = await startRig({ machines: rack });
   rig.world.machine("gpu-02").host.kubeletAnswers = true;
   const run = await lost(rig);

@@ -9,7 +9,7 @@ import { lastOf, lost, rack, startRig, untouched } from "./rig.ts";
 const cycle = (machine: string, more: object = {}) => ["power-cycle", { machine, ...more }] as const;
 const controlPlanes = ["cp-1", "cp-2", "cp-3"].map((name) => ({ name, role: "control-plane" as const }));
 
-test("a power cycle that is ordered while a recovery has the machine off is fulfilled by that recovery, and says so", async () => {
+test("promise 16: a power cycle that is ordered while a recovery has the machine off is fulfilled by that recovery, and says so", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   const recovery = await lost(rig);
@@ -21,7 +21,7 @@ test("a power cycle that is ordered while a recovery has the machine off is fulf
   expect(box.did).toMatchObject({ off: 1, on: 1 });
 });
 
-test("two people who order the same power cycle get only one", async () => {
+test("promise 16: two people who order the same power cycle get only one", async () => {
   const rig = await startRig({ machines: rack });
   const first = await rig.say(...cycle("gpu-02"));
   const second = await rig.say(...cycle("gpu-02"), { actor: "bob" });
@@ -30,7 +30,7 @@ test("two people who order the same power cycle get only one", async () => {
   expect(rig.world.machine("gpu-02").did).toMatchObject({ off: 1, on: 1 });
 });
 
-test("a machine that restarts by itself while its power cycle is frozen is not power-cycled after the freeze", async () => {
+test("promise 16: a machine that restarts by itself while its power cycle is frozen is not power-cycled after the freeze", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   await rig.say("freeze-requested", { reason: "wait" });
@@ -128,7 +128,7 @@ test("the power of a hung control plane is cut if a person confirms its name, ev
   expect(rig.world.machine("cp-1").up()).toBe(true);
 });
 
-test("an order to cut the power replaces a shutdown whose outcome is unknown", async () => {
+test("promise 15: an order to cut the power replaces a shutdown whose outcome is unknown", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.hang();
@@ -207,7 +207,7 @@ test.each(["refuses", "never gets"])(
   },
 );
 
-test("only a person can change what a person ordered: an event of a run does not switch on a machine that somebody wants off", async () => {
+test("promise 16: only a person can change what a person ordered: an event of a run does not switch on a machine that somebody wants off", async () => {
   const wakes = defineFunction({ id: "wakes", on: coldStartRequested, uses: [], timeout: "1h" }, ({ step }) =>
     step.emit("wake it", powerOnRequested, { machine: "gpu-02" }),
   );

@@ -181,7 +181,7 @@ const goes =
 const both = { functions: [low, high], events: [nudged as never], precedence: goes("high", "low") };
 const superseded = (rig: Rig, by: string) => `finished superseded: high (run ${rig.run(high, by)}) takes over box`;
 
-test("promise 16: a run with precedence ends the other run at its next step, and takes over its machine and its marks", async () => {
+test("promise 15: a run with precedence ends the other run at its next step, and takes over its machine and its marks", async () => {
   const rig = createRig();
   const { worker } = await rig.spawn(both);
   const id = await rig.send(pressed, { machine: "box" });
@@ -196,7 +196,7 @@ test("promise 16: a run with precedence ends the other run at its next step, and
   expect({ left, quarantine }).toEqual({ left: undefined, quarantine: undefined });
 });
 
-test("promise 16: without precedence no run takes over, neither a lower from a higher one nor between equals", async () => {
+test("promise 15: without precedence no run takes over, neither a lower from a higher one nor between equals", async () => {
   const rig = createRig();
   await rig.spawn({ ...both, precedence: goes("low", "somebody else") });
   const id = await rig.send(pressed, { machine: "box" });
@@ -208,7 +208,7 @@ test("promise 16: without precedence no run takes over, neither a lower from a h
   await rig.untilLine(high, taking, "finished ok");
 });
 
-test("promise 16: an act in progress is followed to its outcome before another run gets the machine", async () => {
+test("promise 15: an act in progress is followed to its outcome before another run gets the machine", async () => {
   const rig = createRig({ faults: { latencyMs: 8000 } });
   await rig.spawn(both);
   const id = await rig.send(pressed, { machine: "box" });
@@ -260,7 +260,7 @@ test("promise 12: a run that is taken over records the outcome of its act even i
   expect(rig.box.writes).toHaveLength(1);
 });
 
-test("promise 16: a parked run can be taken over like a run between two steps", async () => {
+test("promise 15: a parked run can be taken over like a run between two steps", async () => {
   const rig = createRig({ faults: { ignores: 2 } });
   await rig.spawn(both);
   const id = await rig.send(pressed, { machine: "box" });

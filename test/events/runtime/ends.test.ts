@@ -10,7 +10,7 @@ const failing = toyFunction(async ({ step }) => {
   throw new Error("gave up");
 });
 
-test("promise 19: a failed run is finished completely, wherever its worker is hit: its machine is quarantined and its claim released", async () => {
+test("promise 19: a failed run is finished completely, wherever its worker dies: its machine is quarantined and its claim released", async () => {
   const stores: EventStore[] = [];
 
   const histories = await crashEverywhere(

@@ -39,7 +39,7 @@ async function disturbed(disturb: (clock: ReturnType<typeof movable>) => unknown
 
 const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]][] = [
   [
-    "nothing is sent after the deadline on the monotonic clock, even if the wall clock stands still",
+    "late on the monotonic clock, while the wall clock stands still",
     "6 s have passed since the intent",
     async (clock) => {
       await clock.sleep(6000);
@@ -47,14 +47,14 @@ const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]
     },
   ],
   [
-    "nothing is sent after the deadline on the wall clock, even if the monotonic clock stood still",
+    "late on the wall clock, while the monotonic clock stands still",
     "60 s have passed since the intent",
     (clock) => clock.move(60_000),
   ],
-  ["nothing is sent if the wall clock was set back", "the wall clock was set back since the intent", (clock) => clock.move(-60_000)],
+  ["the wall clock was set back", "the wall clock was set back since the intent", (clock) => clock.move(-60_000)],
 ];
 for (const [name, why, disturb] of late) {
-  test(`promise 10: ${name}. This does not count as an attempt`, async () => {
+  test(`promise 10: a late request is not sent, and does not count as an attempt (${name})`, async () => {
     const rig = await disturbed(disturb);
     const id = await rig.send(pressed, { machine: "box" });
     await rig.untilLine(off, id, "finished ok");
@@ -267,10 +267,10 @@ test("promise 12: after an intent without an outcome, the next worker waits a fu
 });
 
 for (const [what, end, intents] of [
-  ["did not happen is retried with a new intent", "finished ok", 2],
-  ["has an unknown outcome parks the run", "parked", 1],
+  ["it did not happen", "finished ok", 2],
+  ["its outcome is unknown", "parked", 1],
 ] as const) {
-  test(`promise 12: a resumed act that ${what}`, async () => {
+  test(`promise 12: a resumed act is retried only if it did not happen, and parks the run if that is unknown (${what})`, async () => {
     let silent = false;
     const rig = createRig({ faults: end === "parked" ? { silent: () => silent } : { ignores: 1 } });
     const spec = toyFunction(async ({ step, ports }) => void (await step.act("off", turn(ports.box, "off"))));
@@ -285,7 +285,7 @@ for (const [what, end, intents] of [
   });
 }
 
-test("promise 7: a guest that is paused while its intent is written sends nothing after its successor has finished", async () => {
+test("promise 7: a virtual machine that is paused while its intent is written sends nothing after its successor has finished", async () => {
   const rig = createRig();
   let life: Life | undefined;
   const store = storeThrough(rig.store, async (_, data, work) => {

@@ -152,6 +152,31 @@ test("an approval counts for what was asked: a question about less is not asked 
   expect(await rig.store.log.read("events", "*.approval-requested.>")).toHaveLength(2);
 });
 
+test("promise 14: a guard gives back what it has reserved if a later guard objects", async () => {
+  const rig = createRig();
+  let reserved = false;
+  let open = false;
+  const budget: Guard = {
+    name: "budget",
+    reserves: true,
+    async check() {
+      reserved = true;
+      return allow;
+    },
+    async giveBack() {
+      reserved = false;
+    },
+  };
+  const quorum: Guard = { name: "quorum", reserves: true, check: async () => (open ? allow : { says: "wait", reason: "no majority" }) };
+  await rig.spawn({ functions: [off], guards: [budget, quorum] });
+  const id = await rig.send(pressed, { machine: "box" });
+  await rig.untilLine(off, id, "held");
+  expect(reserved).toBe(false);
+  open = true;
+  await rig.untilLine(off, id, "finished ok");
+  expect(reserved).toBe(true);
+});
+
 test("promise 14: reserving guards are asked last, and only if every other guard allows the act", async () => {
   const rig = createRig();
   const order: string[] = [];

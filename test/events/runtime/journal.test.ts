@@ -24,7 +24,7 @@ const changes: Record<string, { after: string[]; did: string[] }> = {
   reordering: { after: ["b", "a", "c", "pause"], did: ["a", "b", "c"] },
 };
 for (const [name, { after, did: expected }] of Object.entries(changes)) {
-  test(`promise 5: ${name} steps is safe during a run: completed steps are not repeated`, async () => {
+  test(`promise 5: a function may be changed during a run: completed steps are not repeated (${name} steps)`, async () => {
     const rig = createRig();
     const did: string[] = [];
     const before = steps(did, "a", "b", "pause", "c");
@@ -123,7 +123,7 @@ test("a handler that catches the end of its run cannot continue", async () => {
 const isFact = (data: unknown, is: Fact["is"]) => (data as { is?: string } | undefined)?.is === is;
 
 for (const lost of ["started", "obliged", "intent", "outcome", "done", "cleared", "finished"] as const) {
-  test(`promise 6: a lost answer to "${lost}" neither loses the run nor writes anything twice`, async () => {
+  test(`promise 6: a lost answer of the store neither loses the run nor writes anything twice (${lost})`, async () => {
     let losses = 1;
     const wrap = (store: EventStore) =>
       storeThrough(store, async (_, data, work) => {

@@ -322,7 +322,7 @@ const loseIndex = async ({ kv, log }: EventStore) => {
   await log.trim("runs", Number.POSITIVE_INFINITY);
 };
 
-test("promise 17: the index is rebuilt from the journals, including finished runs", async () => {
+test("promise 8: the index is rebuilt from the journals, including finished runs", async () => {
   const rig = createRig();
   const quick = toyFunction(async () => undefined, { id: "quick", acts: [] });
   const first = await rig.spawn({ functions: [sleepy, quick] });
@@ -342,7 +342,7 @@ test("promise 17: the index is rebuilt from the journals, including finished run
   await rig.untilLine(sleepy, id, "finished ok");
 });
 
-test("promise 17: after a rebuild of the index, runs that ended are not reported again", async () => {
+test("promise 19: after a rebuild of the index, runs that ended are not reported again", async () => {
   const rig = createRig();
   const quick = toyFunction(async () => undefined, { id: "quick", acts: [] });
   const acting = toyFunction(async () => undefined, { id: "acting" });

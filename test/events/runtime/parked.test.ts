@@ -200,7 +200,7 @@ test("promise 18: marks that a run leaves on purpose when it ends well are hande
   expect(await after(failing, { keeps: ["cordon"] })).toMatchObject({ left: [cordon], quarantine: "toy ended failed: gave up" });
 });
 
-test("promise 18: marks that a run took over and did not touch are handed on under the run that set them, however often", async () => {
+test("promise 18: marks that a run took over and did not touch are passed on again and again, and still name the run that set them", async () => {
   const rig = createRig();
   const setting = toyFunction(async ({ step }) => void (await step.run("cordon", () => 1, { leaves: cordon })), { keeps: ["cordon"] });
   const passing = toyFunction(async ({ step }) => step.sleep("look", "1s"), { id: "passing" });
@@ -217,7 +217,7 @@ test("promise 18: marks that a run took over and did not touch are handed on und
   }
 });
 
-test("promise 18: marks that were removed are not handed on", async () => {
+test("promise 18: marks that were removed are not passed on", async () => {
   const done = await after(async ({ step }) => {
     await step.run("cordon", () => 1, { leaves: cordon });
     await step.run("uncordon", () => 1, { clears: "cordon" });

@@ -105,7 +105,7 @@ test("promise 17: an event that arrives while no worker runs is found by the nex
   expect(await rig.lines(one, id)).toContain('done "nudge" {"machine":"box","n":5}');
 });
 
-test("promise 4: until checks again at once when an event arrives; an error means not yet, and 0 is an answer", async () => {
+test("promise 4: step.until checks again at once when an event arrives; an error means not yet, and 0 is an answer", async () => {
   const rig = createRig();
   let answer: number | undefined;
   let probes = 0;

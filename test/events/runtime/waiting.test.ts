@@ -91,7 +91,7 @@ test("a cancelled run ends at its next step, and says who cancelled it and why",
   expect((await rig.lines(patient, id)).slice(-2)).toEqual(['waiting "nudge"', "finished cancelled: by ana: wrong box"]);
 });
 
-test("promise 16: a cancellation takes effect between two steps, never between an intent and its outcome", async () => {
+test("promise 9: a cancellation takes effect between two steps, never between an intent and its outcome", async () => {
   const rig = createRig({ faults: { latencyMs: 8000 } });
   await rig.spawn({ functions: [cycle] });
   const id = await rig.send(pressed, { machine: "box" });

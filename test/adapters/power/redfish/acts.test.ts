@@ -110,7 +110,7 @@ describe("one write", () => {
     expect(resets()).toEqual(["ForceOff"]);
   });
 
-  test.each([301, 302, 307, 308])("answered %i is not redirected", async (status) => {
+  test.each([301, 302, 307, 308])("promise 10: a request that is answered with a redirect is not sent again (%i)", async (status) => {
     onReset({ status, headers: { Location: "/redfish/v1/elsewhere" } });
     const error = await rejection(rig.power().off(rig.permit("force-off"), "hard"));
     expect(error).toMatchObject({ code: "LO_BMC_REFUSED", effect: "none" });
@@ -132,7 +132,7 @@ describe("one write", () => {
     expect(await rig.power().off(rig.permit("force-off"), "hard")).toEqual({ did: "sent", answer: "200" });
   });
 
-  test("is sent once, on its own connection, to a BMC that breaks every reused connection", async () => {
+  test("promise 10: a request is sent once, on its own connection, to a BMC that breaks every reused connection", async () => {
     let last = -1;
     rig.bmc.intercept = () => {
       const again = rig.bmc.connections() === last;

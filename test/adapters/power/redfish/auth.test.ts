@@ -88,7 +88,7 @@ test("does not log in again and again if the BMC never accepts its own token", a
   expect(logins()).toBe(2);
 });
 
-test("does not log in again for an act if the session ends before the write: no effect, one request", async () => {
+test("promise 10: an act whose session ends before the write does not log in again: no effect, one request", async () => {
   const power = rig.power();
   await power.state();
   rig.asked();
