@@ -34,7 +34,7 @@ export async function openCertificate(
     ...(tls.kind === "self-signed" && { fingerprint: fingerprintOf(readPair(pair)) }),
     follow(use) {
       let [used, logged] = [pair, ""];
-      const look = async () => {
+      const check = async () => {
         try {
           const now = await read();
           if (now.cert === used.cert && now.key === used.key) return;
@@ -48,7 +48,7 @@ export async function openCertificate(
           logged = why;
         }
       };
-      return startPolling(clock, look, jittered(60_000));
+      return startPolling(clock, check, jittered(60_000));
     },
   };
 }

@@ -11,14 +11,14 @@ import type { Config } from "./schema.ts";
 const hourMs = 3_600_000;
 const askMs = 10_000;
 
-/** Calls `look` at most once an hour, and returns its last result in between. */
-function hourly(clock: Clock, look: () => Promise<readonly NewEntry[]>): Source {
-  let lookedAt = Number.NEGATIVE_INFINITY;
+/** Calls `find` at most once an hour, and returns its last result in between. */
+function hourly(clock: Clock, find: () => Promise<readonly NewEntry[]>): Source {
+  let calledAt = Number.NEGATIVE_INFINITY;
   let found: readonly NewEntry[] = [];
   return async () => {
-    if (clock.mono() - lookedAt < hourMs) return found;
-    lookedAt = clock.mono();
-    found = await look();
+    if (clock.mono() - calledAt < hourMs) return found;
+    calledAt = clock.mono();
+    found = await find();
     return found;
   };
 }
@@ -47,7 +47,7 @@ export function missingSnapshots(
 const unreadable = (error: unknown): NewEntry => ({
   id: "snapshots",
   severity: "normal",
-  what: "Lightsout cannot check the snapshots of etcd: the place where they are kept does not answer",
+  what: "Lightsout cannot check the snapshots of etcd: their storage does not answer",
   why: explain(error),
   machines: [],
   commands: ["lightsout doctor", "lightsout snapshot"],
@@ -82,7 +82,7 @@ export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "tal
 const expiringLogin = (name: string, end: number, now: number): NewEntry => ({
   id: `certificate/${name}`,
   severity: end - now > 3 * dayMs ? "normal" : "urgent",
-  what: `The login in the ${name} ${end > now ? "ends" : "has ended"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
+  what: `The login in the ${name} ${end > now ? "expires" : "expired"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
   machines: [],
   commands: ["lightsout doctor"],
 });

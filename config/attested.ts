@@ -33,7 +33,7 @@ export async function checkAttestation(machine: string, { power, settings, clock
 }
 
 /**
- * Looks once a minute at the machines that a person attests are off, and so ends the attestation of a machine that shows signs of life.
+ * Reads the power of attested machines once a minute. That ends the attestation of a machine that shows signs of life.
  * Nobody else reads the power of a machine without a BMC while it serves. Otherwise the attestation would still count when the machine is
  * lost later.
  */
@@ -65,7 +65,7 @@ export function watchAttested({
   return startPolling(clock, (signal) => round(signal).catch(() => undefined), jittered(everyMs));
 }
 
-/** How many attested machines are looked at side by side. */
+/** How many attested machines are read at the same time. */
 const atOnce = 16;
 
 /**

@@ -148,7 +148,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot };
 }
 
-/** Creates what people and programs talk to: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
+/** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
 async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
   const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
   const { arms } = parts.netboot;

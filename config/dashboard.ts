@@ -9,12 +9,12 @@ import { isBuiltin } from "./functions.ts";
 import { schedulesOf } from "./schedules.ts";
 import type { Config } from "./schema.ts";
 
-const words: Readonly<Record<string, string>> = {
+const descriptions: Readonly<Record<string, string>> = {
   "etcd-snapshot": "etcd is saved",
   "drift-check": "The machines are compared with what is declared",
 };
 
-/** Returns the routes of the dashboard. Where watts are measured, it starts to note them for its graphs. */
+/** Returns the routes of the dashboard. Where watts are measured, it starts to record them for its graphs. */
 export function openDashboard(
   config: Config,
   parts: Pick<ScreenSources, "clusterHealth" | "operator" | "ports"> & { worker: Worker; started: (stop: Stop) => void },
@@ -26,7 +26,7 @@ export function openDashboard(
     const now = minute * 60_000;
     const due = schedulesOf(config).map(({ cron, name }) => ({
       at: readCron(cron, config.timezone)?.next(now),
-      what: words[name] ?? name,
+      what: descriptions[name] ?? name,
     }));
     return [...due, { at: ports.policy.quietUntil(now), what: "The quiet hours end" }].flatMap(({ at, what }) => (at ? { at, what } : []));
   }, 1);

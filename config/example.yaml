@@ -52,7 +52,7 @@ talos:
   # registry: factory.talos.dev  # of installers
 
 netboot:                         # the boot server; by default it listens only on loopback
-  listen: 10.0.20.2:7481         # machines reach it without a token; a configuration needs the token of an arm
+  listen: 10.0.20.2:7481         # machines reach it without a token; it serves no secrets
   url: http://10.0.20.2:7481     # as machines reach it; plain HTTP, which every iPXE speaks
   assets: ./assets               # kernels and initramfs, with their checksums: a rebuild needs no internet
   source: https://factory.talos.dev/image         # where missing ones are downloaded from
@@ -67,7 +67,7 @@ snapshots:                       # of etcd
   keep: { last: 7, daily: 7, weekly: 4 }
 # timezone: Europe/Berlin        # for schedules and quiet hours; default UTC
 # quiet: 22:00-07:00             # no drill or upgrade begins; or a list: ["16:00-09:00", "Fri 12:00-Mon 09:00"]
-# watts: { limit: 2800, price: 0.27 }             # a machine stays off if all at their most would draw more; also perRack
+# watts: { limit: 2800, price: 0.27 }             # a machine stays off if all at their peak would draw more; also perRack
 
 storage:
   replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
@@ -109,7 +109,7 @@ pools:
     bootTime: 12m                # time from power on to Ready; large machines take long to check their memory
     # offFor: 30s                # how long a machine stays off, at least, in a power cycle; default 10s
     patience: 15m
-    # scale: { min: 1 }          # so many stay awake; the others sleep until a pod needs them (docs/scaling.md)
+    # scale: { min: 1 }          # one stays awake; the others sleep until a pod needs them (docs/scaling.md)
     talos:
       schematic:
         customization:

@@ -20,7 +20,7 @@ export interface Accounts {
 }
 
 /**
- * Reads a file that Lightsout is configured by. Returns the reason if it cannot be read, or if another user could change it.
+ * Reads a file that configures Lightsout. Returns the reason if it cannot be read, or if another user could change it.
  *
  * @param about.name the file as the user named it; @param about.whenAbsent what to do if there is no such file
  */
@@ -38,7 +38,7 @@ export function readTrusted(file: string, about: { name: string; whenAbsent: str
   }
 }
 
-/** Whether reading a file could wait for ever, until another program writes into it. */
+/** Whether reading a file could wait forever, until another program writes into it. */
 export const isPipe = (path: string): boolean => entriesOnPath(resolve(path), undefined).at(-1)?.found?.isFIFO() ?? false;
 
 /**
@@ -132,7 +132,7 @@ function entriesOnPath(path: string, host: Host | undefined): readonly Passed[] 
     const name = ahead.shift();
     if (name === undefined) break;
     const entry = name === "/" ? name : join(folder.entry, name);
-    const found = look(entry);
+    const found = lstat(entry);
     const link = found?.isSymbolicLink() ?? false;
     // Data that is written to a device or a pipe is not kept there, so its writers do not matter.
     const keeps = found && (found.isFile() || found.isDirectory()) && !isReadOnlyMount(entry, found, folder.found);
@@ -149,7 +149,7 @@ function entriesOnPath(path: string, host: Host | undefined): readonly Passed[] 
 }
 
 /** Also returns `undefined` if this user may not see the file. Reading the file then fails with its own error. */
-function look(entry: string): Stats | undefined {
+function lstat(entry: string): Stats | undefined {
   try {
     return lstatSync(entry, { throwIfNoEntry: false });
   } catch {

@@ -74,7 +74,7 @@ const builtinFunctions: readonly FunctionSpec[] = [
   gpuDismiss,
 ];
 
-/** Whether a function is one of ours. Its id does not tell, because a site's own function may have taken it. */
+/** Whether a function is built in. Compares handlers, because a site's own function may have the same id. */
 export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunctions.some((builtin) => builtin.handler === handler);
 
 const publicModules: Readonly<Record<string, string>> = {
@@ -82,8 +82,13 @@ const publicModules: Readonly<Record<string, string>> = {
   "lightsout/testing": import.meta.resolve("#functions/testing/mod.ts"),
 };
 
+let isRegistered = false;
+
 /** Lets functions outside this project import `lightsout` and `lightsout/testing`. */
 function registerPublicModules(): void {
+  // Hooks are never removed, and the functions are loaded again at every reload.
+  if (isRegistered) return;
+  isRegistered = true;
   registerHooks({ resolve: (specifier, context, next) => next(publicModules[specifier] ?? specifier, context) });
 }
 

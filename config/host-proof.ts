@@ -5,11 +5,12 @@ import { writeFresh } from "#adapters/private-file.ts";
 import { explain, LightsoutError } from "#events";
 import type { Config } from "./schema.ts";
 
-// The user of a connection proves nothing here: a proxy that runs as root forwards everybody's requests. The owner of a file does.
+// A caller proves who they are by owning a file. The user of a connection proves nothing, because a proxy that runs as root forwards
+// everybody's requests.
 
 type Folders = Pick<Config, "stopFile" | "store">;
 
-/** A file that a killed command has left behind counts no longer than this. */
+/** A proof expires after this time, because a command that is killed leaves its file behind. */
 const validMs = 60_000;
 
 function fileOf({ stopFile, store }: Folders, person: string, proof: string) {

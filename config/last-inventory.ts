@@ -21,7 +21,7 @@ export function missingMachines(before: Machines, next: Machines): readonly stri
 }
 
 /**
- * Returns the error for a file that lacks many of the machines in use, or has none at all: whatever writes it has probably failed. Returns
+ * Returns the error for a file that lacks many of the machines in use, or has none at all: the program that writes it has probably failed. Returns
  * `undefined` if the file can be used, or if a person has accepted exactly this file.
  */
 export async function judgeMissing(

@@ -2,8 +2,7 @@ import type { Machine } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { outletName } from "#adapters/power/mains/drivers.ts";
-import type { Duration } from "#events";
-import { present } from "./schema/store.ts";
+import { type Duration, present } from "#events";
 import type { Config, MachineConfig } from "./schema.ts";
 
 /** The configured machines as the inventory needs them, without credentials. */

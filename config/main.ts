@@ -22,7 +22,7 @@ process.on("uncaughtException", (error: unknown) => {
   for (const line of stack.split("\n").filter((one) => one.startsWith("    at "))) err(line);
   process.exit(1);
 });
-// Node 22 says on the screen that its SQLite is experimental. It has all that the store needs.
+// Node 22 prints a warning that its SQLite is experimental, although it has all that the store needs.
 process.removeAllListeners("warning");
 process.on("warning", ({ message, name }) => {
   if (name !== "ExperimentalWarning") err(`${name}: ${message}`);

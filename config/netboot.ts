@@ -44,7 +44,7 @@ export function openNetboot(
 ): OpenNetboot {
   const { clock, configs, inventory, listeners, log, store } = options;
   const { netboot } = config;
-  if (!netboot) return { port: netbootless, listen: async () => undefined };
+  if (!netboot) return { port: noNetboot, listen: async () => undefined };
   const talos = new Map(config.machines.map((machine) => [machine.name, machine.talos]));
   const arms = createArms({ kv: store.kv, clock });
   const { dnsmasq, programs, source } = netboot;
@@ -100,7 +100,7 @@ export function openNetboot(
       const early = () => new Response("Try again\n", { status: 503, headers: { "retry-after": "1" } });
       const served = await listeners.serve(
         "boot",
-        // Machines have no API token. Secrets are protected by the token of an arm.
+        // Machines have no API token. The boot server sends no secrets.
         { fetch: (request, env) => server?.fetch(request, env) ?? early(), guarded: true, endStreams: () => undefined },
         netboot.listen,
       );
@@ -127,7 +127,7 @@ const none = (machine: string): never => {
 };
 
 /** Used if no boot server is configured: no machine is armed, and trying to arm one fails. */
-const netbootless: Netboot = {
+const noNetboot: Netboot = {
   arms: {
     arm: async (machine) => none(machine),
     of: async () => undefined,

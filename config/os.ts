@@ -35,7 +35,7 @@ export function openTalos(
 ): TalosMachines {
   const { addressOf, inventory, text } = options;
   const { context, talosconfig: file } = config.talos ?? {};
-  if (text === undefined && file === undefined) return talosless;
+  if (text === undefined && file === undefined) return noTalos;
   return createTalos({
     talosconfig: { ...(text === undefined ? { file: file ?? "" } : { text }), ...(context !== undefined && { context }) },
     addressOf(machine) {
@@ -49,7 +49,7 @@ export function openTalos(
 
 const hint = "Write talos.talosconfig in lightsout.yaml, with a certificate of the role os:admin";
 
-const talosless: TalosMachines = {
+const noTalos: TalosMachines = {
   absent: true,
   of(machine) {
     const about = { target: machine, operation: "talos", effect: "none" } as const;

@@ -26,7 +26,7 @@ export function readQuiet(text: string): QuietHours | undefined {
   return { from: at, length: (to.at - at + every) % every || every, every };
 }
 
-/** For how many more minutes the longest of the quiet hours lasts that include this minute of the week; 0 if none does. */
+/** How many minutes are left of the longest quiet period that includes this minute of the week; 0 if there is none. */
 const leftAt = (quiet: readonly QuietHours[], minute: number): number =>
   Math.max(0, ...quiet.map(({ every, from, length }) => length - ((minute - from + every) % every)));
 
@@ -34,7 +34,7 @@ const leftAt = (quiet: readonly QuietHours[], minute: number): number =>
 export const isAlwaysQuiet = (quiet: readonly QuietHours[]): boolean =>
   Array.from({ length: week }).every((_, minute) => leftAt(quiet, minute) > 0);
 
-/** Returns `Policy.quietUntil` for quiet hours that do not fill the whole week. They follow the clock on the wall in `timeZone`. */
+/** Returns `Policy.quietUntil` for quiet hours that do not fill the whole week. They are in the local time of `timeZone`. */
 export function createQuietUntil(quiet: readonly QuietHours[], timeZone: string): (now: number) => number | undefined {
   if (quiet.length === 0) return () => undefined;
   const local = new Intl.DateTimeFormat("en-US", { timeZone, weekday: "short", hour: "2-digit", minute: "2-digit", hourCycle: "h23" });

@@ -26,7 +26,7 @@ interface Schedule {
  */
 const recentMs = 12 * 3_600_000;
 /** The longest sleep, because the wall clock may jump meanwhile. */
-const lookMs = 60_000;
+const maxSleepMs = 60_000;
 
 /** The schedules of a configuration. */
 export const schedulesOf = ({ drift, snapshots }: Pick<Config, "drift" | "snapshots">): readonly Schedule[] => [
@@ -67,7 +67,7 @@ export function startSchedules(options: {
           (error) => log.note("warn", `${name}, due at ${new Date(due).toISOString()}, could not be started yet: ${explain(error)}`),
         );
       }
-      await clock.sleep(Math.min((times.next(now) ?? now + lookMs) - now, lookMs), stop.signal).catch(() => undefined);
+      await clock.sleep(Math.min((times.next(now) ?? now + maxSleepMs) - now, maxSleepMs), stop.signal).catch(() => undefined);
     }
   };
   const following = schedules.map(follow);

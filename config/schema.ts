@@ -1,10 +1,9 @@
 import { z } from "zod";
 import { nearest, type Trust } from "#adapters/inventory/mod.ts";
-import { duration, path, Refused, section, text, value, word } from "#adapters/values.ts";
-import { builtinEvents, type Duration } from "#events";
+import { duration, path, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { builtinEvents, type Duration, present } from "#events";
 import { type AutoscalerConfig, autoscaler, scalerProblem } from "./schema/autoscaler.ts";
 import { type BmcEventsConfig, bmcEvents } from "./schema/bmc-events.ts";
-import { etcd } from "./schema/etcd.ts";
 import { findings } from "./schema/findings.ts";
 import { nvsentinel } from "./schema/gpu-faults.ts";
 import { guards } from "./schema/guards.ts";
@@ -19,7 +18,7 @@ import { impossibleApprovals, type Policies, policies, unknownPools } from "./sc
 import type { ScaleConfig } from "./schema/scale.ts";
 import { timezone } from "./schema/schedule.ts";
 import { type SnapshotsConfig, snapshots } from "./schema/snapshots.ts";
-import { present, type StoreConfig, store } from "./schema/store.ts";
+import { type StoreConfig, store } from "./schema/store.ts";
 import { type TalosConfig, talos } from "./schema/talos.ts";
 import { asWritten } from "./schema/texts.ts";
 import { alertmanager, eventProblems, type TriggersConfig, webhooks } from "./schema/triggers.ts";
@@ -36,6 +35,14 @@ const site = value(
       : new Refused("cannot be a site's name", "Write up to 32 lower-case letters, digits and -"),
   word(/^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/, "home"),
 );
+
+/** `etcd`: how to ask the members on the control planes. */
+const etcd = section({
+  ca: path.describe("File with the certificate authority of etcd."),
+  cert: path.describe("File with a client certificate of that authority."),
+  key: path.describe("File with the key of that certificate."),
+  port: whole(1, 65_535).prefault("2379").describe("The client port of etcd at the address of each control plane."),
+});
 
 /** `lightsout.yaml` as written, before the values of pools and `defaults` are merged into the machines. */
 export const writtenConfig = section({

@@ -74,7 +74,7 @@ async function printTrust({ inventory, ports, worker: { runs, runtime } }: Light
  * person. Serving does not wait for it: if it fails, the caller prints the error and continues.
  */
 async function printFirstSteps({ inventory, machines }: Lightsout, out: (line: string) => void): Promise<void> {
-  // Nobody reads more lines at once.
+  // A longer list would not be read.
   if (inventory.machines().length > 50) return;
   const rack = await machines();
   if (rack.some(({ trustInForce }) => trustInForce !== "observe")) return;

@@ -67,6 +67,7 @@ export function createSiteWorker(
   const { clock, drills, functions, inventory, leases, log, prepare, store, world } = options;
   const { site } = config;
   const settings = createSettings(store);
+  const stopped = stopFile(config);
   const ports: Ports = {
     ...world,
     inventory,
@@ -88,7 +89,6 @@ export function createSiteWorker(
     capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: stopped }), { store, clock, needsDrills: drills }),
     policy: policyOf(config),
   };
-  const stopped = stopFile(config);
   const storm = stormLimits(config);
   const guardsOver: SiteWorker["guardsOver"] = (sources) => createGuards({ stopFile: stopped, ...sources, storm, drills });
   const worker: Worker = createWorker({

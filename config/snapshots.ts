@@ -10,7 +10,7 @@ const none = (): never => {
 };
 
 /** Used if no storage for snapshots is configured: every call fails. */
-const snapshotless: Snapshots = {
+const noSnapshots: Snapshots = {
   store: async () => none(),
   list: async () => none(),
   read: none,
@@ -19,7 +19,7 @@ const snapshotless: Snapshots = {
 
 /** Opens the configured storage for snapshots. */
 export async function openSnapshots({ site, snapshots }: Config, clock: Clock): Promise<Snapshots> {
-  if (!snapshots) return snapshotless;
+  if (!snapshots) return noSnapshots;
   const { keep, to } = snapshots;
   if ("folder" in to) return createFolderSnapshots({ folder: to.folder, keep, clock, site });
   // The SDK of S3 is large, so only a site with a bucket loads it.

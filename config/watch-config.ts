@@ -15,7 +15,7 @@ const checksUntilComplete = 30;
  * changed: the configuration itself, or the CSV file with its machines. Reloads run one after another, and the last one wins. If the new
  * configuration cannot be read or used, the reason is logged and the old one stays in use.
  *
- * @param options.everyMs how often to look at the files; default 1 s. Unlike change notifications, polling works on every file system
+ * @param options.everyMs how often to check the files; default 1 s. Unlike change notifications, polling works on every file system
  * @param options.read the files of the configuration in use, as they were when they were read; default: `file` as it is now
  */
 export function watchConfig(
@@ -31,7 +31,7 @@ export function watchConfig(
   let logged: string | undefined;
   /** The last seen state of the files, and for how many checks it has been unchanged. */
   let seen = "";
-  let looks = 0;
+  let checks = 0;
 
   const reload = async (why: string): Promise<void> => {
     if (stopped) return;
@@ -41,7 +41,7 @@ export function watchConfig(
       loaded = loadConfig(file, { env: process.env, onFile: noteVersions(read) });
       const before = serving.lightsout.fingerprint;
       const { config, inventory } = loaded;
-      const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && looks < checksUntilComplete });
+      const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
       log.note("info", `${why}: ${file} is in use${changes.length === 0 ? ", and changes nothing" : `: it ${changes.join("; ")}`}`);
       const { fingerprint } = serving.lightsout;
       if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${fingerprintHint(fingerprint)}`);
@@ -64,17 +64,17 @@ export function watchConfig(
     working = working.then(() => reload(why));
     return working;
   };
-  const look = async () => {
+  const check = async () => {
     const now = (await Promise.all([...read.keys()].map(fileVersion))).join("\n");
-    looks = now === seen ? looks + 1 : 0;
+    checks = now === seen ? checks + 1 : 0;
     seen = now;
-    // A file that looks different each time is still being written.
-    if (looks === 1 && [...read].some(([path, version]) => versionOf(path) !== version)) await queue("changed");
+    // A file that differs at each check is still being written.
+    if (checks === 1 && [...read].some(([path, version]) => versionOf(path) !== version)) await queue("changed");
     else if (await serving.accepted().catch(() => false)) await queue("accepted");
   };
   const hangUp = () => void queue("SIGHUP");
   process.on("SIGHUP", hangUp);
-  const stopPolling = startPolling(systemClock, look, () => everyMs);
+  const stopPolling = startPolling(systemClock, check, () => everyMs);
   return async () => {
     stopped = true;
     clearTimeout(again);

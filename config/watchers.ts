@@ -40,10 +40,10 @@ interface WatcherOptions {
   readonly watchesCluster: boolean;
   readonly watchesTalos: boolean;
   /** Intervals that override the defaults. */
-  readonly lookMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
+  readonly intervalsMs?: Readonly<Record<"nodes" | "serving" | "power" | "talos" | "scaler" | "ups", number>>;
   /** Why a newer configuration is not in use. */
   readonly refused: () => RefusedConfig | undefined;
-  /** Further causes that need a person. */
+  /** Other causes that need a person. */
   readonly sources?: Readonly<Record<string, Source>>;
   readonly started: (stop: Stop) => void;
   /** Like `started`, but for what is stopped after the worker. */
@@ -52,7 +52,7 @@ interface WatcherOptions {
 
 /** Starts all watchers and schedules. Each one's stop function is passed to `started` as soon as it runs. */
 export async function startWatchers(config: Config, options: WatcherOptions): Promise<Pick<PowerWatcher, "readNow">> {
-  const { arms, lookMs, ports, refused, started, stopAfterWorker, watchesCluster, worker } = options;
+  const { arms, intervalsMs, ports, refused, started, stopAfterWorker, watchesCluster, worker } = options;
   const { runtime, runs } = worker;
   const placeOf = finderOf(ports.inventory);
   const sources: Record<string, Source> = {
@@ -83,7 +83,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
   stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, own: () => refusedConfiguration(refused()) }));
-  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, lookMs?.ups));
+  if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, intervalsMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;
   started(startSchedules({ schedules: schedulesOf(config), timezone: config.timezone, site, accept, clock, log }));
@@ -91,25 +91,31 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
 }
 
 /** Watches Nodes, storms, the certificates of kubelets and pending pods. Returns the sources of what needs a person there. */
-async function startClusterWatchers(config: Config, { lookMs, ports, started, worker }: WatcherOptions): Promise<Record<string, Source>> {
+async function startClusterWatchers(
+  config: Config,
+  { intervalsMs, ports, started, worker }: WatcherOptions,
+): Promise<Record<string, Source>> {
   const { runtime, runs } = worker;
   const { inventory } = ports;
   const keepStorms = createStormKeeper({ runtime, inventory, limits: stormLimits(config) });
   const shown = findInCluster({ runtime, placeOf: finderOf(inventory) });
   const cluster = withObservers(ports.cluster, keepStorms, shown.saw);
   const graceMs = milliseconds(config.grace);
-  started(await watchCluster({ cluster, runtime, runs, graceMs, ...(lookMs && { tickMs: lookMs.nodes }) }));
-  started(watchKubeletCertificates({ cluster, inventory, runtime, ...(lookMs && { everyMs: lookMs.serving }) }));
-  const stopRepairs = watchGpuRepairs(runtime, ports, lookMs?.nodes);
+  started(await watchCluster({ cluster, runtime, runs, graceMs, ...(intervalsMs && { tickMs: intervalsMs.nodes }) }));
+  started(watchKubeletCertificates({ cluster, inventory, runtime, ...(intervalsMs && { everyMs: intervalsMs.serving }) }));
+  const stopRepairs = watchGpuRepairs(runtime, ports, intervalsMs?.nodes);
   if (stopRepairs) started(stopRepairs);
-  const stopScaler = await startScaler(runtime, ports, lookMs?.scaler);
+  const stopScaler = await startScaler(runtime, ports, intervalsMs?.scaler);
   if (!stopScaler) return { cluster: shown.find };
   started(stopScaler);
   return { cluster: shown.find, capacity: async () => findInCapacity(await ports.capacity.fleet(), ports) };
 }
 
 /** Watches the power of the machines, and their Talos. */
-function startMachineWatchers(config: Config, { lookMs, ports, started, watchesTalos, worker: { runtime } }: WatcherOptions): PowerWatcher {
+function startMachineWatchers(
+  config: Config,
+  { intervalsMs, ports, started, watchesTalos, worker: { runtime } }: WatcherOptions,
+): PowerWatcher {
   const machines = () => config.machines.filter(({ bmc, mains }) => bmc ?? mains).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
   const powerWatcher = watchPower({
@@ -118,21 +124,21 @@ function startMachineWatchers(config: Config, { lookMs, ports, started, watchesT
     machines,
     isMetered,
     runtime,
-    ...(lookMs && { everyMs: lookMs.power }),
+    ...(intervalsMs && { everyMs: intervalsMs.power }),
   });
   started(powerWatcher);
-  started(watchAttested({ power: ports.power, runtime, ...(lookMs && { everyMs: lookMs.power }) }));
+  started(watchAttested({ power: ports.power, runtime, ...(intervalsMs && { everyMs: intervalsMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;
     const names = () => inventory.machines().map(({ name }) => name);
-    started(watchTalos({ talos, machines: names, runtime, configs, ...(lookMs && { everyMs: lookMs.talos }) }));
+    started(watchTalos({ talos, machines: names, runtime, configs, ...(intervalsMs && { everyMs: intervalsMs.talos }) }));
     started(watchPendingUpgrades(talos, runtime));
   }
   return powerWatcher;
 }
 
 /**
- * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. Looks again every few minutes:
+ * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. Checks again every few minutes:
  * while the file is reloaded, a worker that still knows the machine may report it once more.
  */
 function forgetRemoved({ runtime: { clock, incidents, log, picture } }: Worker, { inventory }: Ports): Stop {

@@ -112,8 +112,9 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
 }
 
 /**
- * The id by which the store drops a repetition. A sender may reuse its id for another event, which takes effect and so must be stored.
- * A power order for another machine is still dropped: it would get no run, and only an order that is not stored leaves the ledger again.
+ * The id by which the store drops a repetition. It includes type and subject, because a sender may reuse an id for another event,
+ * which then takes effect and must be stored. Power orders are the exception: with a reused id they would get no run. So the store drops
+ * them, and `sweepOrders` takes them out of the ledger.
  */
 const storedId = ({ id, source, subject, type }: CloudEvent<unknown>, { intends }: Pick<EventDefinition, "intends">): string =>
   stableId(source, id, type, intends ? "" : subject);

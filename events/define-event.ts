@@ -3,7 +3,7 @@ import type { z } from "zod";
 import type { Json } from "./json.ts";
 
 /**
- * Who may publish an event: `external` = anybody, without authentication (NATS, webhooks), `operator` = an authenticated person, `internal`
+ * Who may publish an event: `external` = any program that can reach Lightsout (NATS, alerts, webhooks), `operator` = an authenticated person, `internal`
  * = Lightsout itself. Events that order an act are `operator`. `external` events are only hints, which a function verifies by its own
  * observation.
  */
@@ -97,7 +97,7 @@ export interface Incoming {
   /** Whether the sender is authenticated. An operator may send more event types than an external sender. */
   readonly origin: Exclude<Origin, "internal">;
   readonly source: string;
-  /** The entry point and its host, such as `http@rack-a`. RunState next to the name of the person who decided. */
+  /** The entry point and its host, such as `http@rack-a`. Shown next to the name of the person who decided. */
   readonly ingress?: string;
   /** The authenticated sender. Ignored for external events. */
   readonly actor?: string;

@@ -108,13 +108,13 @@ export class GateClosedError extends DeviceError {
   }
 }
 
-/** The effect of any thrown value: a DeviceError says so itself, a refusal has none, everything else is unknown. */
+/** The effect of any thrown value: a `DeviceError` has its own, a refusal has none, and that of any other error is unknown. */
 export function effectOf(error: unknown): Effect {
   if (error instanceof DeviceError) return error.effect;
   return error instanceof RefusedError ? "none" : "unknown";
 }
 
-/** A thrown value as one line for a person: code, message and hint. */
+/** A thrown value as one line for a person: its message and its hint. */
 export function explain(error: unknown): string {
   if (error instanceof LightsoutError) return error.hint === undefined ? error.message : `${error.message}. ${error.hint}`;
   return error instanceof Error ? error.message : String(error);

@@ -3,7 +3,7 @@ import { isSameJson } from "./json.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
 
-/** One GPU. What is known of it is remembered, because a GPU that has failed no longer says who it is. */
+/** One GPU. The store keeps its identity, because a GPU that has failed no longer reports it. */
 export interface Gpu {
   /** Its PCI address, such as `0000:3b:00.0`. */
   readonly address: string;
@@ -16,7 +16,7 @@ export interface Gpu {
   readonly lemon?: { readonly at: number; readonly why: string };
 }
 
-/** One thing that was seen of a fault, and how often. */
+/** One piece of evidence of a fault, and how often it was seen. */
 export interface GpuSign {
   /** `hint`: an alert, a line that a program wrote into the kernel's log, or a sign that was old when it was first seen. It proves nothing. */
   readonly source: "kernel" | "nvsentinel" | "dra" | "bmc" | "count" | "hint";
@@ -25,7 +25,7 @@ export interface GpuSign {
   readonly code?: number;
   /** What the source itself asks for: the driver with Xid 154, an NVSwitch with a fatal SXid, or NVSentinel. */
   readonly asks?: "nothing" | "drain" | "reset" | "reboot" | "service";
-  /** The source's words when it was first seen, shortened and safe to print. */
+  /** The source's message when it was first seen, shortened and safe to print. */
   readonly text: string;
   /** The name of the process that used the GPU. Any workload can choose it. */
   readonly process?: string;
@@ -36,7 +36,7 @@ export interface GpuSign {
   readonly firstAt: number;
   readonly lastAt: number;
   readonly count: number;
-  /** Set while the line was only heard, and not yet found in the log. It is in `count` already. */
+  /** Set while the line has only come from the followed log, and no full reading has found it yet. It is in `count` already. */
   readonly heard?: true;
   /** The key of a sign that lasts. See `MachineGpus.standing`. */
   readonly key?: string;
@@ -46,7 +46,7 @@ export interface GpuSign {
 export interface GpuRepair {
   readonly how: "reboot" | "cold-cycle" | "mains";
   readonly run: string;
-  /** The boot that the repair ends. */
+  /** The id of the boot before the repair. */
   readonly bootId: string;
   readonly at: number;
 }
@@ -96,7 +96,7 @@ export interface MachineGpus {
 
 /** How long an ended fault is kept. */
 const gpuHistoryMs = 90 * 86_400_000;
-/** The most faults that are kept of one machine. */
+/** How many faults of one machine are kept at most. */
 export const mostGpuFaults = 48;
 
 /** The key of a machine's record in the bucket `seen`. */

@@ -80,7 +80,7 @@ const mixed = (bytes: readonly number[]) => [
   ...[bytes.slice(0, 4), bytes.slice(4, 6), bytes.slice(6, 8)].flatMap((group) => group.reverse()),
   ...bytes.slice(8),
 ];
-/** For each byte order, where each character of the converted text stands in the given text. */
+/** For each byte order, where each character of the converted text is in the given text. */
 const byteOrders = [printed, mixed(printed), printed.toReversed(), mixed(printed).toReversed(), mixed(printed.toReversed())].map((bytes) =>
   bytes.flatMap((at, index) => ([4, 6, 8, 10].includes(index) ? [firstDash, at, at + 1] : [at, at + 1])),
 );
@@ -135,7 +135,7 @@ export interface Identity {
 export interface IdentityComparison {
   /** Whether the uuid or the serial matches. */
   readonly matches: boolean;
-  /** The value that shows another machine, with the inventory's: `serial CZC1, the inventory says CZC2`. */
+  /** The value that differs, and the one in the inventory: `serial CZC1, the inventory says CZC2`. */
   readonly differs: string | undefined;
 }
 

@@ -67,21 +67,21 @@ export function unresolvedIntent(entries: readonly Entry[]): Extract<Fact, { is:
 /** Whether the run has cut its machine's power, or may have. */
 export const hasCut = (entries: readonly Entry[]): boolean => lastAct(entries, cutsPower) !== undefined;
 
-/** The way that each order about power takes to its machine. */
-const ways: Partial<Record<ActVerb, string>> = {
+/** The interface through which each act reaches the power of its machine. */
+const interfaces: Partial<Record<ActVerb, string>> = {
   ...{ "power-on": "BMC", "power-off": "BMC", "force-off": "BMC", reset: "BMC" },
   ...{ "os-shutdown": "Talos", "os-reboot": "Talos", "mains-off": "outlets", "mains-on": "outlets" },
 };
 
 /**
- * The order that forbids this one: the run's last order about power, if it took another way and nobody knows what became of it. It may
- * still be carried out, so another way may only be told "off". Off twice is off, but an "on" or a restart beside it could cycle the machine
- * twice.
+ * Returns the run's last power act if that forbids `verb`: it used another interface, and its outcome is unknown. The device may still carry
+ * it out, so other interfaces may only switch the machine off. A second "off" does no harm, but an "on" or a restart could cycle the
+ * machine twice.
  */
 export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Intended | undefined {
-  if (ways[verb] === undefined || switchesOff(verb)) return undefined;
-  const last = lastAct(entries, (one) => ways[one] !== undefined);
-  if (!last || ways[last.verb] === ways[verb]) return undefined;
+  if (interfaces[verb] === undefined || switchesOff(verb)) return undefined;
+  const last = lastAct(entries, (one) => interfaces[one] !== undefined);
+  if (!last || interfaces[last.verb] === interfaces[verb]) return undefined;
   // A person's decision is recorded under the same step.
   const outcome = entries.findLast((entry) => entry.is === "outcome" && entry.step === last.step);
   return outcome?.is === "outcome" && outcome.result !== "cannot-tell" ? undefined : last;
@@ -90,7 +90,7 @@ export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Inte
 /** Acts during which a machine keeps running as it is. */
 const nonDisruptive: readonly ActVerb[] = ["cordon", "approve-serving", "settle-node", "apply-config"];
 
-/** When the run's last disruptive act was over, one that stopped the machine or changed its system; `undefined` if there was none. */
+/** When the run's last act that stopped the machine or changed its system was over; `undefined` if there was no such act. */
 export function lastDisruption(entries: readonly Entry[]): { readonly until: number } | undefined {
   const act = lastAct(entries, (verb) => !nonDisruptive.includes(verb));
   return act && { until: outcomeOf(entries, act)?.at ?? Number.POSITIVE_INFINITY };

@@ -15,7 +15,7 @@ export function canonical(value: unknown): string {
     .join(",")}}`;
 }
 
-/** Whether two values have the same JSON, in whatever order their keys are. Usually they are copies, which is quicker to see. */
+/** Whether two values have the same JSON, whatever the order of their keys. Compares them directly first, because that is faster. */
 export const isSameJson = (one: unknown, other: unknown): boolean => isCopy(one, other) || canonical(one) === canonical(other);
 
 function isCopy(one: unknown, other: unknown): boolean {
@@ -27,6 +27,13 @@ function isCopy(one: unknown, other: unknown): boolean {
   return true;
 }
 
-/** Whether the value is an object of no class, as JSON has them. */
+/** Whether the value is a plain object, and not an instance of a class. */
 export const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value?.constructor === Object;
+
+/** Removes keys whose value is `undefined`. */
+export function present<T extends object>(given: T): { [Key in keyof T]: Exclude<T[Key], undefined> } {
+  return Object.fromEntries(Object.entries(given).filter(([, item]) => item !== undefined)) as {
+    [Key in keyof T]: Exclude<T[Key], undefined>;
+  };
+}

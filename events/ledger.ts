@@ -11,12 +11,12 @@ export interface LedgerEntry extends DesiredPower {
   readonly quarantine?: { readonly reason: string; readonly run: string; readonly since: string };
   /**
    * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines
-   * would start a second cluster. So it is kept off until it is installed anew, or a person has started it and it is a member of etcd.
+   * would start a second cluster. So it is kept off until it is reinstalled, or a person has started it and it is a member of etcd.
    */
   readonly oldEtcd?: { readonly snapshot: string };
   /** The run that cut the mains of the machine while its BMC was silent, and when. Removed if that run sees the BMC answer. */
   readonly revival?: { readonly run: string; readonly at: string };
-  /** The run that claimed the machine last and has not finished there. Only this run may record what it left; delayed workers cannot. */
+  /** The run that claimed the machine last, until it has recorded its marks. No other run may record any, so a delayed worker cannot. */
   readonly turn?: string;
   /** The marks that a run left, for the next run on the machine. */
   readonly left?: { readonly run: string; readonly obligations: readonly Obligation[] };
@@ -50,7 +50,7 @@ export interface Ledger {
 export const oldEtcdText = ({ snapshot }: NonNullable<LedgerEntry["oldEtcd"]>): string =>
   `it was off during the restore of ${snapshot}, and its etcd data could start a second cluster`;
 
-/** The revival since which the machine's BMC has not answered. A BMC is asked for its identity whenever it ends a silence. */
+/** The last revival, if the BMC has not answered since. A BMC that answers again is asked for its identity, which sets `bmc.at`. */
 export const failedRevival = (entry: LedgerEntry | undefined, seen: PowerSeen | undefined): LedgerEntry["revival"] =>
   entry?.revival && entry.revival.at > (seen?.bmc?.at ?? "") ? entry.revival : undefined;
 
@@ -114,9 +114,9 @@ export const isAsleep = (power: DesiredPower | undefined): boolean => power?.asl
 export const replaceDesired = (entry: LedgerEntry, next: DesiredPower): LedgerEntry => ({ ...split(entry)[0], ...next });
 
 /**
- * Changes *asleep* to *on*, also where it is kept behind a later order that may be reverted. Any other desired power stays.
+ * Changes *asleep* to *on*, also in the previous value that a revocable order keeps. Any other desired power stays.
  *
- * @param sleep only if this run has set it
+ * @param sleep changes it only if this run has set it
  */
 export function endAsleep(entry: LedgerEntry, about: Pick<DesiredPower, "why" | "by" | "since" | "event">, sleep?: string): LedgerEntry {
   const ended = (power: DesiredPower): DesiredPower => {
@@ -145,7 +145,7 @@ export function confirmDesired(entry: LedgerEntry, event: string): LedgerEntry {
  * Records that a machine is off because of a battery, whoever wanted it on. Only a person's order replaces this. A machine that is meant to
  * be off stays as it is.
  *
- * @param offBy the person whose order to switch it off was interrupted: it stays off for them
+ * @param offBy the person whose power-off was interrupted. The machine then stays off in their name
  */
 export function setShed(entry: LedgerEntry, about: { readonly why: string; readonly since: string }, offBy?: string): LedgerEntry {
   const [rest, { before: _, ...shed }] = split(entry);

@@ -16,8 +16,8 @@ export interface Mirrored<Value> {
 
 /** How often the whole bucket is read. A change whose notification was lost is seen after this time at the latest. */
 const wholeEveryMs = 30 * 60_000;
-/** If more records than this have changed, and a fifth of all, the whole bucket is read, because one request is cheaper than many. */
-const most = 200;
+/** The whole bucket is read if more records than this, and more than a fifth of all, have changed: one request is cheaper than many. */
+const maxChanged = 200;
 
 /** @param onChange called with the key when a record has changed */
 export function createMirror<Value>(
@@ -35,7 +35,7 @@ export function createMirror<Value>(
 
   const note = (key: string) => {
     if (!unknown) changed.add(key);
-    unknown ||= changed.size > Math.max(most, known.size / 5);
+    unknown ||= changed.size > Math.max(maxChanged, known.size / 5);
     onChange(key);
   };
   const keep = (key: string, entry: KvEntry | undefined) => {

@@ -55,7 +55,7 @@ export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
-export { canonical, isSameJson } from "./json.ts";
+export { canonical, isSameJson, present } from "./json.ts";
 export { isLeader, whileLeading } from "./leader.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";

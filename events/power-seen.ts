@@ -31,7 +31,7 @@ export interface PowerSeen {
   readonly untold?: true;
   /** Set while the BMC does not respond: since when, and the error. */
   readonly silent?: { readonly since: string; readonly why: string };
-  /** Who the BMC says the machine is, and what the BMC can do. Read seldom, because it takes many requests. `at` is ISO 8601. */
+  /** The identity that the BMC reports, and its capabilities. Read rarely, because it takes many requests. `at` is ISO 8601. */
   readonly bmc?: { readonly at: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
 }
 
@@ -82,7 +82,7 @@ export async function notePowerRound(
   }));
 }
 
-/** A time since which the power of every machine has been read; ISO 8601. `undefined` if no round has ended yet. */
+/** The power of every machine has been read after this time; ISO 8601. `undefined` if no round has ended yet. */
 export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
   return Object.values((await roundsIn(store).get(roundsKey))?.value ?? {}).toSorted()[0];
 }
@@ -91,7 +91,7 @@ export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<str
 export interface Watts {
   /** The last reading. Small changes are not written. */
   readonly now?: number;
-  /** The most that it has drawn while it was on. */
+  /** Its peak draw while it was on. */
   readonly most?: number;
   /** What it draws while it is off. */
   readonly standby?: number;

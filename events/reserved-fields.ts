@@ -4,7 +4,7 @@ import { LightsoutError } from "./errors.ts";
 /** How an operator sends an event, for the hints of errors. */
 export const asOperator = "with a token over HTTP (POST /v1/events), or with the lightsout command";
 
-/** A field with which a hint would claim that a person has confirmed it, or that Lightsout has seen the loss itself. */
+/** Returns a field of `data` that a hint may not have: it would claim that a person confirmed it, or that Lightsout saw the loss itself. */
 export function reservedField(type: string, data: unknown): string | undefined {
   const reserved = ["confirm", ...(type === nodeLost.type ? ["incident", "round", "openedAt"] : [])];
   return reserved.find((field) => (data as Record<string, unknown>)[field] !== undefined);

@@ -15,7 +15,7 @@ import type { Stop } from "./store.ts";
 const sourceOf = (runtime: Pick<RuntimeContext, "site">) => `lightsout/${runtime.site}/incidents`;
 
 /** Emits the event for an incident's current round. The same round never starts two runs. */
-export async function emitRound(runtime: RuntimeContext, incident: Incident): Promise<void> {
+export async function emitRound(runtime: Pick<RuntimeContext, "bus" | "site">, incident: Incident): Promise<void> {
   const { machine, id, round, reason } = incident;
   await runtime.bus.publish(
     nodeLost,
@@ -25,7 +25,7 @@ export async function emitRound(runtime: RuntimeContext, incident: Incident): Pr
 }
 
 /** Whether a run has started for the incident's current round. */
-async function begun(runtime: RuntimeContext, incident: Incident): Promise<boolean> {
+async function begun(runtime: Pick<RuntimeContext, "site" | "specs" | "store">, incident: Incident): Promise<boolean> {
   const source = sourceOf(runtime);
   for (const spec of runtime.specs.filter((item) => item.on.type === nodeLost.type)) {
     const run = runIdOf(runtime.site, spec.id, source, incidentEventId(incident));
@@ -38,10 +38,10 @@ const acts = (runtime: Pick<RuntimeContext, "specs">, run: RunSummary) =>
   runtime.specs.some((spec) => spec.id === run.function && spec.acts.length > 0);
 
 /**
- * Whether this run was started by another program's hint and waits for its machine. Such a run cannot take the machine over. So it must not
- * block a recovery for a loss that Lightsout saw itself, which can.
+ * Whether another program's hint started this run, and the run waits for its machine. Such a run cannot take the machine over, but the
+ * recovery of a loss that Lightsout saw itself can. So it must not block that recovery.
  */
-const isHintThatWaits = (runtime: RuntimeContext, { behind, event, guard, status }: RunSummary): boolean =>
+const isHintThatWaits = (runtime: Pick<RuntimeContext, "site">, { behind, event, guard, status }: RunSummary): boolean =>
   status === "waiting" && behind !== undefined && guard === undefined && event.type === nodeLost.type && event.source !== sourceOf(runtime);
 
 /** An incident, and whether its machine was seen healthy since it was opened. */
@@ -84,7 +84,7 @@ const minuteMs = 60_000;
 const checkMs = 5 * minuteMs;
 
 /** How long after a round's end the next one may start without an event: 5 minutes, doubled with each round, at most a day. */
-const restMs = (round: number) => Math.min(checkMs * 2 ** (round - 1), 24 * 60 * minuteMs);
+const backoffMs = (round: number) => Math.min(checkMs * 2 ** (round - 1), 24 * 60 * minuteMs);
 
 /** Events from people after which all open incidents are checked again. */
 const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
@@ -97,38 +97,38 @@ const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
  */
 export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<Stop> {
   const recovery = runtime.specs.filter((spec) => isRecovery(spec.on.type)).map((spec) => spec.id);
-  const look = (which: Selection = {}) =>
+  const check = (which: Selection = {}) =>
     nextRounds(runtime, runs, which).catch((error) => runtime.log.note("warn", `cannot check the open incidents: ${explain(error)}`));
   const from = await runtime.bus.position();
   const unfollow = await runtime.bus.follow(from, ({ event }) => {
-    if (releases.has(event.type)) void look();
+    if (releases.has(event.type)) void check();
     const data = event.data as { function?: string; machine?: string; reachable?: boolean };
     // A machine without a BMC can be recovered while a person attests that it is off.
-    if (event.type === "off-attested" && data.machine !== undefined) void look({ machine: data.machine });
-    if (event.type === "cluster-seen" && data.reachable) void look({ withoutEvent: true });
+    if (event.type === "off-attested" && data.machine !== undefined) void check({ machine: data.machine });
+    if (event.type === "cluster-seen" && data.reachable) void check({ withoutEvent: true });
     if (event.type !== "run-finished" || data.machine === undefined || recovery.includes(data.function ?? "")) return;
-    void look({ machine: data.machine });
+    void check({ machine: data.machine });
   });
   const stop = new AbortController();
-  const looking = (async () => {
+  const checking = (async () => {
     for (;;) {
       await runtime.clock.sleep(checkMs, stop.signal).catch(() => undefined);
       if (stop.signal.aborted) return;
       await sweepOrders(runtime).catch((error) => runtime.log.note("warn", `cannot check the orders: ${explain(error)}`));
-      await look({ withoutEvent: true });
+      await check({ withoutEvent: true });
     }
   })();
   return async () => {
     stop.abort();
     await unfollow();
-    await looking;
+    await checking;
   };
 }
 
 interface Selection {
   /** Only this machine's incident. */
   readonly machine?: string;
-  /** No event says that an obstacle has ended, so only incidents that are worth another attempt anyway get a new round. */
+  /** Set if no event reports that an obstacle has ended. Then an incident gets a new round only if `isWorthRetrying` says so. */
   readonly withoutEvent?: boolean;
 }
 
@@ -140,26 +140,26 @@ const atOnce = 16;
  * time. If the current round has no run yet, its event is emitted again instead, because the worker that should have emitted it may have
  * died. Skips machines that are meant to be off, machines in quarantine, and machines whose recovery a person has ended.
  */
-export async function nextRounds(runtime: RuntimeContext, runs: Runs, look: Selection = {}): Promise<void> {
-  const known = look.machine === undefined ? await runtime.incidents.all() : [await runtime.incidents.of(look.machine)];
+export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Selection = {}): Promise<void> {
+  const known = which.machine === undefined ? await runtime.incidents.all() : [await runtime.incidents.of(which.machine)];
   const open = known.flatMap((incident) => (incident?.state === "open" && !incident.ended ? [incident] : []));
   const begin = async (incident: Incident) => {
     const { machine } = incident;
     const { oldEtcd, quarantine, want } = await runtime.ledger.of(machine);
     if (want === "off" || oldEtcd || quarantine) return;
-    const present = await begun(runtime, incident);
+    const hasRun = await begun(runtime, incident);
     // Read last, because a run that acts is in the index before it starts.
     const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(run.event.type));
     if (about.some((run) => run.status !== "finished" && !isHintThatWaits(runtime, run))) return;
     if (await isBeingReinstalled(runtime, runs, incident)) return;
-    if (look.withoutEvent && !(await worthAnother(runtime, incident, present, about))) return;
-    const next = present ? await runtime.incidents.nextRound(machine, incident.round) : incident;
+    if (which.withoutEvent && !(await isWorthRetrying(runtime, incident, hasRun, about))) return;
+    const next = hasRun ? await runtime.incidents.nextRound(machine, incident.round) : incident;
     if (next) await emitRound(runtime, next);
   };
   await forEachConcurrently(open, atOnce, begin);
 }
 
-/** Whether a person, who could see that the machine is lost, has ordered to reinstall it instead. That run may wait for their yes. */
+/** Whether a person has ordered a reinstallation since the machine was lost. That run may be waiting for an approval. */
 async function isBeingReinstalled(
   { claims, specs }: Pick<RuntimeContext, "claims" | "specs">,
   runs: Runs,
@@ -176,21 +176,26 @@ async function isBeingReinstalled(
  * and no guard would hold the next run back, or if the last run recovered the machine and it was lost again. After a run that only
  * observed, a person has to act first.
  */
-async function worthAnother(runtime: RuntimeContext, incident: Incident, present: boolean, about: readonly RunSummary[]): Promise<boolean> {
-  if (!present && incident.round > 1) return true;
+async function isWorthRetrying(
+  runtime: RuntimeContext,
+  incident: Incident,
+  hasRun: boolean,
+  about: readonly RunSummary[],
+): Promise<boolean> {
+  if (!hasRun && incident.round > 1) return true;
   const since = about.filter((run) => acts(runtime, run) && Date.parse(run.updatedAt) >= incident.openedAt);
   const last = since.toSorted((a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt)).at(-1);
-  if (!last) return !present;
+  if (!last) return !hasRun;
   const { entries } = await readJournal(runtime.store, last.subject);
   const end = entries.at(-1);
-  if (end?.is !== "finished" || runtime.clock.now() - end.at < restMs(incident.round)) return false;
-  if (end.status === "ok") return !present && Date.parse(last.startedAt) < incident.openedAt;
+  if (end?.is !== "finished" || runtime.clock.now() - end.at < backoffMs(incident.round)) return false;
+  if (end.status === "ok") return !hasRun && Date.parse(last.startedAt) < incident.openedAt;
   if (!["failed", "refused", "denied"].includes(end.status) || lastDisruption(entries)) return false;
   return !(await isHeldBack(runtime, incident));
 }
 
 /** Whether a guard would hold back the next round too. A guard that asks for a quarantine does not count: the run informs a person. */
-async function isHeldBack(runtime: RuntimeContext, { machine }: Incident): Promise<boolean> {
+async function isHeldBack(runtime: Pick<RuntimeContext, "guards" | "site" | "specs">, { machine }: Incident): Promise<boolean> {
   const spec = runtime.specs.find(({ acts: [verb], on }) => on.type === nodeLost.type && verb !== undefined);
   const [verb] = spec?.acts ?? [];
   if (!spec || !verb) return false;

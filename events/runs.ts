@@ -56,7 +56,7 @@ export interface Runs {
   replace(summary: RunSummary, revision: number): Promise<number | undefined>;
   /** Changes the entry of a run that has not finished. */
   set(run: string, change: (now: RunSummary) => RunSummary | undefined): Promise<void>;
-  /** Puts a run among those that have finished. A run finishes only once, however often this is called. */
+  /** Moves a run to the finished runs. A run finishes only once, however often this is called. */
   finish(summary: RunSummary): Promise<void>;
   hasFinished(run: Pick<RunSummary, "key" | "run">): Promise<boolean>;
   /** Removes the entry of a run that has not finished. */
@@ -156,7 +156,7 @@ async function* finishedRuns(log: Log): AsyncGenerator<RunSummary> {
   }
 }
 
-/** The finished runs about one key, the last finished first. Reads back from the end, each time four times as far. */
+/** The finished runs about one key, the last finished first. Reads backwards from the end, in windows that grow by a factor of four. */
 async function* finishedRunsOf(log: Log, key: string): AsyncGenerator<RunSummary> {
   let end = (await log.position("runs")) + 1;
   for (let size = 1000; end > 1; size *= 4) {

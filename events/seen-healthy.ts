@@ -14,7 +14,7 @@ export interface Watch {
 
 /** Stores which machines were healthy, so that a machine that dies while Lightsout restarts is recovered too. */
 export interface SeenHealthy {
-  /** Confirms that a worker watches the machines, and returns the current watch. More than 15 minutes without that begin a new watch. */
+  /** Confirms that a worker watches the machines, and returns the current watch. After a gap of 15 minutes, a new watch begins. */
   watch(): Promise<Watch>;
   /** The last watch in which each machine was seen healthy. */
   all(): Promise<Map<string, number>>;
@@ -25,7 +25,7 @@ const minuteMs = 60_000;
 /** After this time without a watcher, nobody knows why a machine went off. */
 const gapMs = 15 * minuteMs;
 
-/** Writes only changes, and at most once a minute that a worker is watching. */
+/** Writes only changes, and confirms the watch at most once a minute. */
 export function createSeenHealthy(store: EventStore, clock: Clock): SeenHealthy {
   const watches = createRecords<Watch>(store.kv, "seen");
   const machines = createRecords<{ readonly watch: number }>(store.kv, "seen");

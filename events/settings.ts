@@ -66,7 +66,7 @@ export const frozenByLightsout = "Lightsout";
 
 /** What people have set: the freeze, holds, trust and attestations. Also the last drill of each machine. */
 export interface Settings {
-  /** Stores all holds on everything together, if that has not been done. Until then, each check of a machine reads all settings. */
+  /** Moves holds with the scope `all` from the keys of earlier versions to one key. Until then, each check of a machine reads all settings. */
   migrateHolds(): Promise<void>;
   freeze(): Promise<{ readonly reason: string; readonly by: string; readonly since: string } | undefined>;
   setFreeze(freeze: { reason: string; by: string; since: string } | undefined): Promise<void>;
@@ -83,7 +83,7 @@ export interface Settings {
   keepNodeHolds(holds: ReadonlyMap<string, NodeHold>): Promise<void>;
   dropNodeHold(machine: string): Promise<void>;
   /**
-   * Records that the release with this id begins now, until `releaseStored`. Returns when it began first, if it has begun before: its worker
+   * Records that the release with this id begins now, until `releaseStored`. Returns the time of its first start if this is a repetition: its worker
    * may have died after the release took effect and before its event was stored.
    */
   releaseBegins(id: string, now: number): Promise<string | undefined>;
@@ -226,13 +226,13 @@ export interface ActiveSettings {
 
 /** What is in force at `now` (milliseconds), according to records that were already read. */
 export function activeSettings(records: ReadonlyMap<string, { readonly value: unknown }>, now: number): ActiveSettings {
-  const stands = ({ until }: { readonly until?: string }) => until === undefined || Date.parse(until) > now;
+  const isInForce = ({ until }: { readonly until?: string }) => until === undefined || Date.parse(until) > now;
   const onAll = (records.get(everything)?.value ?? []) as readonly Hold[];
   const holds = [...onAll];
   const attested = new Set<string>();
   for (const [key, { value }] of records) {
     if (key.startsWith("hold.")) holds.push(value as Hold);
-    else if (key.startsWith("attested.") && stands(value as Attestation)) attested.add(decodeToken(key.slice("attested.".length)));
+    else if (key.startsWith("attested.") && isInForce(value as Attestation)) attested.add(decodeToken(key.slice("attested.".length)));
   }
-  return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holds.filter(stands), attested };
+  return { freeze: records.get("freeze")?.value as ActiveSettings["freeze"], holds: holds.filter(isInForce), attested };
 }

@@ -37,7 +37,7 @@ export interface StoreHealth {
   readonly detail: string;
 }
 
-/** The streams of a store. Each stream has its own rising sequence. Retention is configured in the store. */
+/** The streams of a store. Each stream has its own increasing sequence. Retention is configured in the store. */
 export type Stream = "events" | "journal" | "dead" | "runs";
 
 /**
@@ -47,7 +47,7 @@ export type Stream = "events" | "journal" | "dead" | "runs";
 export type Subject = string;
 
 export interface LogRecord {
-  /** Position in the stream: starts at 1, rises, never reused. */
+  /** Position in the stream: starts at 1, increases, and is never reused. */
   readonly seq: number;
   readonly subject: Subject;
   /** When the store received it, milliseconds since the epoch, by the store's clock. */
@@ -118,7 +118,7 @@ export type Bucket =
 export interface KvEntry {
   readonly key: string;
   readonly value: Json;
-  /** Rises with every write of this key; unique in the bucket's history. */
+  /** Increases with every write of this key; unique in the bucket's history. */
   readonly revision: number;
 }
 

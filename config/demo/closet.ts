@@ -43,7 +43,7 @@ interface Recovered {
   readonly status: string;
   /** Whether it was tainted out of service, which frees its volumes. That needs proof that it is off. */
   readonly fenced: boolean;
-  /** What the machine has seen of Lightsout: how often it lost its power and started, and how often either came before an answer. */
+  /** How often Lightsout switched the machine off and on, and how many of those acts came before a person answered. */
   readonly powerActions: { readonly off: number; readonly on: number; readonly beforeAnswer: number };
   readonly proof: { readonly bootIdChanged: boolean; readonly ready: boolean; readonly schedulable: boolean };
 }
@@ -75,7 +75,7 @@ export const deafAmt: readonly Loss[] = [{ machine: "cp-03", kind: "amt and shel
 const drilled = ["pi-01", "kvm-01"];
 /** The speed of the lab's clock while a machine boots, or is not missed yet. Devices answer in real time, so acts need a slower one. */
 const waitingSpeed = 80;
-/** The evidence waits eight real seconds for a deaf AMT, and its step has thirty of the lab. */
+/** The speed while evidence is collected from a silent AMT: that takes 8 real seconds, and the step may take 30 s of lab time. */
 const retrySpeed = 3;
 const byHand = "a person";
 

@@ -102,7 +102,7 @@ export async function playStory(story: Story, lab: Lab, options: { say(line: str
   };
 }
 
-/** Who gives the orders and answers in a story. */
+/** The sender of all orders and approvals in a story. */
 export const person = { origin: "operator", source: "demo", actor: "the demonstration" } as const;
 
 /** Says yes to the question of a run. */

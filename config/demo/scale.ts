@@ -49,7 +49,7 @@ export async function until<Found>({ clock }: Pick<Rack, "clock">, what: string,
     const found = await find();
     if (found) return found;
   }
-  throw new Error(`the lab has waited ${humanDuration(patienceMs)} for this in vain: ${what}`);
+  throw new Error(`this did not happen in ${humanDuration(patienceMs)} of lab time: ${what}`);
 }
 
 /** Whether the machine's Node is Ready with all GPUs. */

@@ -13,7 +13,7 @@ export async function checkAutoscaler({ autoscaler, machines, scale }: Config, n
     if (scalerOf(written, autoscaler) !== "autoscaler") return [];
     const counts = [...new Set(byPool.get(name)?.map(({ gpus }) => `${gpus}`))];
     if (counts.length <= 1) return ok(`pool ${name}`, "cluster-autoscaler scales it");
-    const seen = `its machines differ in their GPUs (${listed(counts)}), but cluster-autoscaler takes them for alike`;
+    const seen = `its machines differ in their GPUs (${listed(counts)}), but cluster-autoscaler treats them as identical`;
     return warning(`pool ${name}`, seen, "Make a pool for each kind of machine, or write scale.by: lightsout");
   });
   if (pools.length === 0) pools.push(warning("pools", "cluster-autoscaler scales no pool", "Write scale: { min: 1 } in a pool"));

@@ -89,7 +89,7 @@ function checkIdentity(machine: MachineConfig, identity: BmcIdentity): Finding {
 
 function checkAbilities({ address, kind }: AnyBmc, has: ReadonlySet<Capability>): Finding {
   const seen = waysOf({ bmc: { kind, address } }, { can: has }).map(wayText).join();
-  // What a whole kind of device lacks is no fault.
+  // A capability that no device of this kind has is not a fault.
   const lacks = (["on", "off"] as const).filter((one) => !has.has(one) && drivers[kind].can.includes(one));
   if (lacks.length === 0) return ok("abilities", seen);
   return warning("abilities", `missing: ${lacks.join(", ")}; ${seen}`, "Update the BMC's firmware; without these Lightsout asks a person");

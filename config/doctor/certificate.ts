@@ -30,11 +30,11 @@ export async function checkCertificate(
 ): Promise<{ readonly findings: readonly Finding[]; readonly trusted: boolean }> {
   const { address: host, tls } = bmc;
   const { legacy } = tls;
-  const look = await tryWithin(context.withinMs, (signal) =>
+  const fetched = await tryWithin(context.withinMs, (signal) =>
     fetchBmcCertificate({ target: name, host, port: portOf(bmc), legacy, signal }),
   );
-  if ("error" in look) return { findings: [await unanswered(bmc, look.error, context.withinMs)], trusted: false };
-  const { fingerprint, validTo } = look.found;
+  if ("error" in fetched) return { findings: [await unanswered(bmc, fetched.error, context.withinMs)], trusted: false };
+  const { fingerprint, validTo } = fetched.found;
   context.saw(name, fingerprint);
   const shown = `its fingerprint is sha256 ${fingerprint}`;
   if (tls.verify === "first-use" && !context.pinned) {
@@ -52,14 +52,14 @@ export async function checkCertificate(
       : pin === undefined
         ? "nothing is pinned yet: `lightsout serve` pins the first certificate that it sees"
         : "it is the pinned one";
-  return { findings: [ok("certificate", `${shown}; ${trust}`), ...ending(tls, validTo, context.now())], trusted: true };
+  return { findings: [ok("certificate", `${shown}; ${trust}`), ...expiryFindings(tls, validTo, context.now())], trusted: true };
 }
 
 const unread =
   "Set LIGHTSOUT_TOKEN, so that the running Lightsout may report it; or run doctor again when the store answers; or write bmc.tls.pin";
 
 /** A pinned certificate is accepted after its expiry date too, so an expired one is only a warning. */
-function ending(tls: WithTls["tls"], validTo: number, now: number): readonly Finding[] {
+function expiryFindings(tls: WithTls["tls"], validTo: number, now: number): readonly Finding[] {
   const expiry = judgeExpiry("certificate", "it", validTo, now, "Renew it at the BMC, and pin the new fingerprint");
   if (expiry.result === "ok") return [];
   return [tls.verify === "ca" ? expiry : { ...expiry, result: "warning" }];

@@ -50,9 +50,9 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
     const renew = "Make a new kubeconfig for the account in deploy/kubernetes/rbac.yaml";
     const login =
       expiresAt === undefined
-        ? ok("kubeconfig", `${file}: logs in with ${words[kind]}`)
+        ? ok("kubeconfig", `${file}: logs in with ${loginKinds[kind]}`)
         : judgeExpiry("kubeconfig", `${file}: its ${kind}`, expiresAt, now, renew);
-    return await look(config, cluster, [login], options);
+    return await inspect(config, cluster, [login], options);
   } catch (error) {
     return { findings: [broken("kubeconfig", error)], now };
   } finally {
@@ -60,7 +60,7 @@ export async function checkCluster(config: Config, options: { withinMs: number; 
   }
 }
 
-const words = {
+const loginKinds = {
   certificate: "a certificate",
   token: "a token",
   program: "a program or a token file",
@@ -68,7 +68,7 @@ const words = {
   none: "nothing",
 };
 
-async function look(
+async function inspect(
   config: Config,
   cluster: KubernetesCluster,
   login: Finding[],
@@ -114,14 +114,14 @@ async function checkPermissions(
   const [administrator, ...answers] = await Promise.all([everything, ...needed].map((one) => cluster.may(one, signal)));
   const lacking = needed.filter((_, index) => !answers[index]);
   if (lacking.length > 0 && lacking.every(({ only }) => only === "gpus")) {
-    const seen = `faults that a DRA driver marks on GPUs are not seen without: ${lacking.map(spelled).join(", ")}`;
+    const seen = `faults that a DRA driver marks on GPUs are not seen without: ${lacking.map(describePermission).join(", ")}`;
     return warning("permissions", seen, "kubectl apply -f deploy/kubernetes/rbac.yaml");
   }
   if (lacking.length > 0) {
     const files = [...new Set(lacking.map(manifestOf))].map((file) => `kubectl apply -f ${file}`).join("; ");
     return failure(
       "permissions",
-      `not granted: ${lacking.map(spelled).join(", ")}`,
+      `not granted: ${lacking.map(describePermission).join(", ")}`,
       `${files}; and use a kubeconfig for the account that this creates`,
     );
   }
@@ -130,7 +130,7 @@ async function checkPermissions(
   return warning("permissions", seen, "A kubeconfig for the account in deploy/kubernetes/rbac.yaml is enough");
 }
 
-const spelled = ({ group, namespace, resource, verb }: Permission) =>
+const describePermission = ({ group, namespace, resource, verb }: Permission) =>
   `${verb} ${resource}${group === "" ? "" : `.${group}`}${namespace === undefined ? "" : ` in ${namespace}`}`;
 
 function describeNodes(nodes: readonly NodeView[]): Finding {

@@ -48,7 +48,7 @@ function checkMachines({ machines }: Config): Finding {
   return ok("machines", `${machines.length}, ${bmcs}; pools ${pools}`);
 }
 
-/** Finds machines that the limits of watts cannot count well, or would never let on. */
+/** Finds machines whose draw is a guess, and machines that a limit of watts would always keep off. */
 export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infinity } = {} }: Config): Finding[] {
   const least = Math.min(limit, perRack);
   if (least === Infinity) return [];

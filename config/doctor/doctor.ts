@@ -1,7 +1,7 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { systemClock } from "#events";
+import { forEachConcurrently, systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
 import { addressesOf, createOs } from "../os.ts";
 import { createMains, createPowers } from "../powers.ts";
@@ -156,26 +156,22 @@ async function checkMachines(
     now,
     withinMs,
   };
-  const waiting = [...machines.entries()];
   const results: { name: string; found: readonly Finding[] }[] = [];
-  const worker = async () => {
-    for (let next = waiting.shift(); next; next = waiting.shift()) {
-      const [index, machine] = next;
-      const sleeps = context.sleepers.get(machine.name);
-      const [bmc, os, alive] = await Promise.all([
-        checkBmc(machine, bmcs, context.events).catch((error: unknown) => [broken("BMC", error)]),
-        talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
-        checkAlive(machine, !cluster.absent),
-      ]);
-      const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
-      results[index] = {
-        name: machine.name,
-        found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive],
-      };
-    }
+  const check = async ([index, machine]: readonly [number, Config["machines"][number]]) => {
+    const sleeps = context.sleepers.get(machine.name);
+    const [bmc, os, alive] = await Promise.all([
+      checkBmc(machine, bmcs, context.events).catch((error: unknown) => [broken("BMC", error)]),
+      talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
+      checkAlive(machine, !cluster.absent),
+    ]);
+    const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
+    results[index] = {
+      name: machine.name,
+      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive],
+    };
   };
   try {
-    await Promise.all(Array.from({ length: atOnce }, worker));
+    await forEachConcurrently([...machines.entries()], atOnce, check);
     return results;
   } finally {
     await powers.close();

@@ -67,7 +67,7 @@ function* judgeSettings(outlet: string, { afterOutage, timers, unprotected }: Ou
   yield does === "last" || does === "on" ? ok("outlet after outage", seen) : warning("outlet after outage", seen, todo);
 }
 
-/** Finds outlets that feed another machine, which only their state and their meters can show without switching. */
+/** Compares the outlets with the BMC, to find outlets that feed another machine without switching them. */
 function* compare(machine: string, outlets: readonly Seen[], byBmc: PowerStatus["state"] | undefined): Iterable<Finding> {
   const todo = `Follow the cords of ${machine}, and correct mains`;
   const off = outlets.filter(({ state }) => state === "off").length;
@@ -76,7 +76,7 @@ function* compare(machine: string, outlets: readonly Seen[], byBmc: PowerStatus[
     return;
   }
   if (off > 0 && off < outlets.length)
-    yield warning("mains", `${off} of its ${outlets.length} outlets is off`, "Switch it on at the device");
+    yield warning("mains", `${off} of its ${outlets.length} outlets ${off === 1 ? "is" : "are"} off`, "Switch it on at the device");
   // Without a meter at every outlet this is NaN, and fits every state.
   const watts = Math.round(outlets.reduce((sum, outlet) => sum + (outlet.watts ?? Number.NaN), 0));
   const seen = `its BMC reports power ${byBmc}, and its outlets deliver ${watts} W`;

@@ -17,7 +17,7 @@ export function checkScale(config: Config, inventory: Inventory): Finding[] {
     const machines = byPool.get(pool) ?? [];
     const [name, size, most] = [`pool ${pool}`, machines.length, Math.max(min, ...schedule.map((one) => one.min))];
     const never = [...Map.groupBy(machines, (machine) => neverSleeps(machine, scale.get(pool)))].flatMap(([why, same]) =>
-      why ? warning(name, `${listed(same.map((one) => one.name))} can never sleep: ${why}`, "Ignore this if it is meant so") : [],
+      why ? warning(name, `${listed(same.map((one) => one.name))} can never sleep: ${why}`, "Ignore this if it is intended") : [],
     );
     const found = [
       ...(config.cluster ? [] : [warning(name, "without a cluster no machine wakes or sleeps", "Write cluster.kubeconfig")]),

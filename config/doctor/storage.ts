@@ -43,7 +43,7 @@ export async function checkStorage(
         const pin = first.has(name) ? `; its certificate, sha256 ${first.get(name)}, will be pinned on first use` : "";
         if (others.length === 0) return ok(name, `it can be read; clients: ${some(listed) || "none"}${pin}`);
         const todo = "If one of them is a machine, write it in storage.addresses: the gate does not protect that machine otherwise";
-        return warning(name, `these clients are no known machine: ${some(others)}${pin}`, todo);
+        return warning(name, `these clients are not known machines: ${some(others)}${pin}`, todo);
       } catch (error) {
         if (!unchecked.has(name)) return broken(name, error);
         return warning(
@@ -58,11 +58,11 @@ export async function checkStorage(
     found.push(
       warning(
         "addresses",
-        `no IP address is known now of ${some(without)}`,
+        `no IP address is known for ${some(without)}`,
         "Write it in storage.addresses: a machine without one never counts as detached",
       ),
     );
   if (unknown.length > 0)
-    found.push(failure("names", `storage.addresses names no machine with ${some(unknown)}`, "Correct or remove the name"));
+    found.push(failure("names", `storage.addresses has names that are not machines: ${some(unknown)}`, "Correct or remove the name"));
   return found;
 }

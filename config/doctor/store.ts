@@ -12,7 +12,7 @@ export function checkStore({ store }: Pick<Config, "store">, asked: StoreQuery):
   return store.kind === "embedded" ? checkEmbedded(store.path, asked) : checkNats(store, asked);
 }
 
-/** Reads the certificates that were pinned on first use, from the store or from a running Lightsout. `undefined` if neither tells. */
+/** Reads the certificates that were pinned on first use, from the store or from a running Lightsout. `undefined` if neither answers. */
 export async function readPinned(config: Config, { LIGHTSOUT_LISTEN, LIGHTSOUT_TOKEN }: Environment): Promise<StoreSeen["pinned"]> {
   const { site } = config;
   const machines = config.machines.map(({ name }) => name);

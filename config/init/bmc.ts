@@ -2,9 +2,8 @@ import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers, portOf, unitOf } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
-import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed } from "#events";
+import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present } from "#events";
 import { notSetHere } from "../load.ts";
-import { present } from "../schema/store.ts";
 import type { MachineConfig } from "../schema.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
 import { candidatesOf, findMachine, type Reported } from "./match.ts";
@@ -20,7 +19,7 @@ const unit = (bmc: AnyBmc) => unitOf(bmc, { macs: [] });
 export const isAt = (bmc: AnyBmc | undefined, { address, kind, port }: Pick<Answer, "address" | "kind" | "port">): boolean =>
   bmc?.kind === kind && bmc.address === address && portOf(bmc) === port;
 
-/** Logs in to a BMC, and enters its machine, or the VMs that a person chooses. */
+/** Logs in to a BMC, and adds its machine to the draft, or the VMs that a person chooses. */
 export async function enterBmc(setup: Setup, device: Answer): Promise<readonly InitMachine[]> {
   const { asked, logins } = setup;
   const login = await logins.of(device);
@@ -136,7 +135,7 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
   };
 }
 
-/** Finds the machine's name in the file, or gives it a new one. A person decides if it may be one that the file says too little about. */
+/** Finds the machine's name in the file, or gives it a new one. Asks a person if it could be a machine that the file does not identify. */
 async function nameOf({ asked, draft }: Setup, reported: Reported, host: string): Promise<string> {
   const machines = machinesIn(draft);
   const known = asked.name ?? findMachine(machines, reported)?.name;

@@ -25,7 +25,7 @@ export const withinMs = 60_000;
 
 export const machinesIn = ({ config }: Draft): readonly MachineConfig[] => config?.machines ?? [];
 
-/** The keys for the file that say how a device is reached, with a login between them. */
+/** The keys for the file that say how a device is reached, including those of `login`. */
 export function keysOf(device: Answer, legacy: boolean, login: object): Readonly<Record<string, unknown>> {
   const { address, certificate, kind, port } = device;
   const driver = driverOf(kind);
@@ -37,7 +37,7 @@ export function keysOf(device: Answer, legacy: boolean, login: object): Readonly
   };
 }
 
-/** Reads the keys of a device as the configuration would, before anything is sent. Keys that are missing stay so. */
+/** Reads the keys of a device as the configuration would, before anything is sent. Missing keys are not an error. */
 export function settingsOf<Settings>({ address, kind, port }: Answer, keys: Readonly<Record<string, unknown>>): Settings {
   const driver = driverOf(kind);
   const refuse = ({ fix, key, message }: Misfit) => new Failure("usage", `The ${key} for ${address}: ${message}`, { hint: fix });

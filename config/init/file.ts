@@ -19,7 +19,7 @@ export interface Draft {
   requireSecrets(): void;
   /** Throws `ConfigError`, and changes nothing, if the result would not be valid. */
   enter(entry: Entry): void;
-  /** Returns a function that takes back what is entered from now on. */
+  /** Returns a function that undoes all later entries. */
   mark(): () => void;
   /** Writes the file, if something was entered. Refuses if somebody else has changed it meanwhile. */
   save(): Promise<void>;

@@ -16,7 +16,7 @@ import { type Subnet, scan } from "./scan.ts";
 /** A device that answers. */
 export interface Found {
   readonly device: Answer;
-  /** A person has named it, in the command or in the file. Any other gets no password before a person accepts it. */
+  /** A person has named it, in the command or in the file. Other devices get no password until a person accepts them. */
   readonly isAccepted: boolean;
   /** The machine of the file that has it as its BMC. */
   readonly machine?: MachineConfig;
@@ -80,7 +80,7 @@ export async function findNamed({ asked, clock, draft }: Task, given: readonly s
     });
   }
   const look = async (address: string, signal: AbortSignal): Promise<readonly Answer[]> =>
-    // A PDU with only SNMP v2c tells nothing without its community, so the person's word counts.
+    // A PDU with only SNMP v2c does not answer without its community, so the kind that the person gave is trusted.
     kind !== undefined && "community" in driverOf(kind).keys
       ? [{ kind, address, port: asked.port ?? driverOf(kind).port, version: "over SNMP", locked: true }]
       : probe(address, { ...asked, kinds, signal });
@@ -98,7 +98,7 @@ export async function findNamed({ asked, clock, draft }: Task, given: readonly s
 const bmcsFirst = (found: readonly Found[]) =>
   found.toSorted((one, other) => Number(isBmcKind(other.device.kind)) - Number(isBmcKind(one.device.kind)));
 
-/** Looks through a subnet, after a person has agreed. Leaves out the devices of which the file has everything. */
+/** Scans a subnet, after a person has agreed. Leaves out the devices that are already complete in the file. */
 export async function findInSubnet({ asked, clock, draft }: Task, { addresses, name, scanMs }: Subnet): Promise<Search> {
   const kinds = kindsOf(asked);
   const accepted = (asked.accept ?? []).map(readAddress);

@@ -1,7 +1,6 @@
 import type { InitMachine, InitOptions, InitResult, SkippedDevice } from "#adapters/cli/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { type Clock, LightsoutError, systemClock } from "#events";
-import { present } from "../schema/store.ts";
+import { type Clock, LightsoutError, present, systemClock } from "#events";
 import type { Environment } from "../secret.ts";
 import { completeThroughBmc, enterBmc } from "./bmc.ts";
 import { machinesIn, type Setup, type Task } from "./device.ts";
@@ -13,7 +12,7 @@ import { isBmcKind } from "./probe.ts";
 import { agrees, described, noTerminal } from "./questions.ts";
 import { readSubnet } from "./scan.ts";
 import { completeThroughTalos } from "./talos.ts";
-import { demandTrust } from "./trust.ts";
+import { requireTrust } from "./trust.ts";
 
 type Entered = Pick<InitResult, "machines" | "left">;
 
@@ -64,7 +63,7 @@ async function find(task: Task) {
 
 async function enter(setup: Setup, found: Found): Promise<readonly InitMachine[]> {
   const { device, machine } = found;
-  await demandTrust(setup, found);
+  await requireTrust(setup, found);
   if (machine?.bmc) return [await completeThroughBmc(setup, device, machine, machine.bmc)];
   return isBmcKind(device.kind) ? enterBmc(setup, device) : enterOutlets(setup, device);
 }

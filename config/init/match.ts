@@ -51,6 +51,6 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
   );
 }
 
-/** The machines of the file that it may be, although nothing says so: they have no BMC, and nothing tells them from it. */
+/** The machines of the file that the device could belong to: they have no BMC, and their identity does not contradict its report. */
 export const candidatesOf = (machines: readonly MachineConfig[], reported: Reported): readonly string[] =>
   machines.filter((machine) => !machine.bmc && compareIdentity(machine, reported).differs === undefined).map(({ name }) => name);

@@ -3,7 +3,7 @@ import { Failure } from "#adapters/cli/mod.ts";
 import { shown } from "#adapters/values.ts";
 import type { Clock } from "#events";
 
-/** The pause between two addresses. Small devices and firewalls take a fast scan for an attack. */
+/** The pause between two addresses. Small devices and firewalls treat a fast scan as an attack. */
 const pauseMs = 250;
 /** An old BMC needs several seconds for a TLS handshake. */
 const answerMs = 20_000;
@@ -52,16 +52,16 @@ export function readSubnet(given: string): Subnet {
   return { name: `${dotted(first)}/${prefix}`, addresses, scanMs: addresses.length * pauseMs + answerMs };
 }
 
-/** Begins to look at one target after the other, with a pause between them. Returns what was seen, in the order of the targets. */
+/** Starts `probe` for one target after the other, with a pause between the starts. Returns the results in the order of the targets. */
 export async function scan<Target, Seen>(
   targets: readonly Target[],
-  look: (target: Target, signal: AbortSignal) => Promise<Seen>,
+  probe: (target: Target, signal: AbortSignal) => Promise<Seen>,
   clock: Clock,
 ): Promise<readonly Seen[]> {
-  const looks: Promise<Seen>[] = [];
+  const probes: Promise<Seen>[] = [];
   for (const target of targets) {
-    if (looks.length > 0) await clock.sleep(pauseMs);
-    looks.push(look(target, AbortSignal.timeout(answerMs)));
+    if (probes.length > 0) await clock.sleep(pauseMs);
+    probes.push(probe(target, AbortSignal.timeout(answerMs)));
   }
-  return Promise.all(looks);
+  return Promise.all(probes);
 }

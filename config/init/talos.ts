@@ -1,9 +1,8 @@
 import type { InitMachine, SkippedDevice } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { explain, isPlaceholderSerial, isPlaceholderUuid } from "#events";
+import { explain, isPlaceholderSerial, isPlaceholderUuid, present } from "#events";
 import { machinesOf } from "../machines.ts";
-import { present } from "../schema/store.ts";
 import { isIdentified } from "./bmc.ts";
 import type { Task } from "./device.ts";
 import { scan } from "./scan.ts";
@@ -44,7 +43,7 @@ export async function completeThroughTalos(
       const box = present({ manufacturer: system.manufacturer, model: system.product });
       done.machines.push({ name, kind: "talos", address, completed: Object.keys(keys), ...keys, ...box, macs: [], notes: [] });
     } catch (error) {
-      done.left.push({ address, kind: "talos", todo: `Talos has not told the uuid of ${name}: ${explain(error)}` });
+      done.left.push({ address, kind: "talos", todo: `Talos did not report the uuid of ${name}: ${explain(error)}` });
     }
   };
   await scan(open, ask, clock).finally(() => talos.close());

@@ -10,9 +10,9 @@ const compare = "Compare the fingerprint with the one on the device's own web pa
 
 /**
  * Throws unless a device may get a password. A certificate is trusted by `--pin`, by an earlier pin, by a person, or else as on every first
- * use. A way without TLS is trusted by `--plain` or by a person.
+ * use. A connection without TLS is trusted by `--plain` or by a person.
  */
-export async function demandTrust(setup: Setup, { device, isAccepted, machine }: Found): Promise<void> {
+export async function requireTrust(setup: Setup, { device, isAccepted, machine }: Found): Promise<void> {
   const { pin, plain, terminal } = setup.asked;
   const { address, certificate } = device;
   // The connection itself checks what the file says.

@@ -8,7 +8,7 @@ const form = "ping, a port such as tcp:22, or a URL without login and query such
 /** `alive` as written. */
 export const alive = value(form, (given) => {
   const isPort = /^tcp:[1-9]\d{0,4}$/.test(given) && Number(given.slice(4)) <= 65_535;
-  // Journals show the URL, so it has no place for a secret.
+  // Journals show the URL, so it must not contain a secret.
   const isUrl = /^https?:\/\/[^\s@?#]{1,200}$/.test(given) && URL.canParse(given);
   return given === "ping" || isPort || isUrl ? given : new Refused("is not a sign of life", `Write ${form}`);
 });
@@ -19,7 +19,7 @@ export function signAt(written: string, address: string | undefined): string | u
   return address && written.replace(/^\w+/, (scheme) => `${scheme}://${hostInUrl(address)}`);
 }
 
-/** Why a sign proves nothing, if the machine's BMC would give it while the machine is off. */
+/** Returns why a sign of life proves nothing, if the BMC answers it while the machine is off. */
 export function givenByBmc(sign: string, bmc: AnyBmc): string | undefined {
   const driver = driverAtMachine(bmc.kind);
   if (!driver || !URL.canParse(sign) || hostOf(sign) !== bmc.address) return undefined;

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { type DrivenMachine, network, type PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, type BmcKind, bmcKinds, drivers } from "#adapters/power/drivers.ts";
 import { choice, section } from "#adapters/values.ts";
-import { present } from "./store.ts";
+import { present } from "#events";
 
 /** Every kind of BMC, with the keys that it requires and the values of the others where they are left out. */
 const kinds = Object.entries<PowerDriver>(drivers).map(([kind, driver]) => {

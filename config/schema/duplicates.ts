@@ -11,7 +11,7 @@ import type { Finding } from "./problem.ts";
 const most = 100;
 
 /** A value that only one machine can have, and its path in the file. */
-interface Mark {
+interface UniqueValue {
   readonly key: string;
   readonly value: string;
   readonly what: string;
@@ -23,7 +23,7 @@ interface Mark {
  * sign of life, BMC, outlet or disk. Works on the text as written, so that it finds them in a file with other problems too. Stops after about a
  * hundred.
  *
- * @param merged the machines with everything that they inherit, as far as they could be read: a BMC's address may stand in `defaults`
+ * @param merged the machines with everything that they inherit, as far as they could be read: a BMC's address may be in `defaults`
  * @param lineOf returns the line of a path, to name the first occurrence
  */
 export function findDuplicates(
@@ -31,30 +31,34 @@ export function findDuplicates(
   merged: readonly MachineConfig[],
   lineOf: (path: readonly (string | number)[]) => number,
 ): readonly Finding[] {
-  const marksOf = (index: number) => {
+  const valuesOf = (index: number) => {
     const machine = machines[index];
-    return isRawMap(machine) ? marks(machine, merged[index], ["machines", index]) : [];
+    return isRawMap(machine) ? uniqueValues(machine, merged[index], ["machines", index]) : [];
   };
-  /** The first machine with each mark. */
+  /** The first machine with each value. */
   const first = new Map<string, number>();
   const found: Finding[] = [];
   for (const index of machines.keys()) {
     if (found.length >= most) break;
-    for (const mark of marksOf(index)) {
-      const earlier = first.get(mark.key);
-      if (earlier === undefined) first.set(mark.key, index);
-      else if (found.at(-1)?.path.join() !== mark.path.join()) {
+    for (const one of valuesOf(index)) {
+      const earlier = first.get(one.key);
+      if (earlier === undefined) first.set(one.key, index);
+      else if (found.at(-1)?.path.join() !== one.path.join()) {
         const other = earlier === index ? "this machine" : nameOf(machines[earlier]);
-        const same = [...marksOf(earlier)].find(({ key }) => key === mark.key);
-        const message = `The same ${mark.what} is given for ${other} in line ${lineOf(same?.path ?? [])}: ${shown(mark.value)}`;
-        found.push({ path: mark.path, message, fix: "Two machines cannot share it: correct or remove one of the two" });
+        const same = [...valuesOf(earlier)].find(({ key }) => key === one.key);
+        const message = `The same ${one.what} is given for ${other} in line ${lineOf(same?.path ?? [])}: ${shown(one.value)}`;
+        found.push({ path: one.path, message, fix: "Two machines cannot share it: correct or remove one of the two" });
       }
     }
   }
   return found;
 }
 
-function* marks(machine: { [key: string]: Raw }, merged: MachineConfig | undefined, path: readonly (string | number)[]): Generator<Mark> {
+function* uniqueValues(
+  machine: { [key: string]: Raw },
+  merged: MachineConfig | undefined,
+  path: readonly (string | number)[],
+): Generator<UniqueValue> {
   const { name, uuid, serial, macs, node, address, talos } = machine;
   if (typeof name === "string") yield { key: `name ${name}`, value: name, what: "name", path: [...path, "name"] };
   const nodeName = node ?? name;

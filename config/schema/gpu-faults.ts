@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { GpuFaults } from "#adapters/inventory/port.ts";
 import { choice, duration, flag, like, limit, Refused, section, value } from "#adapters/values.ts";
-import { present } from "./store.ts";
+import { present } from "#events";
 
 const levels = ["report", "reboot", "cold-cycle", "mains"] as const;
 
@@ -15,7 +15,7 @@ export const gpuFaults = z
         .describe("How far a repair may go; default report, which changes nothing."),
       wait: duration("7d").optional().describe("How long jobs on healthy GPUs get to reach a checkpoint; default 30m."),
       soak: duration("2h").optional().describe("How long the GPUs must stay without a fault after a repair; default 10m."),
-      lemon: limit.optional().describe("A GPU with so many faults is set aside instead of being repaired; default 3/30d."),
+      lemon: limit.optional().describe("A GPU with this many faults is set aside instead of being repaired; default 3/30d."),
     }),
   )
   .meta({ inOneWord: { enum: levels } });

@@ -53,7 +53,7 @@ const kindOfMachine = {
   alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),
   foundOff: choice(["ask", "power-on"]).optional().describe("What to do when it is off and Lightsout did not switch it off; default ask."),
-  watts: whole(1, 100_000).optional().describe("The most that it draws, in watts; if its BMC measures more, that counts."),
+  watts: whole(1, 100_000).optional().describe("Its peak draw, in watts; if its BMC measures more, that counts."),
   pet: flag.optional().describe("Irreplaceable: Lightsout asks before it disrupts the machine; default false."),
   domains: z
     .array(text("the name of a switch or PDU, such as switch:tor-1"))

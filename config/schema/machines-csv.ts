@@ -70,7 +70,7 @@ const toUtf8 = (bytes: Uint8Array) =>
 
 /**
  * Writes keys of a machine into a valid CSV file: into its line, or into a new one. All other lines stay as they are; columns that the file
- * does not have yet are added behind the others.
+ * does not have yet are added after the others.
  *
  * @param keys as in YAML
  */
@@ -94,7 +94,7 @@ export function withMachineCsv(bytes: Uint8Array, name: string, keys: object): U
   const ended = /[\r\n]$/.test(text) ? text : text + lineEnd;
   const after = own ? ended.slice(0, own.starts[0]) + line + ended.slice(own.end) : ended + line + lineEnd;
   const more = added.map((column) => separator + csvLine([column], separator)).join("");
-  // Excel takes a file for UTF-8 only if it begins with a byte order mark.
+  // Excel reads a file as UTF-8 only if it begins with a byte order mark.
   const mark = bytes[0] === 0xef || bytes[0] === 0xff ? "\uFEFF" : "";
   return Buffer.from(mark + after.slice(0, header.end) + more + after.slice(header.end));
 }
@@ -113,7 +113,7 @@ interface Column {
   readonly kind: "text" | "list" | "map";
 }
 
-/** A line can have so many outlets. The columns of the first are `mains.kind` and so on, those of the second `mains.2.kind`. */
+/** How many outlets a line can have. The columns of the first are `mains.kind` and so on, those of the second `mains.2.kind`. */
 const mostOutlets = 8;
 const outletColumn = (index: number) => (index === 0 ? "mains" : `mains.${index + 1}`);
 

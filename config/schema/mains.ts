@@ -2,9 +2,9 @@ import { z } from "zod";
 import type { OutletDriver } from "#adapters/power/mains/driver.ts";
 import { type AnyOutlet, outletDrivers, outletKinds } from "#adapters/power/mains/drivers.ts";
 import { choice, section } from "#adapters/values.ts";
+import { present } from "#events";
 import { atOneLevel } from "./bmc.ts";
 import type { Finding } from "./problem.ts";
-import { present } from "./store.ts";
 
 const kind = choice(outletKinds, {
   "home-assistant": "Write homeassistant",

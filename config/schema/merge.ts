@@ -3,14 +3,13 @@ import type { GpuFaults } from "#adapters/inventory/port.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
-import type { Duration } from "#events";
+import { type Duration, present } from "#events";
 import { givenByBmc, signAt } from "./alive.ts";
 import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
 import type { MachineDefaults, Pool, WrittenMachine } from "./machine.ts";
 import { completeMains } from "./mains.ts";
 import type { Finding } from "./problem.ts";
-import { present } from "./store.ts";
 import type { TalosConfig } from "./talos.ts";
 import { type MachineTalos, mergeTalos } from "./talos-merge.ts";
 
@@ -40,7 +39,7 @@ export interface MachineConfig {
   readonly trust: Trust;
   readonly disposable: boolean;
   readonly pet: boolean;
-  /** The most that it draws, in watts, as declared. */
+  /** Its declared peak draw, in watts. */
   readonly watts?: number;
   readonly carriesLightsout: boolean;
   readonly foundOff: "ask" | "power-on";

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
 import { baseUrl, choice, flag, like, path, Refused, section, value } from "#adapters/values.ts";
+import { present } from "#events";
 import { listen } from "./address.ts";
-import { present } from "./store.ts";
 
 const address = value(
   "an IPv4 address",

@@ -3,13 +3,13 @@ import { dirname, join, resolve } from "node:path";
 import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { BmcTls } from "#adapters/power/tls.ts";
+import { present } from "#events";
 import { hasTls } from "../api-certificate.ts";
 import { type AccessTrouble, writableByOthers, writableInside } from "../file-access.ts";
 import type { Config } from "../schema.ts";
 import type { ApiTls } from "./http.ts";
 import type { Finding } from "./problem.ts";
 import type { SnapshotsConfig } from "./snapshots.ts";
-import { present } from "./store.ts";
 import type { MachineTalos } from "./talos-merge.ts";
 
 type Absolute = (path: string) => string;

@@ -47,7 +47,7 @@ export const reachable = (all: PeopleConfig): string[] =>
 
 type Report = (at: readonly (string | number)[], message: string, fix: string) => void;
 
-/** Reports what would keep a message from its person, or would let one person answer as another. */
+/** Reports mistakes that would keep a person from getting messages, or would let one person answer as another. */
 export function checkPeople(all: PeopleConfig, told: NotifyConfig, report: Report): void {
   checkLists(all, told, report);
   checkAddresses(all, told, report);

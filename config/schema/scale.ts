@@ -16,7 +16,7 @@ export const scale = section({
   by: choice(["lightsout", "autoscaler", "orders"])
     .optional()
     .describe("Who decides; default autoscaler if that key is set, else lightsout. With orders, nothing wakes or sleeps by itself."),
-  min: count.prefault("0").describe("So many machines stay awake."),
+  min: count.prefault("0").describe("How many machines stay awake."),
   idle: between("10m", "7d")
     .prefault("10m")
     .describe("How long a machine must be empty before it sleeps; never less than three of its boots."),
@@ -24,13 +24,13 @@ export const scale = section({
   node: choice(["delete", "keep"]).prefault("delete").describe("What becomes of the Node object while its machine sleeps."),
   airing: between("1d", "300d")
     .prefault("30d")
-    .describe("A machine that has slept so long is woken for an hour, to renew its certificates."),
+    .describe("A machine that has slept this long is woken for an hour, to renew its certificates."),
   schedule: z
     .array(
       section({
         at: cron.describe("When it begins."),
         for: duration("7d").describe("How long it lasts."),
-        min: count.describe("So many machines are awake meanwhile."),
+        min: count.describe("How many machines are awake during that time."),
       }),
     )
     .default([])

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { like, path, Refused, secret, section, user, value } from "#adapters/values.ts";
+import { present } from "#events";
 import type { Secret } from "../secret.ts";
 
 // Accepts the schemes in upper and lower case. JSON Schema patterns have no flag for this.
@@ -133,11 +134,4 @@ function natsAuth({ token, user: name, password, credentials, nkey }: z.output<t
   if (name !== undefined && password) ways.push({ kind: "password", user: name, password });
   else if (name !== undefined || password) return "A user and a password belong together";
   return ways.length === 1 && ways[0] ? ways[0] : ways.length === 0 ? "No way to log in is given" : "Several ways to log in are given";
-}
-
-/** Removes keys whose value is `undefined`. */
-export function present<T extends object>(given: T): { [Key in keyof T]: Exclude<T[Key], undefined> } {
-  return Object.fromEntries(Object.entries(given).filter(([, item]) => item !== undefined)) as {
-    [Key in keyof T]: Exclude<T[Key], undefined>;
-  };
 }

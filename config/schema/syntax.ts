@@ -13,7 +13,7 @@ const meanings: { readonly [Code in ErrorCode]?: readonly [message: string, fix:
   ],
   BAD_SCALAR_START: ["A value cannot begin with this character", quote],
   BLOCK_AS_IMPLICIT_KEY: [
-    "A key and its value begin here where only a value can stand",
+    "A key and its value begin here where only a value is allowed",
     "Indent it below its key, or put the value in quotes",
   ],
   BLOCK_IN_FLOW: ["There are indented lines inside { } or [ ]", "Write the inside of { } and [ ] with commas"],

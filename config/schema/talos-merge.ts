@@ -1,8 +1,8 @@
 import type { Role } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
+import { present } from "#events";
 import type { Finding } from "./problem.ts";
 import { type KnownSchematic, schematicOf } from "./schematic.ts";
-import { present } from "./store.ts";
 import type { SharedTalos, TalosConfig, WrittenTalos } from "./talos.ts";
 
 type Declared = Omit<Declaration, "role" | "hostname" | "schematic" | "extensions" | "kernelArgs">;

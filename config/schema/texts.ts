@@ -142,7 +142,7 @@ export function createTexts(written: Raw, refer: (text: string) => Referenced | 
   };
 }
 
-/** Replaces every text. `path` changes while this runs: whoever keeps it must copy it. */
+/** Replaces every text. `path` changes while this runs: a caller that keeps it must copy it. */
 function mapTexts(raw: Raw, path: (string | number)[], change: (text: string, path: Path) => Revealed): Revealed {
   if (typeof raw === "string") return change(raw, path);
   if (raw === undefined) return undefined;

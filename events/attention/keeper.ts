@@ -23,15 +23,15 @@ export type Source = () => Promise<readonly Found[]>;
 /** The list is updated at least this often, because some things need a person only after they have lasted for a while. */
 const everyMs = 120_000;
 /** Prefix of the source name of entries that only one worker knows about. */
-const ofWorker = "worker ";
+const workerPrefix = "worker ";
 /** The records from which the entries are derived. */
 const causes: readonly Bucket[] = ["runs", "ledger", "incidents", "seen", "settings"];
 /** How long to wait after a change before the next update, because many changes come at once. */
 const gatherMs = 3000;
 /** An entry about more machines than this stays urgent, even if others do their work. */
-const mostCovered = 3;
+const maxCovered = 3;
 /** One update asks the cluster about at most this many machines. */
-const mostAsked = 30;
+const maxAsked = 30;
 
 /**
  * Keeps the list of what needs a person up to date, until it is stopped. Only one worker, the one whose lease comes first, updates the
@@ -56,59 +56,59 @@ export function keepAttention(options: {
   });
   const listed = async () => [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
   const ofStore: Source = async () => {
-    const told = (await listed()).filter(({ source }) => source === undefined);
-    const site = await readSite(runtime, placeOf, told);
+    const raised = (await listed()).filter(({ source }) => source === undefined);
+    const site = await readSite(runtime, placeOf, raised);
     const found = entriesOf(site);
     const down = new Set(
-      found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= mostCovered ? machines : [])),
+      found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= maxCovered ? machines : [])),
     );
-    const covered = options.isCovered ? await filterAsync([...down].slice(0, mostAsked), options.isCovered) : [];
+    const covered = options.isCovered ? await filterAsync([...down].slice(0, maxAsked), options.isCovered) : [];
     return covered.length === 0 ? found : entriesOf({ ...site, covered: new Set(covered) });
   };
   const sources = Object.entries({ store: ofStore, ...options.sources }).map(([name, find]) => ({
     name,
     find,
-    lasting: createLasting(clock),
+    delayed: createDelayFilter(clock),
   }));
   /** Failures of the previous round and of this one. A failure is logged only in the first round in which it occurs. */
   let known = new Set<string>();
-  let troubles = new Set<string>();
-  const trouble = (what: string, error: unknown) => {
+  let failures = new Set<string>();
+  const noteFailure = (what: string, error: unknown) => {
     const message = `${what}: ${explain(error)}`;
     if (!known.has(message)) log.note("warn", message);
-    troubles.add(message);
+    failures.add(message);
     return undefined;
   };
 
   /** Whether the list may have entries from `own`. Their source is named after this worker. */
   let hasOwnEntries = false;
-  const settleOwn = async () => {
+  const syncOwn = async () => {
     const current = own();
-    if (current.length > 0 || hasOwnEntries) await attention.sync(`${ofWorker}${runtime.worker()}`, current);
+    if (current.length > 0 || hasOwnEntries) await attention.sync(`${workerPrefix}${runtime.worker()}`, current);
     hasOwnEntries = current.length > 0;
   };
-  const settleAll = async () => {
+  const syncAll = async () => {
     const workers = await workersOf(store);
     if (leaderOf(workers) !== runtime.worker()) return;
     const entries = await listed();
     const ids = new Set(entries.map(({ id }) => id));
     const listedSources = new Set(entries.flatMap(({ source }) => source ?? []));
-    for (const { find, lasting, name } of sources) {
-      const found = await find().catch((error: unknown) => trouble(`cannot find out what needs a person (${name})`, error));
-      const current = found && lasting(found, ids);
+    for (const { find, delayed, name } of sources) {
+      const found = await find().catch((error: unknown) => noteFailure(`cannot find out what needs a person (${name})`, error));
+      const current = found && delayed(found, ids);
       if (current && (current.length > 0 || listedSources.has(name))) await attention.sync(name, current);
     }
-    const gone = [...listedSources].filter((name) => name.startsWith(ofWorker) && !workers.includes(name.slice(ofWorker.length)));
+    const gone = [...listedSources].filter((name) => name.startsWith(workerPrefix) && !workers.includes(name.slice(workerPrefix.length)));
     for (const name of gone) await attention.sync(name, []);
   };
 
   const keeping = (async () => {
     while (!control.ended) {
       changed = false;
-      await settleOwn()
-        .then(settleAll)
-        .catch((error: unknown) => trouble("cannot update the list of what needs a person", error));
-      [known, troubles] = [troubles, new Set()];
+      await syncOwn()
+        .then(syncAll)
+        .catch((error: unknown) => noteFailure("cannot update the list of what needs a person", error));
+      [known, failures] = [failures, new Set()];
       await control.wait(everyMs);
       if (changed && !control.ended) await clock.sleep(gatherMs, control.signal).catch(() => undefined);
     }
@@ -126,8 +126,8 @@ function entriesOf(site: SiteRecords): Found[] {
   return [...found, ...lostControlPlanes(site, found)];
 }
 
-/** Keeps only what has lasted long enough to be listed, and what is on the list already. */
-function createLasting(clock: Clock) {
+/** Returns a filter that passes what has lasted for its `afterMs`, and what is on the list already. */
+function createDelayFilter(clock: Clock) {
   let firstSeen: ReadonlyMap<string, number> = new Map();
   return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
     if (found.length === 0 && firstSeen.size === 0) return [];
@@ -139,11 +139,11 @@ function createLasting(clock: Clock) {
   };
 }
 
-/** The records of the site in the store. */
+/** Reads the records of the site from the fleet picture. */
 async function readSite(
   { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
   placeOf: SiteRecords["placeOf"],
-  told: SiteRecords["told"],
+  raised: SiteRecords["raised"],
 ): Promise<SiteRecords> {
   const [runs, ledger, incidents, seen, settings] = await Promise.all([
     picture.records<RunSummary>("runs"),
@@ -165,7 +165,7 @@ async function readSite(
     offOrSilent: [...byMachine(seen, isOffOrSilent).values()],
     specs,
     placeOf,
-    told,
+    raised,
     ...activeSettings(settings, now),
   };
 }

@@ -5,9 +5,9 @@ import type { RunSummary } from "../runs.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
 import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
-/** Machines that are down and that no run takes care of, machines that wait for a person's decision, and BMCs that do not answer. */
+/** Machines that are down and that no run handles, machines that wait for a person's decision, and BMCs that do not answer. */
 export function entriesOfMachines(site: SiteRecords): Found[] {
-  const busy = new Set(site.runs.filter((run) => looksAfter(run, site)).map(({ key }) => key));
+  const busy = new Set(site.runs.filter((run) => isHandling(run, site)).map(({ key }) => key));
   const unattended = (machine: string) => {
     const entry = site.ledger.get(machine);
     return isDown(machine, site) && !busy.has(machine) && !entry?.quarantine && !entry?.oldEtcd;
@@ -26,10 +26,10 @@ export function entriesOfMachines(site: SiteRecords): Found[] {
 }
 
 /**
- * Whether the run takes care of its machine: it is a recovery, or it is working on the machine now. A run that waits for a person has an
+ * Whether the run handles its machine: it is a recovery, or it is working on the machine now. A run that waits for a person has an
  * entry of its own.
  */
-function looksAfter({ event, function: name, status }: RunSummary, { specs }: SiteRecords): boolean {
+function isHandling({ event, function: name, status }: RunSummary, { specs }: SiteRecords): boolean {
   if (isRecovery(event.type)) return true;
   return status !== "asking" && status !== "parked" && specs.some(({ aim, id }) => id === name && aim !== undefined);
 }
@@ -37,7 +37,7 @@ function looksAfter({ event, function: name, status }: RunSummary, { specs }: Si
 const quarantined = (site: SiteRecords): Found[] =>
   [...site.ledger.values()].flatMap(({ machine, quarantine }) => {
     if (!quarantine) return [];
-    if (!site.placeOf(machine)) return leftOut(machine, quarantine, site);
+    if (!site.placeOf(machine)) return removedDuringRun(machine, quarantine, site);
     return {
       id: `quarantine/${machine}`,
       severity: isMissed(machine, site) ? "urgent" : "normal",
@@ -63,14 +63,18 @@ const withOldEtcd = (site: SiteRecords): Found[] =>
   });
 
 /** How long the list shows what a run left on a machine that is no longer in the inventory. The machine may have been thrown away. */
-const leftOutMs = 24 * 3_600_000;
+const removedDuringRunMs = 24 * 3_600_000;
 
 /**
  * A run was working on a machine when Lightsout was restarted with an inventory that no longer has this machine. The run could not bring
  * the machine back.
  */
-function leftOut(machine: string, { reason, run, since }: NonNullable<LedgerEntry["quarantine"]>, { ledger, now }: SiteRecords): Found[] {
-  if (now - Date.parse(since) > leftOutMs) return [];
+function removedDuringRun(
+  machine: string,
+  { reason, run, since }: NonNullable<LedgerEntry["quarantine"]>,
+  { ledger, now }: SiteRecords,
+): Found[] {
+  if (now - Date.parse(since) > removedDuringRunMs) return [];
   const marks = ledger.get(machine)?.left?.obligations ?? [];
   return [
     {
@@ -106,8 +110,8 @@ function removedAsleep({ ledger, now, placeOf }: SiteRecords): Found[] {
  */
 const partlyCarriedOut = (site: SiteRecords): Found[] =>
   [...site.ledger.values()].flatMap(({ left, machine, partly, quarantine, want }) => {
-    const told = quarantine !== undefined || (left !== undefined && want === "on");
-    if (partly === undefined || told || site.runs.some(({ key }) => key === machine)) return [];
+    const isListed = quarantine !== undefined || (left !== undefined && want === "on");
+    if (partly === undefined || isListed || site.runs.some(({ key }) => key === machine)) return [];
     return {
       id: `order/${machine}`,
       severity: "normal",
@@ -138,8 +142,8 @@ const marked = (site: SiteRecords): Found[] =>
     if (!left || quarantine || !site.placeOf(machine)) return [];
     const { obligations, run } = left;
     // A BMC needs mains even while its machine is meant to be off.
-    const starves = obligations.some(({ kind }) => kind === "no-mains") && hasBmcAndOutlets(machine, site);
-    if (want === "off" && !starves) return [];
+    const bmcLacksMains = obligations.some(({ kind }) => kind === "no-mains") && hasBmcAndOutlets(machine, site);
+    if (want === "off" && !bmcLacksMains) return [];
     const half = obligations.find(({ kind }) => kind === "half-installed");
     // Only a restart shows which version the machine starts.
     const restart = site.placeOf(machine)?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`;
@@ -147,7 +151,7 @@ const marked = (site: SiteRecords): Found[] =>
     const remedy = has("pending-upgrade") ? restart : `lightsout ${has("no-gpu-pods") ? "gpus repair" : "power on"} ${machine}`;
     return {
       id: `left/${machine}`,
-      severity: half || (starves && want !== "off") ? "urgent" : "normal",
+      severity: half || (bmcLacksMains && want !== "off") ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} left it like this`,
       machines: [machine],
@@ -231,8 +235,8 @@ export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): 
   const recoveries = site.runs.filter(({ event, key }) => isRecovery(event.type) && site.placeOf(key)?.role === "control-plane");
   return recoveries.flatMap(({ key: machine, run }) => {
     const severity = severityOfDown([machine], site);
-    const saysSo = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
-    if (!site.incidents.has(machine) || [...others, ...site.told].some(saysSo)) return [];
+    const namesIt = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);
+    if (!site.incidents.has(machine) || [...others, ...site.raised].some(namesIt)) return [];
     return {
       id: `control-plane/${machine}`,
       severity,

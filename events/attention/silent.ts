@@ -17,13 +17,13 @@ export function silentBmcs(site: SiteRecords): Found[] {
     const { bmc, mains } = site.placeOf(machine) ?? {};
     if (!bmc) return mains ? "outlets" : "nothing";
     if (mains && site.runs.some(({ function: name, key }) => key === machine && name === "revive")) return "nothing";
-    return failedRevival(site.ledger.get(machine), site.power.get(machine)) ? "hands" : "bmc";
+    return failedRevival(site.ledger.get(machine), site.power.get(machine)) ? "failedRevivals" : "bmc";
   };
-  const { bmc = [], hands = [], outlets = [] } = Object.groupBy(silent, kindOf);
+  const { bmc = [], failedRevivals = [], outlets = [] } = Object.groupBy(silent, kindOf);
   return [
     ...unanswered("bmc", bmc, site, ["its BMC", "their BMCs"]),
     ...unanswered("outlets", outlets, site, ["its outlets", "their outlets"]),
-    ...hands.map((one) => failedRevivalEntry(one, site)),
+    ...failedRevivals.map((one) => failedRevivalEntry(one, site)),
   ];
 }
 

@@ -12,7 +12,7 @@ export interface Found extends NewEntry {
   readonly afterMs?: number;
 }
 
-/** Where a machine is. Machines in the same place can have a problem in common. */
+/** Where a machine is. Machines in the same place can have the same problem. */
 export interface Place {
   readonly pool: string;
   readonly role?: string;
@@ -21,7 +21,7 @@ export interface Place {
   readonly domains: readonly string[];
   /** Absent if the machine has no BMC. */
   readonly bmc?: { readonly can?: readonly string[] };
-  /** Absent if no outlets feed it that Lightsout can switch. */
+  /** Absent if the machine has no outlets that Lightsout can switch. */
   readonly mains?: object;
 }
 
@@ -43,7 +43,7 @@ export interface SiteRecords {
   readonly covered?: ReadonlySet<string>;
   readonly specs: readonly Pick<FunctionSpec, "id" | "aim">[];
   /** Entries that other parts of Lightsout have added to the list. */
-  readonly told: readonly AttentionEntry[];
+  readonly raised: readonly AttentionEntry[];
   /** `undefined` if the inventory has no such machine. */
   readonly placeOf: (machine: string) => Place | undefined;
 }
@@ -58,7 +58,7 @@ const isLost = (machine: string, { incidents }: SiteRecords): boolean => inciden
 export function isOff(machine: string, site: SiteRecords): boolean {
   const { now, power } = site;
   const { silent, state, unproven } = power.get(machine) ?? {};
-  // A lost machine seems off, too, to a way that cannot prove it.
+  // To a device that cannot prove off, a machine that hangs seems off too.
   if (unproven && isLost(machine, site)) return false;
   return state === "off" && (silent === undefined || now - Date.parse(silent.since) < patienceMs);
 }
@@ -91,14 +91,14 @@ export function listed(names: readonly string[]): string {
 const mostPlaces = 3;
 
 /** A machine that has a problem. */
-interface Troubled {
+interface Affected {
   readonly machine: string;
   /** ISO 8601. */
   readonly since?: string;
 }
 
 /** One problem of all affected machines in one place. */
-interface Shared<Of extends Troubled> extends Pick<Found, "id" | "machines" | "since"> {
+interface Shared<Of extends Affected> extends Pick<Found, "id" | "machines" | "since"> {
   readonly first: Of;
   /** Subject and verb of the message, such as `3 machines (rack a) are`. */
   readonly who: string;
@@ -109,8 +109,8 @@ interface Shared<Of extends Troubled> extends Pick<Found, "id" | "machines" | "s
  * @param domain prefix of the kind of failure domain that could be the cause, such as `switch:`. A machine without such a domain is grouped
  * by its rack
  */
-export function byPlace<Of extends Troubled>(
-  trouble: string,
+export function byPlace<Of extends Affected>(
+  problem: string,
   domain: string,
   found: readonly Of[],
   placeOf: SiteRecords["placeOf"],
@@ -127,7 +127,7 @@ export function byPlace<Of extends Troubled>(
     const all = [first, ...more];
     const [since] = all.flatMap((one) => one.since ?? []).toSorted();
     const who = more.length === 0 ? `${first.machine} is` : `${all.length} machines (${place}) are`;
-    return [{ id: `${trouble}/${place}`, machines: all.map(({ machine }) => machine), ...(since && { since }), first, who }];
+    return [{ id: `${problem}/${place}`, machines: all.map(({ machine }) => machine), ...(since && { since }), first, who }];
   });
 }
 

@@ -43,7 +43,7 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 }
 
 /** Guards that hold back many machines for one reason. */
-const ofTheFleet = ["freeze", "storm", "gpu-storm", "budget", "burst", "quorum", "watts"];
+const fleetGuards = ["freeze", "storm", "gpu-storm", "budget", "burst", "quorum", "watts"];
 
 /** The id of the entry that a run belongs to. `undefined` for a run that is working, or that waits for something that happens by itself. */
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): string | undefined {
@@ -54,7 +54,7 @@ function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, place
   const hold = place && holds.find((one) => covers(one, { name: key, ...place }));
   if (hold) return idOf(hold);
   if (guard === "freeze" && freeze) return "freeze";
-  return ofTheFleet.includes(guard) ? `held/${guard}` : `held/${guard}/${key}`;
+  return fleetGuards.includes(guard) ? `held/${guard}` : `held/${guard}/${key}`;
 }
 
 /**
@@ -88,9 +88,9 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
     case "question":
       return [{ ...about, ...also, run, what: reason, commands: [`lightsout approve ${run}`, `lightsout approve ${run} --refuse`, show] }];
     case "parked": {
-      const words = ["happened", "did-not-happen", "abandon"].map((word) => `lightsout resume ${run} ${word}`);
+      const decisions = ["happened", "did-not-happen", "abandon"].map((word) => `lightsout resume ${run} ${word}`);
       const what = `${nameOf(root)} waits for a person to check: ${reason}`;
-      return [{ ...about, ...also, run, what, commands: [show, ...words] }];
+      return [{ ...about, ...also, run, what, commands: [show, ...decisions] }];
     }
     case "behind": {
       const what = `${listed(others)} ${others.length === 1 ? "waits" : "wait"} for the end of ${nameOf(root)}`;
@@ -99,7 +99,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       return [{ ...about, ...why, severity, what, commands: [show, cancel], afterMs: 2 * patienceMs }];
     }
     case "held": {
-      if (site.told.some((entry) => isListedBy(entry, id, machines))) return [];
+      if (site.raised.some((entry) => isListedBy(entry, id, machines))) return [];
       const [first = reason, ...more] = [...new Set(runs.map((one) => one.reason))];
       const what = `${listed(runs.map(nameOf))} ${runs.length === 1 ? "is" : "are"} held back by ${first}`;
       const why = more.length === 0 ? {} : { why: `And by ${listed(more)}` };
@@ -116,9 +116,9 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
 }
 
 /** Whether the component that the guard belongs to has already listed the cause itself. */
-const isListedBy = (told: AttentionEntry, id: string, machines: readonly string[]) =>
-  told.id.startsWith(`${id.split("/")[1]}/`) &&
-  (told.machines.length === 0 || machines.every((machine) => told.machines.includes(machine)));
+const isListedBy = (entry: AttentionEntry, id: string, machines: readonly string[]) =>
+  entry.id.startsWith(`${id.split("/")[1]}/`) &&
+  (entry.machines.length === 0 || machines.every((machine) => entry.machines.includes(machine)));
 
 /** A freeze or a hold without an end may have been forgotten after this long. */
 const freezeMs = 4 * 3_600_000;

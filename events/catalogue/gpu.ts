@@ -41,7 +41,7 @@ export const gpuRepairRequested = defineEvent("gpu-repair-requested", {
   key: (data) => data.machine,
 });
 
-/** A person says that the GPUs of a machine are fit for work: their faults end, and GPU pods may go there again. */
+/** A person says that the GPUs of a machine work again: their faults end, and GPU pods may go there again. */
 export const gpuReleaseRequested = defineEvent("gpu-release-requested", {
   origin: "operator",
   schema: z.strictObject({ machine, reason: z.string().optional() }),

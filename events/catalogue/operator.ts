@@ -35,7 +35,7 @@ export const freezeReleased = defineEvent("freeze-released", {
   key: () => "fleet",
 });
 
-/** Replace the most that a machine was measured to draw, after a false reading or a change of hardware. A higher reading raises it again. */
+/** Replace a machine's measured peak draw, after a false reading or a change of hardware. A higher reading raises it again. */
 export const peakCorrected = defineEvent("peak-corrected", {
   origin: "operator",
   schema: z.strictObject({ machine: z.string().min(1), watts: z.int().min(1).max(100_000) }),

@@ -91,7 +91,7 @@ export const batteryOffRequested = defineEvent("battery-off-requested", {
   key: (data) => data.machine,
 });
 
-/** Mains and charge are steady again, and it is the turn of this machine to come back. */
+/** Mains and charge are steady again, and this machine is the next to be switched on. */
 export const batteryBackRequested = defineEvent("battery-back-requested", {
   schema: z.strictObject({ machine: z.string() }),
   key: (data) => data.machine,

@@ -50,7 +50,7 @@ export interface RunName {
   readonly key: string;
 }
 
-/** One run, as the worker that owns it sees it. */
+/** What the worker that owns a run knows about it. */
 export interface RunContext {
   readonly runtime: RuntimeContext;
   readonly spec: FunctionSpec;
@@ -64,6 +64,7 @@ export interface RunContext {
   show(state: RunState): void;
 }
 
+/** What lists show of a run. */
 export interface RunState {
   readonly status: "queued" | "running" | "waiting" | "asking" | "parked" | "finished";
   readonly reason: string;

@@ -51,6 +51,7 @@ export interface Act {
    * the run continues without it and nobody is asked.
    */
   readonly within?: Duration;
+  /** The mark that the act leaves on the machine. It is recorded before the act is performed. */
   readonly leaves?: Obligation;
   /** Decides from the response of `perform` whether the act left no mark after all, for example on a node that a person had cordoned. */
   readonly leftNothing?: (answer: string) => boolean;
@@ -94,11 +95,11 @@ export interface Approval {
   readonly plan: Json;
   readonly from?: string;
   readonly within: Duration;
-  /** Those kinds that apply to this plan. */
+  /** The kinds that apply to this plan. */
   readonly kinds?: readonly ApprovalKind[];
   /** If true, the `overtakenBy` event proves that the person has done what was asked. By default that event ends the run. */
   readonly doneWhenOvertaken?: boolean;
-  /** Is called every 15 seconds while the question is open. A true result ends the question as the `overtakenBy` event does. */
+  /** Called every 15 seconds while the question is open. A true result ends the question as the `overtakenBy` event does. */
   readonly needless?: (signal: AbortSignal) => Promise<unknown>;
   /** If false, nobody is asked unless the site requires a second person for one of the `kinds`. Default true. */
   readonly needed?: boolean;
@@ -116,7 +117,7 @@ export interface Step {
     readonly isPlan: boolean;
   };
   /**
-   * The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so decide by it only in a
+   * The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so use it only inside a
    * step.
    */
   left(kind: Obligation["kind"]): Obligation | undefined;
@@ -208,6 +209,7 @@ export interface FunctionSpec {
   readonly cancelOn: EventDefinition | undefined;
   /** When this event arrives for the run's machine, questions that the run asked earlier need no answer any more. */
   readonly overtakenBy?: EventDefinition | undefined;
+  /** The first sentence of a guard's question, while the run has not yet taken the machine down. It says what the whole run does. */
   readonly question?: ((machine: string) => string) | undefined;
   /** The limit of a run's working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;

@@ -21,7 +21,7 @@ import type { RuntimeContext } from "./context.ts";
  * and desired power. The desired power is reverted if the run that the event starts ends without an act.
  */
 export async function takeEffect(
-  runtime: RuntimeContext,
+  runtime: Pick<RuntimeContext, "clock" | "incidents" | "ledger" | "settings" | "specs" | "store">,
   definition: EventDefinition,
   key: string,
   data: unknown,

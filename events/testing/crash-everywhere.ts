@@ -41,13 +41,13 @@ export interface HitOptions {
   readonly how?: "crash" | "stop";
   /** How far the successor's wall clock is ahead of the first worker's; default 0. */
   readonly skewMs?: number;
-  /** Hits only the points for which this returns true; default all. */
+  /** Uses only the points for which this returns true; default all. */
   readonly at?: (point: Point) => boolean;
 }
 
 /**
  * Runs a function once to list every point at which a process can be killed or stopped. Then runs it again for each point: the worker is
- * hit there, and a successor takes over. After each history, `check` looks at the world and throws if something is wrong. Returns the
+ * killed or stopped there, and a successor takes over. After each history, `check` looks at the world and throws if something is wrong. Returns the
  * histories.
  */
 export async function crashEverywhere<World>(
@@ -111,7 +111,7 @@ async function runHistory<World>(
       ports: incarnation.ports,
       guards: ({ runtime }) => scenario.guards?.(runtime, world) ?? [],
     });
-    // A worker that is hit during its start never finishes starting, so the scenario goes on without waiting for it.
+    // A worker that is killed during its start never finishes starting, so the scenario goes on without waiting for it.
     await Promise.race([worker.start(), root.sleep(1000)]);
     return worker;
   };

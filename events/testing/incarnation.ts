@@ -78,8 +78,8 @@ export function createIncarnation(options: {
   /** Wraps a callback that a process gives to a port. Calls wait while the process is stopped, and are dropped once it is dead. */
   const whileLive =
     (listener: Listener): Listener =>
-    (...told) =>
-      state === "live" ? listener(...told) : live().then(() => listener(...told));
+    (...args) =>
+      state === "live" ? listener(...args) : live().then(() => listener(...args));
   const wrap = wrapper(call, whileLive);
   const self: Incarnation = {
     clock,
@@ -150,7 +150,7 @@ const factOf = (data: unknown): string => {
 };
 
 type Call = <Result>(label: string, work: () => Promise<Result>) => Promise<Result>;
-type Listener = (...told: unknown[]) => unknown;
+type Listener = (...args: unknown[]) => unknown;
 
 /**
  * Wraps ports so that their asynchronous calls pass through points. Parts of a port, and what it returns synchronously, are wrapped too.

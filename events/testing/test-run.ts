@@ -33,7 +33,7 @@ export interface TestRun {
   readonly status: string;
   readonly reason: string | undefined;
   readonly journal: readonly Entry[];
-  /** The journal as short lines for an inline snapshot: the kind of entry, its step and its result. */
+  /** The journal as short lines that a test can compare: the kind of entry, its step and its result. */
   readonly lines: readonly string[];
   readonly store: EventStore;
   readonly time: FakeTime;

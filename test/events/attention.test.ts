@@ -25,7 +25,7 @@ const site = {
   holds: [],
   attested: new Set(),
   specs: [],
-  told: [],
+  raised: [],
   placeOf: () => ({ pool: "gpu", rack: "a", domains: [], bmc: true }),
 } as unknown as SiteRecords;
 

@@ -19,7 +19,7 @@ async function hung(): Promise<Rig> {
   return rig;
 }
 
-test("the cluster's API stops answering right after the power cut: the machine is on again within minutes, and nothing was tainted", async () => {
+test("promise 18: the cluster's API stops answering right after the power cut: the machine is on again within minutes, and nothing was tainted", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.volumes = ["pvc-1"];

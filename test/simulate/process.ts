@@ -228,7 +228,7 @@ export async function startProcess(options: {
           });
     if (notifier) stops.push(notifier.stop);
     const sources = { notify: notifier?.troubles ?? (async () => []) };
-    const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, lookMs: pace.lookMs };
+    const watched = { arms: undefined, watchesCluster: true, watchesTalos: true, refused: () => undefined, intervalsMs: pace.lookMs };
     const { cluster, readinessOf } = rememberCluster(ports.cluster);
     const seeing = { ...ports, cluster: { ...ports.cluster, watch: cluster.watch } };
     await startWatchers(config, { worker, ports: seeing, ...watched, sources, started, stopAfterWorker: (stop) => void stops.push(stop) });

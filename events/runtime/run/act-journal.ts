@@ -63,7 +63,7 @@ export async function positionWithRetry(context: RunContext): Promise<number> {
       return await context.runtime.bus.position();
     } catch {
       if (context.control.stopping) throw new RunEnd({ kind: "stopped" });
-      await sleepUnwoken(context, 1000);
+      await sleepUninterrupted(context, 1000);
     }
   }
 }
@@ -79,8 +79,8 @@ export async function park(context: RunContext, step: string, reason: string, ac
   throw new RunEnd({ kind: "parked" });
 }
 
-/** Waits without being woken, because an intent still lacks its outcome. Ends early only if the run is lost or the worker stops at once. */
-export async function sleepUnwoken(context: RunContext, ms: number): Promise<void> {
+/** Sleeps and ignores wake-ups and cancellations, because an intent still lacks its outcome. Ends early only if the run is lost or the worker stops at once. */
+export async function sleepUninterrupted(context: RunContext, ms: number): Promise<void> {
   const { clock } = context.runtime;
   await clock.sleep(ms, context.control.signal).catch(() => undefined);
   if (context.control.signal.aborted) throw new RunEnd({ kind: "stopped" });

@@ -5,7 +5,7 @@ import { openObligations, unansweredBefore } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
-import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry, sleepUnwoken } from "./act-journal.ts";
+import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
 import { deadline, isOutage, pauseOf, withinTime } from "./waits.ts";
@@ -31,7 +31,7 @@ const fewestObservations = 3;
  * shown that it did not happen. If the outcome cannot be determined, the run is parked.
  */
 export async function actStep(context: RunContext, step: string, act: Act, attempts: number): Promise<ActOutcome> {
-  const times = checked(context, step, act);
+  const times = validate(context, step, act);
   await applyDecision(context, step);
   if (latest(context, step, "done")) return leftUndone;
   const settled = latest(context, step, "outcome");
@@ -62,7 +62,8 @@ async function skipAct(context: RunContext, step: string): Promise<ActOutcome> {
   return leftUndone;
 }
 
-function checked(context: RunContext, step: string, act: Act): Times {
+/** Returns the times of an act. Throws if they are unsafe, or if this run may not perform the act. */
+function validate(context: RunContext, step: string, act: Act): Times {
   const { spec, name } = context;
   const times = {
     settleMs: milliseconds(act.settle),
@@ -121,7 +122,7 @@ async function settleOpenIntent(context: RunContext, step: string, act: Act, tim
     step,
     nextWake: context.runtime.clock.now() + times.settleMs,
   });
-  await sleepUnwoken(context, times.settleMs);
+  await sleepUninterrupted(context, times.settleMs);
   await outcome(context, intent, await settle(context, act, times, context.runtime.clock.mono() - times.settleMs));
 }
 
@@ -152,12 +153,12 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   return undefined;
 }
 
-/** Ends the run if an order that took another way to the machine got no answer. */
+/** Ends the run if an earlier power act through another interface has an unknown outcome. */
 function refuseIfUnanswered({ journal }: RunContext, { machine, verb }: Act): void {
   const open = unansweredBefore(journal.entries, verb);
   if (!open) return;
   throw new TerminalError(`${verb} was not sent to ${machine}: ${open.verb} got no answer before, and may still be carried out`, {
-    hint: "After an order without an answer, another way may only be told to switch off. Look at the machine",
+    hint: "After an order without an answer, no other way may switch the machine on or restart it. Look at the machine",
   });
 }
 
@@ -216,15 +217,15 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
  */
 async function settle(context: RunContext, act: Act, times: Times, startedMono: number, answer?: string): Promise<Observation> {
   const { clock } = context.runtime;
-  for (let looks = 1; ; looks += 1) {
+  for (let count = 1; ; count += 1) {
     const seen = await observe(context, act.observe, times);
     if (seen.is === "done") return seen;
     const left = startedMono + times.settleMs - clock.mono();
-    if (left <= 0 && (seen.is === "not-done" || looks >= fewestObservations)) {
+    if (left <= 0 && (seen.is === "not-done" || count >= fewestObservations)) {
       return { is: seen.is, seen: answer === undefined ? seen.seen : `${seen.seen}; the device had answered: ${answer}` };
     }
     context.show({ status: "running", reason: `${act.verb} sent; seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
-    await sleepUnwoken(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
+    await sleepUninterrupted(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
   }
 }
 
@@ -238,7 +239,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   const givesUpAt = act.giveUpAfter && attemptsOf(context, step) === 0 ? clock.mono() + milliseconds(act.giveUpAfter) : undefined;
   const since = clock.now();
   let left: (() => number) | undefined;
-  for (let looks = 1; ; looks += 1) {
+  for (let count = 1; ; count += 1) {
     const seen = await observe(context, act.before ?? act.observe, times);
     if (seen.is !== "cannot-tell") return seen;
     if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
@@ -246,7 +247,7 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
       left ??= await deadline(context, step, milliseconds(act.within));
       if (left() <= 0) return undefined;
     } else if (act.patient) await noteWait(context, step, `${act.verb}: cannot tell yet: ${seen.seen}`, seen.outage);
-    else if (clock.mono() >= end && looks >= fewestObservations)
+    else if (clock.mono() >= end && count >= fewestObservations)
       return park(
         context,
         step,
@@ -266,9 +267,9 @@ async function noteWait(context: RunContext, step: string, reason: string, outag
   await context.journal.append({ is: "waiting", step, reason, paused: true, ...(outage && { outage }) });
 }
 
-async function observe(context: RunContext, look: Act["observe"], times: Times): Promise<Observation & { readonly outage?: true }> {
+async function observe(context: RunContext, read: Act["observe"], times: Times): Promise<Observation & { readonly outage?: true }> {
   try {
-    return await context.runtime.slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, look));
+    return await context.runtime.slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, read));
   } catch (error) {
     return { is: "cannot-tell", seen: explain(error), ...(isOutage(error) && { outage: true }) };
   }

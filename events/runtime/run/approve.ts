@@ -53,15 +53,15 @@ export function whomToAsk(
  * Implements `step.approve`: asks once, waits, and returns who agreed. Throws `DeniedError` on refusal or timeout, and `RefusedError` if
  * the question no longer matters.
  */
-export async function approveStep(pass: StepMemory, step: string, approval: Approval): Promise<{ by: string }> {
-  const { context } = pass;
+export async function approveStep(memory: StepMemory, step: string, approval: Approval): Promise<{ by: string }> {
+  const { context } = memory;
   // A finished approval stays finished, whatever the configuration says by now about the plan or about who may approve it.
-  const before = pass.done(step);
+  const before = memory.done(step);
   if (before) return before.result as { by: string };
   const asked = whomToAsk(context.runtime, context.event, approval);
   if (!asked) {
     const nobody = { by: "nobody: no agreement was needed" };
-    await pass.record(step, nobody);
+    await memory.record(step, nobody);
     return nobody;
   }
   const { ask, kinds = [], needless, plan, within } = approval;
@@ -73,7 +73,7 @@ export async function approveStep(pass: StepMemory, step: string, approval: Appr
     );
   if (!decided.approved && decided.who !== overtaken)
     throw new DeniedError(`${step}: refused by ${decided.who}${decided.note ? `: ${decided.note}` : ""}`);
-  await pass.record(step, { by: decided.who });
+  await memory.record(step, { by: decided.who });
   return { by: decided.who };
 }
 

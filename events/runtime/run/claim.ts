@@ -8,7 +8,7 @@ import { recordLeftovers } from "./finish.ts";
 import { pauseOf, retryStore, withinTime } from "./waits.ts";
 
 /** How soon a run that waits for its machine checks again if the machine's release does not wake it. The interval grows with the wait. */
-const lookAgainMs = 5000;
+const recheckMs = 5000;
 
 /**
  * Claims the machine for this run before the run does anything else, and waits while another run holds it. The claim of a finished run is
@@ -40,7 +40,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
       await journal.append({ is: "waiting", step: "claim", reason, paused: true });
     }
     noted = true;
-    const pause = pauseOf(context, since, lookAgainMs);
+    const pause = pauseOf(context, since, recheckMs);
     context.show({ status: "waiting", reason, behind: holder.run, nextWake: runtime.clock.now() + pause });
     await context.control.wait(pause);
     context.control.boundary();
@@ -59,7 +59,7 @@ async function supersede(context: RunContext, { run }: Claim, by: Claim): Promis
 }
 
 /**
- * Whether the holder is a later, opposite order that would have taken the machine from this run. If this run waited on, it could be
+ * Whether the holder is a later, opposite order that would have taken the machine from this run. If this run kept waiting, it could be
  * carried out hours later, when somebody cancels that order.
  */
 function isOverruled(context: RunContext, holder: Claim, entries: readonly Entry[]): boolean {
@@ -114,7 +114,7 @@ async function recordNotes(context: RunContext, machine: string): Promise<void> 
 /** Inherits the marks that the last run left on this machine, and waits until its act with an unknown outcome must have taken effect. */
 async function inheritLeftovers(context: RunContext, machine: string): Promise<void> {
   const { runtime, journal, name } = context;
-  // A resumed run has its turn already, so nothing is written: the run has to reach its outcome even on a full disk.
+  // `turn` already names a resumed run, so nothing is written for it: the run has to reach its outcome even on a full disk.
   const turn = () => runtime.ledger.change(machine, (now) => (now.turn === name.run ? now : { ...now, turn: name.run }));
   const { left, unsettled } = await retryStore(context, turn);
   if (left && left.run !== name.run) {

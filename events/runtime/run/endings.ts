@@ -42,7 +42,7 @@ async function parentCancelled({ event, journal, runtime: { site, store } }: Run
   return { kind: "finish", status: "cancelled", reason: `run ${by}, which ordered it, was cancelled ${last.reason ?? ""}`.trim() };
 }
 
-/** Cancels the runs that a cancelled run has ordered, except those that must bring their machine back. Idempotent. */
+/** Cancels the child runs of a cancelled run, except those that must bring their machine back. Idempotent. */
 export async function cancelChildren(
   runtime: Pick<RuntimeContext, "bus" | "picture" | "site" | "store">,
   { run }: RunName,

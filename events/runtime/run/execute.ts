@@ -13,7 +13,7 @@ import { epilogue } from "./finish.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
 
-/** How an execution left its run: finished, parked until a person decides, given up, or taken by another worker before this one began. */
+/** The state of a run after an execution: finished, parked until a person decides, given up, or taken by another worker before this one began. */
 export type RunLeft = "finished" | "parked" | "let-go" | "taken";
 
 /** Executes a run that this worker owns until the run finishes, is parked or is given up. Never throws. */
@@ -69,16 +69,16 @@ async function work(context: RunContext): Promise<End> {
 /** Runs the handler once from the top. */
 async function runHandler(context: RunContext): Promise<End> {
   const { runtime, spec, event, control } = context;
-  const pass = createStepMemory(context);
+  const memory = createStepMemory(context);
   let end: End;
   try {
-    const summary = await spec.handler({ event, step: createStep(pass), ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+    const summary = await spec.handler({ event, step: createStep(memory), ports: portsOf(runtime, spec) } as unknown as HandlerContext);
     end = control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
   } catch (error) {
     end = endOfError(error);
   }
-  if (pass.open) end = await endOpenStep(pass, pass.open, end);
-  return pass.over ? endOfError(pass.over) : end;
+  if (memory.open) end = await endOpenStep(memory, memory.open, end);
+  return memory.over ? endOfError(memory.over) : end;
 }
 
 /** Ends a step that the handler did not await, at the step's next boundary. Nothing of a run may continue after the run's end. */

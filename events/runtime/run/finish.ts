@@ -56,7 +56,12 @@ const heldBy = async ({ claims }: Pick<RuntimeContext, "claims">, { key, run }: 
  * Records in the ledger what a finished run left on its machine, for the next run there, and quarantines the machine if nobody understands
  * its state. Idempotent. Every worker that releases the claim or passes it to another run must call this first.
  */
-export async function recordLeftovers(runtime: RuntimeContext, name: RunName, machine: string, entries: readonly Entry[]): Promise<void> {
+export async function recordLeftovers(
+  runtime: Pick<RuntimeContext, "bus" | "ledger" | "site" | "specs">,
+  name: RunName,
+  machine: string,
+  entries: readonly Entry[],
+): Promise<void> {
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
   await notePower(runtime, name, machine, entries);

@@ -50,10 +50,10 @@ export async function forgetMarks(
 }
 
 /**
- * Refuses an order that would leave a machine half installed: to cancel the run that installs it, or to switch it off meanwhile, also for a moment. The error
- * says what would be left. To confirm the order, a person repeats the machine's name.
+ * Refuses an order that would leave a machine half installed: a cancellation of the run that installs it, a power-off or a power cycle. The
+ * error says what would be left. To confirm the order, a person repeats the machine's name.
  */
-export async function refuseHalfDone(
+export async function refuseHalfInstalled(
   runtime: Pick<RuntimeContext, "claims" | "store">,
   definition: EventDefinition,
   data: unknown,
@@ -61,13 +61,13 @@ export async function refuseHalfDone(
   const { confirm, run, word } = data as { readonly confirm?: string; readonly run?: string; readonly word?: string };
   const cancels = run !== undefined && (definition.type === runCancelRequested.type || word === "abandon");
   if (!cancels && definition.intends !== "off" && definition.type !== powerCycle.type) return;
-  const under = cancels ? await createRuns(runtime.store).get(run) : await runtime.claims.holder(definition.key(data));
-  const { entries } = under ? await readJournal(runtime.store, under.subject) : { entries: [] };
+  const holder = cancels ? await createRuns(runtime.store).get(run) : await runtime.claims.holder(definition.key(data));
+  const { entries } = holder ? await readJournal(runtime.store, holder.subject) : { entries: [] };
   const half = openObligations(entries).find(({ kind, run: before }) => kind === "half-installed" && before === undefined);
-  if (!under || !half || isFinished(entries) || confirm === half.machine) return;
-  const what = `${half.machine} is half installed: ${under.function} (run ${under.run}) has removed its old system and has not finished`;
+  if (!holder || !half || isFinished(entries) || confirm === half.machine) return;
+  const what = `${half.machine} is half installed: ${holder.function} (run ${holder.run}) has removed its old system and has not finished`;
   throw new RefusedError(`${what}. If you stop this now, the machine stays half installed until somebody rebuilds it`, {
     code: "LO_HALF_INSTALLED",
-    hint: `Wait for it: lightsout show ${under.run}. To do it anyway: --confirm ${half.machine}`,
+    hint: `Wait for it: lightsout show ${holder.run}. To do it anyway: --confirm ${half.machine}`,
   });
 }

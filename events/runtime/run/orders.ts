@@ -52,7 +52,11 @@ async function isStored({ bus, store }: Pick<RuntimeContext, "bus" | "store">, m
 }
 
 /** Reverts an order that was written to the ledger but whose event was never stored, because no run will carry it out. */
-export async function revertUnstored(runtime: RuntimeContext, machine: string, event: string): Promise<void> {
+export async function revertUnstored(
+  runtime: Pick<RuntimeContext, "bus" | "ledger" | "store">,
+  machine: string,
+  event: string,
+): Promise<void> {
   if (!(await isStored(runtime, machine, event))) await runtime.ledger.change(machine, (now) => revertDesired(now, event));
 }
 
@@ -60,7 +64,7 @@ export async function revertUnstored(runtime: RuntimeContext, machine: string, e
 const storedWithinMs = 60_000;
 
 /** Reverts orders whose worker died before it could store the event. */
-export async function sweepOrders(runtime: RuntimeContext): Promise<void> {
+export async function sweepOrders(runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "store">): Promise<void> {
   for (const { before, event, machine, since = "" } of await runtime.ledger.all()) {
     if (before === undefined || event === undefined || runtime.clock.now() - Date.parse(since) < storedWithinMs) continue;
     await revertUnstored(runtime, machine, event);

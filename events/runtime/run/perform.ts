@@ -152,7 +152,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
         if (late !== undefined) throw close("late", late);
         writing = journal.append(intent);
         if (!(await writing).clean) throw close("late", tooLate(since) ?? "the event store acknowledged the intent late");
-        // If this is a guest that was paused meanwhile, its clocks stood still too, and another worker may have finished the run. Only the
+        // If this runs in a virtual machine that was paused meanwhile, its clocks stood still too, and another worker may have finished the run. Only the
         // store can tell.
         continue;
       }

@@ -16,11 +16,11 @@ import type { StepMemory } from "./step-memory.ts";
 import { countdown, deadline, outage, outageMs, probeOnce, retryStore, showWait, withinTime } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
-const awayEveryMs = 10_000;
+const outageEveryMs = 10_000;
 
 /** Creates the steps that a handler can use. */
-export function createStep(pass: StepMemory): Step {
-  const { context } = pass;
+export function createStep(memory: StepMemory): Step {
+  const { context } = memory;
   const { runtime, journal, control } = context;
   const { clock } = runtime;
 
@@ -36,50 +36,51 @@ export function createStep(pass: StepMemory): Step {
     read: (name, work, options) => step.run(name, (signal) => work(signal), options),
 
     run: (name, work, options = {}) =>
-      pass.enter(name, async () => {
-        const before = pass.done(name);
+      memory.enter(name, async () => {
+        const before = memory.done(name);
         if (before) return before.result as never;
         const { attempts = 3, timeout = "30s", leaves, leftNothing, clears, guarded } = options;
         if (clears && !openObligations(journal.entries).some((open) => open.kind === clears)) {
-          await pass.record(name, undefined);
+          await memory.record(name, undefined);
           return undefined as never;
         }
         context.show({ status: "running", reason: name, step: name, nextWake: clock.now() + milliseconds(timeout) });
-        if (leaves) await oblige(context, name, leaves);
+        if (leaves) await recordMark(context, name, leaves);
         const marks = leaves !== undefined || clears !== undefined;
-        const tryIt = (halt?: AbortSignal) => attempted(context, name, work, { attempts, timeoutMs: milliseconds(timeout), marks, halt });
+        const tryIt = (halt?: AbortSignal) =>
+          withAttempts(context, name, work, { attempts, timeoutMs: milliseconds(timeout), marks, halt });
         const result = await (guarded ? underGuard(context, name, tryIt) : tryIt());
         if (leaves && leftNothing?.(result)) await journal.append({ is: "cleared", kind: leaves.kind });
         if (clears) await journal.append({ is: "cleared", kind: clears });
-        await pass.record(name, result as Json | undefined);
+        await memory.record(name, result as Json | undefined);
         return result;
       }),
 
-    act: (name, act, options) => pass.enter(name, () => actStep(context, name, act, options?.attempts ?? 2)),
+    act: (name, act, options) => memory.enter(name, () => actStep(context, name, act, options?.attempts ?? 2)),
 
     until: (name, probe, { every, within, wakeOn, countsOutages = false }) =>
-      pass.enter(name, async () => {
-        const before = pass.done(name);
+      memory.enter(name, async () => {
+        const before = memory.done(name);
         if (before) return before.result as never;
-        const { halted, left, outage: countOutage } = await countdown(context, name, milliseconds(within));
+        const { isPaused, left, outage: countOutage } = await countdown(context, name, milliseconds(within));
         let position = wakeOn ? await retryStore(context, () => runtime.bus.position()) : 0;
         let shown = name;
         for (;;) {
-          const looked = await probeOnce(context, probe, Math.max(milliseconds(every), 5000));
+          const probed = await probeOnce(context, probe, Math.max(milliseconds(every), 5000));
           control.boundary();
-          const met = "found" in looked ? looked.found : undefined;
+          const met = "found" in probed ? probed.found : undefined;
           const isMet = met !== undefined && met !== null && met !== false;
-          if (!isMet && !countsOutages) await countOutage("error" in looked ? outage(context, looked.error) : undefined);
+          if (!isMet && !countsOutages) await countOutage("error" in probed ? outage(context, probed.error) : undefined);
           if (isMet || left() <= 0) {
             const result = isMet ? (met as Json) : undefined;
-            await pass.record(name, result, isMet ? {} : { timedOut: true });
+            await memory.record(name, result, isMet ? {} : { timedOut: true });
             return result as never;
           }
           // Lists show the last error, not only the name of the step.
-          const seen = "error" in looked ? explain(looked.error) : name;
+          const seen = "error" in probed ? explain(probed.error) : name;
           if (seen !== shown) context.show({ status: "waiting", reason: seen, step: name, nextWake: clock.now() + left() });
           shown = seen;
-          const pause = halted() ? Math.max(milliseconds(every), awayEveryMs) : Math.min(milliseconds(every), left());
+          const pause = isPaused() ? Math.max(milliseconds(every), outageEveryMs) : Math.min(milliseconds(every), left());
           const next = clock.mono() + pause;
           for (;;) {
             const wait = next - clock.mono();
@@ -95,20 +96,20 @@ export function createStep(pass: StepMemory): Step {
       }),
 
     sleep: (name, duration, { paused, since } = {}) =>
-      pass.enter(name, async () => {
-        if (pass.done(name)) return;
+      memory.enter(name, async () => {
+        if (memory.done(name)) return;
         const left = await deadline(context, name, milliseconds(duration), since);
         if (paused) await context.journal.append({ is: "waiting", step: name, reason: name, paused });
         while (left() > 0) {
           await control.wait(left());
           control.boundary();
         }
-        await pass.record(name, undefined);
+        await memory.record(name, undefined);
       }),
 
     waitFor: (name, event, { within, where }) =>
-      pass.enter(name, async () => {
-        const before = pass.done(name);
+      memory.enter(name, async () => {
+        const before = memory.done(name);
         if (before) return before.result as never;
         const from = waitPosition(journal.entries);
         const left = await deadline(context, name, milliseconds(within));
@@ -116,7 +117,7 @@ export function createStep(pass: StepMemory): Step {
           const news = await retryStore(context, () => runtime.bus.since(event, context.name.key, from));
           const match = news.find((item) => where?.(item.event.data) ?? true);
           if (match || left() <= 0) {
-            await pass.record(name, match?.event.data as Json | undefined, match && { position: match.position });
+            await memory.record(name, match?.event.data as Json | undefined, match && { position: match.position });
             return match?.event.data;
           }
           await control.wait(left());
@@ -124,11 +125,11 @@ export function createStep(pass: StepMemory): Step {
         }
       }),
 
-    approve: (name, options) => pass.enter(name, () => approveStep(pass, name, options)),
+    approve: (name, options) => memory.enter(name, () => approveStep(memory, name, options)),
 
     emit: (name, event, data) =>
-      pass.enter(name, async () => {
-        if (pass.done(name)) return;
+      memory.enter(name, async () => {
+        if (memory.done(name)) return;
         if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
           throw new LightsoutError(
             "LO_EMIT_SELF",
@@ -145,20 +146,20 @@ export function createStep(pass: StepMemory): Step {
         const about = { id, by: actor ?? source, emitted: true } as const;
         await retryStore(context, () => takeEffect(runtime, event as EventDefinition, event.key(data), data, about));
         await retryStore(context, () => runtime.bus.publish(event, data, { id, source, actor }));
-        await pass.record(name, undefined);
+        await memory.record(name, undefined);
       }),
   };
   return step;
 }
 
 /** Records a mark before it is set. The guards are asked first, because a machine with trust `observe` must not even be cordoned. */
-async function oblige(context: RunContext, step: string, leaves: Obligation): Promise<void> {
-  await allowed(context, step, `before ${leaves.kind}`);
+async function recordMark(context: RunContext, step: string, leaves: Obligation): Promise<void> {
+  await untilAllowed(context, step, `before ${leaves.kind}`);
   await context.journal.append({ is: "obliged", obligation: leaves });
 }
 
 /** Waits until every guard allows the function's first act. */
-async function allowed(context: RunContext, step: string, seen: string): Promise<void> {
+async function untilAllowed(context: RunContext, step: string, seen: string): Promise<void> {
   const [verb] = context.spec.acts;
   const act = verb && { machine: context.name.key, verb };
   while (act && !(await judge(context, step, act, { is: "not-done", seen }))) context.control.boundary();
@@ -171,7 +172,7 @@ const guardEveryMs = 5000;
 async function underGuard<Result>(context: RunContext, step: string, work: (halt: AbortSignal) => Promise<Result>): Promise<Result> {
   const { clock } = context.runtime;
   for (;;) {
-    await allowed(context, step, "before the work");
+    await untilAllowed(context, step, "before the work");
     const halt = new AbortController();
     const done = new AbortController();
     const watching = (async () => {
@@ -193,7 +194,7 @@ async function underGuard<Result>(context: RunContext, step: string, work: (halt
 }
 
 /** Runs `work` up to `attempts` times; failures are journaled and count across restarts. */
-async function attempted<Result>(
+async function withAttempts<Result>(
   context: RunContext,
   step: string,
   work: (signal: AbortSignal, showWait: (reason: string) => Promise<void>) => Promise<Result> | Result,
@@ -207,7 +208,7 @@ async function attempted<Result>(
     control.boundary();
     try {
       return await runtime.slots.with(context.spec.on.lane, async () => {
-        if (marks) await asOwner(context);
+        if (marks) await confirmOwnership(context);
         const nextWake = runtime.clock.now() + timeoutMs;
         return withinTime(context, timeoutMs, (signal) =>
           work(halt ? AbortSignal.any([signal, halt]) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal)),
@@ -253,7 +254,7 @@ async function waitsForCluster(context: RunContext, step: string, error: unknown
  * Resolves when the store has just confirmed that this worker owns the run. A worker that was suspended must not set or clear a mark after
  * another worker has taken the run over.
  */
-async function asOwner(context: RunContext): Promise<void> {
+async function confirmOwnership(context: RunContext): Promise<void> {
   const { journal, name, runtime } = context;
   const { clock } = runtime;
   for (;;) {

@@ -10,7 +10,7 @@ const clocksApartMs = 60_000;
 export interface Countdown {
   left(): number;
   /** Whether the countdown is paused. */
-  halted(): boolean;
+  isPaused(): boolean;
   /** Pauses the countdown while the cluster is unreachable (`away` is the reason), and resumes it when `away` is `undefined`. */
   outage(away: string | undefined): Promise<void>;
 }
@@ -49,7 +49,7 @@ export async function countdown(context: RunContext, step: string, withinMs: num
   else await begin();
   return {
     left,
-    halted: () => paused !== undefined,
+    isPaused: () => paused !== undefined,
     async outage(away) {
       if (away !== undefined && !paused) {
         paused = { left: left(), since: clock.mono() };

@@ -9,7 +9,7 @@ import { asOperator, refuseReserved } from "../../reserved-fields.ts";
 import { machineOf, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { givesWay } from "../run/claim.ts";
-import { refuseHalfDone } from "../run/marks.ts";
+import { refuseHalfInstalled } from "../run/marks.ts";
 import { revertUnstored } from "../run/orders.ts";
 import { takeEffect } from "../take-effect.ts";
 
@@ -43,14 +43,14 @@ export async function accept(
   const definition = runtime.bus.known.get(incoming.type);
   if (!definition) {
     throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${incoming.type}"`, {
-      hint: `Known: ${openTypes(runtime, incoming.origin).join(", ")}`,
+      hint: `Known: ${acceptedTypes(runtime, incoming.origin).join(", ")}`,
     });
   }
   if (definition.origin === "internal" || (definition.origin === "operator" && incoming.origin !== "operator")) {
     const [who, instead] =
       definition.origin === "internal" ? ["Lightsout itself", ""] : ["an operator", `Send it as an operator: ${asOperator}. `];
     throw new LightsoutError("LO_EVENT_FORBIDDEN", `only ${who} may send ${incoming.type}`, {
-      hint: `${instead}Accepted here: ${openTypes(runtime, incoming.origin).join(", ")}`,
+      hint: `${instead}Accepted here: ${acceptedTypes(runtime, incoming.origin).join(", ")}`,
     });
   }
   const parsed = definition.schema.safeParse(incoming.data);
@@ -72,7 +72,7 @@ export async function accept(
   const repeated = begun.some((record) => record !== undefined) || (await isKnown(runtime, definition, key, incoming));
   if (repeated) return { id, position: 0, runs, repeated };
 
-  await refuseHalfDone(runtime, definition, parsed.data);
+  await refuseHalfInstalled(runtime, definition, parsed.data);
   // A release that is sent again because nobody answered must not release what was set in the meantime.
   const release = incoming.id !== undefined && releases.includes(definition.type) ? stableId(source, id) : undefined;
   const asOf = release && (await runtime.settings.releaseBegins(release, runtime.clock.now()));
@@ -139,5 +139,5 @@ function refusePast(runtime: Pick<RuntimeContext, "clock">, data: unknown): void
   });
 }
 
-const openTypes = (runtime: RuntimeContext, origin: Origin) =>
+const acceptedTypes = (runtime: Pick<RuntimeContext, "bus">, origin: Origin) =>
   [...runtime.bus.known.values()].filter((item) => item.origin === "external" || item.origin === origin).map((item) => item.type);

@@ -87,7 +87,7 @@ export function createActiveRuns(runtime: RuntimeContext, runs: Runs, orphans: O
       );
       await one.flushed();
       one.executing = undefined;
-      if (left === "let-go") orphans.wanted();
+      if (left === "let-go") orphans.request();
       if (left !== "parked") letGo(one);
       else if (isParked(one.context.journal.entries)) applyDecision(one);
       else execute(one, async () => undefined);

@@ -24,7 +24,12 @@ export interface Retention {
 export const defaultRetention: Retention = { finishedMs: 90 * dayMs, lastEntryMs: 365 * dayMs, lettersMs: 90 * dayMs, letters: 10_000 };
 
 /** Removes old runs and dead letters once an hour, until `halted` aborts. */
-export async function tidyEveryHour(runtime: RuntimeContext, runs: Runs, keep: Retention, halted: AbortSignal): Promise<void> {
+export async function tidyEveryHour(
+  runtime: Pick<RuntimeContext, "clock" | "log" | "settings" | "store">,
+  runs: Runs,
+  keep: Retention,
+  halted: AbortSignal,
+): Promise<void> {
   while (!halted.aborted) {
     await runtime.clock.sleep(hourMs, halted).catch(() => undefined);
     if (halted.aborted) return;

@@ -9,7 +9,7 @@ import type { WorkerParts } from "./takeover.ts";
 /**
  * How many events are processed at the same time, each with its own acknowledgement. Operators' events are processed one by one, in order.
  */
-const width: Readonly<Record<Lane, number>> = { op: 1, std: 512 };
+const concurrency: Readonly<Record<Lane, number>> = { op: 1, std: 512 };
 
 /**
  * Starts a run for each stored event and each function that listens to it. An event is settled only when all its runs have started. An
@@ -17,7 +17,7 @@ const width: Readonly<Record<Lane, number>> = { op: 1, std: 512 };
  */
 export async function startIntake(parts: WorkerParts): Promise<Stop> {
   const stops = await Promise.all(
-    Object.entries(width).map(([lane, atOnce]) =>
+    Object.entries(concurrency).map(([lane, atOnce]) =>
       parts.runtime.store.log.consume("events", `${lane}.>`, `intake-${lane}`, (record) => take(parts, record), atOnce),
     ),
   );
@@ -81,12 +81,12 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
     const [first] = await store.log.read("journal", subject, { limit: 1 });
     const isPurged = (first?.data as Entry | undefined)?.is === "finished";
     if (isPurged || (await runs.hasFinished({ key, run }))) await runs.drop(run);
-    else orphans.wanted();
+    else orphans.request();
     return;
   }
   runtime.log.fact({ run, function: spec.id, key }, started);
   if (halted.aborted || worker !== runtime.worker()) {
-    orphans.wanted();
+    orphans.request();
     throw new RunLostError(run);
   }
   // The run may already be cancelled, because its id is known as soon as its event is accepted.

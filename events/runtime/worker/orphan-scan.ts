@@ -3,7 +3,7 @@ import type { Clock } from "../../clock.ts";
 /** Decides when to search the index for runs without a worker. Reads the index only if there may be one. */
 export interface OrphanScan {
   /** Requests a search, because a run may have no worker although no lease has ended. */
-  wanted(): void;
+  request(): void;
   /** Notes that a cancellation, takeover or decision has arrived for a run that this worker does not have. */
   signalled(run: string): void;
   /** Returns the runs that `signalled` has noted, and clears the list. */
@@ -11,7 +11,7 @@ export interface OrphanScan {
   /** Notes a worker that may have runs. */
   saw(worker: string): void;
   /** Whether to search now: a search was requested, a known worker has died, or the last search was long ago. */
-  starts(living: ReadonlySet<string>): boolean;
+  isDue(living: ReadonlySet<string>): boolean;
 }
 
 /** How often the index is searched at least. */
@@ -23,7 +23,7 @@ export function createOrphanScan(clock: Clock): OrphanScan {
   let asked = true;
   let last = clock.mono();
   return {
-    wanted() {
+    request() {
       asked = true;
     },
     signalled: (run) => void signalled.add(run),
@@ -34,7 +34,7 @@ export function createOrphanScan(clock: Clock): OrphanScan {
       return all;
     },
     saw: (worker) => void seen.add(worker),
-    starts(living) {
+    isDue(living) {
       for (const worker of seen) {
         if (living.has(worker)) continue;
         seen.delete(worker);

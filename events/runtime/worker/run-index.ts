@@ -112,7 +112,7 @@ const atOnce = 32;
  * If the index was lost, adds the runs that are only in their journals. Skips what is left of purged journals. A run that has ended is
  * listed as finished only if everything that follows its end was done. Otherwise it is listed as queued, so that a worker does the rest.
  */
-export async function rebuildIndex(runtime: RuntimeContext, runs: Runs): Promise<void> {
+export async function rebuildIndex(runtime: Pick<RuntimeContext, "bus" | "clock" | "store">, runs: Runs): Promise<void> {
   if (!(await runs.isIncomplete())) return;
   const { log } = runtime.store;
   const known = new Set<string>();
@@ -133,7 +133,10 @@ export async function rebuildIndex(runtime: RuntimeContext, runs: Runs): Promise
 }
 
 /** Builds a run's summary from its journal alone. Returns `undefined` for what is left of a purged journal. */
-export async function summaryFromJournal(runtime: RuntimeContext, subject: string): Promise<RunSummary | undefined> {
+export async function summaryFromJournal(
+  runtime: Pick<RuntimeContext, "bus" | "clock" | "store">,
+  subject: string,
+): Promise<RunSummary | undefined> {
   const { entries } = await readJournal(runtime.store, subject);
   const [started] = entries;
   const last = entries.at(-1);

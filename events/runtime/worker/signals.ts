@@ -23,7 +23,7 @@ export interface RunSignals {
 const endsWaits: ReadonlySet<string> = new Set([runFinished.type, trustChanged.type, clusterSeen.type]);
 
 /** How many events are kept in memory, for runs that start after an event about them has arrived. */
-const remembered = 1000;
+const maxRecent = 1000;
 
 /** Keeps the latest events in memory, so that a run that has just started need not read them from the store. */
 export function createRunSignals(
@@ -31,13 +31,13 @@ export function createRunSignals(
   active: ActiveRuns,
   orphans: OrphanScan,
 ): RunSignals {
-  const decisions = [runCancelRequested, runSuperseded, runResumeRequested];
-  const types = new Set([...decisions, ...specs.flatMap((spec) => spec.cancelOn ?? [])].map(({ type }) => type));
+  const aboutRuns = [runCancelRequested, runSuperseded, runResumeRequested];
+  const types = new Set([...aboutRuns, ...specs.flatMap((spec) => spec.cancelOn ?? [])].map(({ type }) => type));
   const recent: StoredEvent[] = [];
   let knownAfter = Number.POSITIVE_INFINITY;
 
   const stored = async ({ name, position, spec }: RunContext): Promise<StoredEvent[]> => {
-    const events: Promise<StoredEvent[]>[] = decisions.map((word) => bus.since<unknown>(word as never, name.run, position));
+    const events: Promise<StoredEvent[]>[] = aboutRuns.map((one) => bus.since<unknown>(one as never, name.run, position));
     if (spec.cancelOn) events.push(bus.since(spec.cancelOn, name.key, position));
     return (await Promise.all(events)).flat().sort((a, b) => a.position - b.position);
   };
@@ -48,9 +48,9 @@ export function createRunSignals(
     },
     deliver(item) {
       const { type, subject } = item.event;
-      if (types.has(type) && recent.push(item) > remembered) knownAfter = recent.shift()?.position ?? knownAfter;
+      if (types.has(type) && recent.push(item) > maxRecent) knownAfter = recent.shift()?.position ?? knownAfter;
       const concerned = active.about(subject);
-      if (concerned.length === 0 && decisions.some((word) => word.type === type)) orphans.signalled(subject);
+      if (concerned.length === 0 && aboutRuns.some((one) => one.type === type)) orphans.signalled(subject);
       for (const one of concerned) {
         passOn(one, item);
         one.context.control.wake();

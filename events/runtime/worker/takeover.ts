@@ -35,15 +35,15 @@ export async function adoptOrphans(parts: WorkerParts, times: LeaseTimes): Promi
   const { halted, orphans, runtime } = parts;
   const { expired } = createLeaseWatch(runtime.store, runtime.clock, times);
   while (!halted.aborted) {
-    await look(parts, expired).catch((error) => {
-      orphans.wanted();
+    await scanOnce(parts, expired).catch((error) => {
+      orphans.request();
       runtime.log.note("warn", `looking for orphaned runs failed: ${explain(error)}`);
     });
     await runtime.clock.sleep(times.heartbeatMs, halted).catch(() => undefined);
   }
 }
 
-async function look(parts: WorkerParts, expired: Expired): Promise<void> {
+async function scanOnce(parts: WorkerParts, expired: Expired): Promise<void> {
   const { active, halted, leased, orphans, runs, runtime } = parts;
   await leased();
   const living = new Set<string>();
@@ -56,7 +56,7 @@ async function look(parts: WorkerParts, expired: Expired): Promise<void> {
     const found = await runs.unfinished(run);
     if (found && found.status !== "finished") await takeOver(parts, run, found.subject, orphaned);
   }
-  if (!orphans.starts(living)) return;
+  if (!orphans.isDue(living)) return;
   for (const { run, subject } of await runs.open()) {
     if (!active.has(run) && !halted.aborted) await takeOver(parts, run, subject, orphaned);
   }
@@ -71,7 +71,7 @@ export async function takeReleased(parts: WorkerParts, { event }: StoredEvent): 
     await leased();
     await takeOver(parts, run, journalSubject(id, run), async () => false);
   } catch (error) {
-    orphans.wanted();
+    orphans.request();
     runtime.log.note("warn", `run ${run} was released and cannot be taken yet: ${explain(error)}`, { run });
   }
 }

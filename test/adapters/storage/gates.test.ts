@@ -131,8 +131,8 @@ test("the doctor reports unknown clients, missing addresses and wrong names, and
   expect((await doctor(new Map([["TrueNAS 127.0.0.1", "00"]])))[0]?.seen).toContain("the certificate changed");
   expect(nas.calls).toEqual([]);
   expect((await doctor(new Map())).map(({ seen }) => seen)).toEqual([
-    expect.stringContaining("these clients are no known machine: 10.9.0.1;"),
-    "no IP address is known now of c",
-    "storage.addresses names no machine with d",
+    expect.stringContaining("these clients are not known machines: 10.9.0.1;"),
+    "no IP address is known for c",
+    "storage.addresses has names that are not machines: d",
   ]);
 });

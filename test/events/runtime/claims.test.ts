@@ -196,6 +196,29 @@ test("promise 15: a run with precedence ends the other run at its next step, and
   expect({ left, quarantine }).toEqual({ left: undefined, quarantine: undefined });
 });
 
+test("promise 15: a power order that still waits ends when a later, opposite one has got the machine", async () => {
+  const order = (intends: "on" | "off") =>
+    defineEvent(`box-wanted-${intends}`, { schema: pressed.schema, key: ({ machine }) => machine, intends });
+  const on = toyFunction(async ({ step, ports }) => void (await step.act("on", turn(ports.box, "on"))), {
+    id: "on",
+    on: order("on") as never,
+  });
+  const off = { ...low, on: order("off") as never };
+  // The claim of the earlier order is slow, so the later one gets the machine first.
+  const rig: Rig = createRig({
+    wrap: (store) =>
+      storeThrough(store, async (call, data, work) => {
+        if (call === "put claims" && (data as { function: string }).function === "on") await rig.clock.sleep(10_000);
+        return work();
+      }),
+  });
+  await rig.spawn({ functions: [on, off], events: [nudged as never], precedence: goes("low", "on") });
+  const earlier = await rig.send(on.on, { machine: "box" });
+  await rig.send(off.on, { machine: "box" });
+  await rig.untilLine(on, earlier, "finished superseded");
+  expect(rig.box.writes).toHaveLength(1);
+});
+
 test("promise 15: without precedence no run takes over, neither a lower from a higher one nor between equals", async () => {
   const rig = createRig();
   await rig.spawn({ ...both, precedence: goes("low", "somebody else") });

@@ -46,11 +46,7 @@ const late: [name: string, why: string, disturb: Parameters<typeof disturbed>[0]
       clock.move(-6000);
     },
   ],
-  [
-    "late on the wall clock, while the monotonic clock stands still",
-    "60 s have passed since the intent",
-    (clock) => clock.move(60_000),
-  ],
+  ["late on the wall clock, while the monotonic clock stands still", "60 s have passed since the intent", (clock) => clock.move(60_000)],
   ["the wall clock was set back", "the wall clock was set back since the intent", (clock) => clock.move(-60_000)],
 ];
 for (const [name, why, disturb] of late) {

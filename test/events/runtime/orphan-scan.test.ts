@@ -22,10 +22,10 @@ function createCountingRig() {
 test("the index is read on request, when a worker is gone, and once in a while", async () => {
   const clock = createFakeTime().clock();
   const orphans = createOrphanScan(clock);
-  const due = (...living: string[]) => orphans.starts(new Set(living));
+  const due = (...living: string[]) => orphans.isDue(new Set(living));
   expect(due("us")).toBe(true);
   expect(due("us")).toBe(false);
-  orphans.wanted();
+  orphans.request();
   expect([due("us"), due("us")]).toEqual([true, false]);
   orphans.saw("us");
   orphans.saw("other");
