@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { createInventory } from "#adapters/inventory/mod.ts";
+import { bmcKinds } from "#adapters/power/drivers.ts";
 import { kgBytes } from "#adapters/power/ipmi/driver.ts";
 import { ConfigError, loadConfig, parseConfig } from "#config/load.ts";
 import { machinesOf, patienceOf } from "#config/machines.ts";
@@ -344,13 +345,13 @@ machines:
     uuid: 03000200-0400-0500-0006-000700080009
     serial: To be filled by O.E.M.
     address: 10.0.0.256
-`),
+`).map((problem) => problem.replaceAll(bmcKinds.join(", "), "<the kinds>")),
     ).toMatchInlineSnapshot(`
       [
         "1:7 site: "Home Lab" cannot be a site's name → Write up to 32 lower-case letters, digits and -",
         "2:8 trust: "yolo" is not observe, ask or auto → Write observe, ask or auto",
         "3:1 htp: "htp" is not a known key → Did you mean http?",
-        "7:13 machines.gpu-01.bmc.kind: "redfsh" is not redfish, ipmi, amt, proxmox, wol or none → Write redfish, ipmi, amt, proxmox, wol or none",
+        "7:13 machines.gpu-01.bmc.kind: "redfsh" is not <the kinds> or none → Write <the kinds> or none",
         "8:7 machines.gpu-01.bmc.adress: "adress" is not a known key → Did you mean address?",
         "9:11 machines.gpu-01.gpus: "many" is not valid → Write a whole number from 0 to 64",
         "10:15 machines.gpu-01.bootTime: "5 minutes" is not a duration → Write it like "90s", "5m" or "2h"",

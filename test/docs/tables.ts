@@ -165,13 +165,19 @@ function guards(): string {
   const all = createGuards({
     runtime: { store: nothing, settings: nothing, incidents: nothing, reservations: nothing, clock: nothing },
     runs: nothing,
-    ports: { inventory: { machines: () => [{ mains: [] }] }, supplies: [nothing], policy: { hasQuiet: true, watts: { limit: 1 } } },
+    ports: {
+      inventory: { machines: () => [{ mains: [], gpuFaults: {} }] },
+      supplies: [nothing],
+      policy: { hasQuiet: true, watts: { limit: 1 } },
+    },
     stopFile: () => undefined,
     storm: {},
   } as never);
+  // A guard that only some other setting turns on comes last.
+  const names = new Set([...all.map(({ name }) => name), ...said.keys()]);
   return table(
     ["guard", "what it holds back"],
-    all.map(({ name }) => [code(name), saidOf(said, name)]),
+    [...names].map((name) => [code(name), saidOf(said, name)]),
   );
 }
 

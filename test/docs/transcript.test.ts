@@ -10,8 +10,9 @@ test("a quoted text is one word", () => {
   expect(words('hold w1 --reason "Anna has it open" --for 2h')).toEqual(["hold", "w1", "--reason", "Anna has it open", "--for", "2h"]);
 });
 
-test("only times, durations and ports may differ", () => {
+test("only times, durations, ports and the number of guards may differ", () => {
   const { matches } = comparison();
+  expect(matches(["→ cordon (guards: all 18 allow)"], "→ cordon (guards: all 19 allow)")).toBe(true);
   expect(matches(["16:00:01Z  done  in 2m 3s at 127.0.0.1:80"], "04:05:06Z  done  in 7s at 127.0.0.1:65000")).toBe(true);
   expect(matches(["16:00:01Z  done  power On"], "16:00:01Z  done  power Off")).toBe(false);
 });

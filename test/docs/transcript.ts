@@ -31,13 +31,14 @@ export interface Comparison {
   matches(lines: readonly string[], output: string): boolean;
 }
 
-/** Patterns for the values that differ in every run. */
+/** Patterns for the values that differ in every run, or with each new guard. */
 const forms = {
   time: String.raw`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z|\d\d:\d\d:\d\dZ|\d{4}-\d\d-\d\d`,
   uuid: "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
   digest: String.raw`\b[0-9a-f]{16}\b`,
   host: String.raw`(?<=\bhttp@)\S+`,
   port: String.raw`(?<=127\.0\.0\.1:)\d+`,
+  guards: String.raw`(?<=\bguards: all )\d+`,
   took: String.raw`\b\d+[hms](?: \d+[ms])?\b`,
   blanks: String.raw`\s{2,}`,
 } as const;
