@@ -50,6 +50,8 @@ export interface Timeouts {
   readonly connectMs?: number;
   /** From the request to the end of the response. Default 60 000 (ironic). */
   readonly requestMs?: number;
+  /** An idle connection is closed after this long, even if the BMC offers to keep it. Default 4000. */
+  readonly idleMs?: number;
 }
 
 /** How to reach a device that speaks HTTP, and how to log in. */
@@ -100,7 +102,7 @@ export function createConnection(options: {
   whenSilent?: string;
 }): Connection {
   const { machine, address, tls, whenSilent = "Check the BMC's address, power and network" } = options;
-  const { connectMs = 10_000, requestMs = 60_000 } = options.timeouts ?? {};
+  const { connectMs = 10_000, idleMs = 4000, requestMs = 60_000 } = options.timeouts ?? {};
   const connect = createConnector({ machine, tls, connectMs });
   let answered = 0;
   let breaksReused = false;
@@ -109,6 +111,8 @@ export function createConnection(options: {
   const { origin } = new URL(`${"plain" in tls ? "http" : "https"}://${address}`);
   const client = new Client(origin, {
     pipelining: 1,
+    keepAliveTimeout: idleMs,
+    keepAliveMaxTimeout: idleMs,
     connect: (target, done) => {
       // Only one request runs at a time. While its connection is being opened, the request cannot have been sent.
       if (current) current.reached = false;
