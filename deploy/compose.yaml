@@ -2,6 +2,8 @@
 services:
   lightsout:
     image: lightsout
+    # An image with this name in a registry would be somebody else's.
+    pull_policy: never
     # BMCs, the API at 127.0.0.1:7480 and the boot server are where they would be if it ran on the host itself.
     network_mode: host
     # Passwords for ${env:NAME} in lightsout.yaml, one NAME=value a line.

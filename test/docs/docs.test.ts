@@ -95,6 +95,10 @@ test("pages use npx lightsout only in the checkout, because elsewhere npx would 
   expect(read("README.md").split("## Install it")[1]).not.toMatch(/^npx lightsout /m);
 });
 
+test("the compose file never pulls its image, because that name in a registry is not ours", () => {
+  expect(read("deploy/compose.yaml")).toMatch(/^ {4}pull_policy: never$/m);
+});
+
 test("the configurations on the pages are valid", ({ onTestFinished }) => {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
