@@ -128,7 +128,7 @@ export { createWorker } from "./runtime/worker/worker.ts";
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
-export { activeSettings, covers, createSettings, frozenByLightsout, settingsOf } from "./settings.ts";
+export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, settingsOf } from "./settings.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { checkName, decodeToken, encodeToken, matches, type Signer } from "./store.ts";

@@ -26,6 +26,20 @@ export interface Place {
 export const covers = ({ name, scope }: Hold, { name: machine, pool, rack }: Place): boolean =>
   scope === "all" || { machine, pool, rack }[scope] === name;
 
+/** The positions in each list of holds, by what they hold. */
+const holdIndexes = new WeakMap<readonly Hold[], ReadonlyMap<string, readonly number[]>>();
+
+/** The holds that cover a machine, in their order. It indexes a list once, so that many holds are not compared with many machines. */
+export function holdsCovering(holds: readonly Hold[], { name, pool, rack }: Place): Hold[] {
+  if (holds.length === 0) return [];
+  const targetOf = (hold: Hold | undefined) => (hold?.scope === "all" ? "all" : `${hold?.scope} ${hold?.name}`);
+  const index = holdIndexes.get(holds) ?? Map.groupBy(holds.keys(), (at) => targetOf(holds[at]));
+  holdIndexes.set(holds, index);
+  const targets = ["all", `machine ${name}`, `pool ${pool}`, ...(rack === undefined ? [] : [`rack ${rack}`])];
+  const positions = targets.flatMap((target) => index.get(target) ?? []).sort((a, b) => a - b);
+  return positions.flatMap((at) => holds[at] ?? []);
+}
+
 /** A hold that a person has set on a machine's Node, as it was last seen. */
 export interface NodeHold {
   readonly reason: string;

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { covers, filterAsync, isAsleep, type LedgerEntry, type RuntimeContext, readsOff } from "#events";
+import { filterAsync, holdsCovering, isAsleep, type LedgerEntry, type RuntimeContext, readsOff } from "#events";
 import { leftAlone } from "./restrictions.ts";
 import { disrupts, recovers } from "./rules/acts.ts";
 import { annotationText } from "./rules/holds.ts";
@@ -39,7 +39,7 @@ export async function readOutage(
     for (const node of some) {
       if (node.machine === undefined || !inventory.has(node.machine)) continue;
       const machine = inventory.machine(node.machine);
-      const hold = holds.find((one) => covers(one, machine));
+      const [hold] = holdsCovering(holds, machine);
       const entry = entryOf.get(machine.name);
       if (!isAsleep(entry) && leftAlone({ hold, annotated: annotationText(node.hold, now), entry }) === undefined) found.push(machine);
     }

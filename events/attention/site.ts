@@ -3,7 +3,7 @@ import type { LedgerEntry } from "../ledger.ts";
 import type { PowerSeen } from "../power-seen.ts";
 import type { RunSummary } from "../runs.ts";
 import type { FunctionSpec } from "../runtime/function.ts";
-import { covers, type Hold } from "../settings.ts";
+import { type Hold, holdsCovering } from "../settings.ts";
 import type { AttentionEntry, NewEntry } from "./list.ts";
 
 /** Something that needs a person after it has lasted for a while. */
@@ -76,7 +76,7 @@ export const severityOfDown = (machines: readonly string[], site: SiteRecords): 
 
 function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
   const place = placeOf(machine);
-  return place !== undefined && holds.some((hold) => covers(hold, { name: machine, ...place }));
+  return place !== undefined && holdsCovering(holds, { name: machine, ...place }).length > 0;
 }
 
 const mostNamed = 5;

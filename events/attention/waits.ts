@@ -117,8 +117,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
 
 /** Whether the component that the guard belongs to has already listed the cause itself. */
 const isListedBy = (entry: AttentionEntry, id: string, machines: readonly string[]) =>
-  entry.id.startsWith(`${id.split("/")[1]}/`) &&
-  (entry.machines.length === 0 || machines.every((machine) => entry.machines.includes(machine)));
+  entry.id.startsWith(`${id.split("/")[1]}/`) && (entry.machines.length === 0 || new Set(machines).isSubsetOf(new Set(entry.machines)));
 
 /** A freeze or a hold without an end may have been forgotten after this long. */
 const freezeMs = 4 * 3_600_000;

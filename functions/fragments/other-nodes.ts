@@ -57,7 +57,8 @@ export async function servingNodes(machine: string, ports: Watching, signal: Abo
 /** When each of these nodes last renewed its lease. */
 export async function leasesOf(names: readonly string[], ports: Watching, signal: AbortSignal): Promise<Renewals> {
   const nodes = await ports.cluster.nodes(signal);
-  return Object.fromEntries(nodes.filter((node) => names.includes(node.name)).map((node) => [node.name, node.leaseRenewed ?? ""]));
+  const wanted = new Set(names);
+  return Object.fromEntries(nodes.filter((node) => wanted.has(node.name)).map((node) => [node.name, node.leaseRenewed ?? ""]));
 }
 
 /** The nodes that have not renewed their lease since. A Node that was deleted in the meantime says nothing about power. */

@@ -162,7 +162,8 @@ async function unfitness(next: Planned, done: readonly Planned[], ports: Rollout
     if (etcd.is !== "whole") return etcd.why;
   }
   const nodes = await ports.cluster.nodes(signal);
-  const away = done.filter(({ machine }) => nodes.find((node) => node.machine === machine)?.ready !== "true");
+  const serving = new Set(nodes.flatMap(({ machine, ready }) => (ready === "true" ? machine : [])));
+  const away = done.filter(({ machine }) => !serving.has(machine));
   const notReady = await filterAsync(away, async ({ machine }) => {
     // A sleeper that is quarantined has failed to wake with the new version.
     return !(await sleepNow(machine, ports)) || (await ports.capacity.of(machine)).entry.quarantine !== undefined;

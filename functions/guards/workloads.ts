@@ -4,6 +4,8 @@ import { type ActIntent, type Guard, type Incident, isGpuRepair } from "#events"
 import { byOperator, disrupts, takesDown } from "../rules/acts.ts";
 import { allow, ask, refuse } from "./verdict.ts";
 
+type Loss = Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">;
+
 /** Never interrupts a machine that runs Lightsout or its event store, unless a person confirms the machine's name in the request. */
 export function selfProtectionGuard(inventory: Inventory): Guard {
   const concerns = (intent: ActIntent) => inventory.machine(intent.machine).carriesLightsout && disrupts(intent);
@@ -47,13 +49,19 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
  * from one machine to the other. A workload with many replicas runs everywhere and proves nothing.
  */
 export function repeatGuard(options: {
-  incidents: () => Promise<readonly Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">[]>;
+  incidents: () => Promise<readonly Loss[]>;
   replicas: (workloads: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   now: () => number;
 }): Guard {
   const dayMs = 86_400_000;
   const nothingShared = allow("no workload in common with another lost machine");
   const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isGpuRepair(intent.event.type);
+  /** A list asks about every machine with the same incidents, so they are indexed once. */
+  const indexes = new WeakMap<readonly Loss[], ReadonlyMap<string, Loss>>();
+  const incidentOf = (machine: string, all: readonly Loss[]) => {
+    if (!indexes.has(all)) indexes.set(all, new Map(all.map((one) => [one.machine, one])));
+    return indexes.get(all)?.get(machine);
+  };
   return {
     name: "repeat",
     concerns,
@@ -61,9 +69,8 @@ export function repeatGuard(options: {
       if (!concerns(intent)) return allow("not a first act of recovery");
       const all = await options.incidents();
       const since = options.now() - dayMs;
-      const mine = all.find(({ machine, openedAt }) => openedAt > since && machine === intent.machine);
-      // A list asks about every machine, and most of them were not lost.
-      if (!mine) return nothingShared;
+      const mine = incidentOf(intent.machine, all);
+      if (!mine || mine.openedAt <= since) return nothingShared;
       const recent = all.filter(({ openedAt }) => openedAt > since);
       const on = (other: (typeof recent)[number], which: "workloads" | "suspects") =>
         other === mine ? [] : (mine[which] ?? []).filter((workload) => other[which]?.includes(workload));

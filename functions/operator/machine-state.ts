@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
-import { type Claim, covers, type Drill, type LedgerEntry } from "#events";
+import { type Claim, type Drill, holdsCovering, type LedgerEntry } from "#events";
 import { annotationText, drillLapsed, heldAsLastSeen, heldByNode, holdText, trustNow } from "../guards/mod.ts";
 import { whyUnproven } from "../rules/mains.ts";
 import { type WayFacts, waysOf } from "../rules/ways.ts";
@@ -38,7 +38,7 @@ export async function holdsOn(
   node: NodeView | undefined | "silent",
 ): Promise<string[]> {
   const now = clock.now();
-  const told = (await settings.holds(now)).filter((hold) => covers(hold, machine)).map(holdText);
+  const told = holdsCovering(await settings.holds(now), machine).map(holdText);
   const written = node === "silent" ? heldAsLastSeen(machine.name, await settings.nodeHold(machine.name), now) : heldByNode(node, now);
   return written === undefined ? told : [...told, written];
 }
@@ -54,7 +54,7 @@ export async function heldByStore(machine: Machine, { clock, incidents, ledger, 
   ]);
   const ended = incident?.state === "open" ? incident.ended : undefined;
   const onNode = annotationText(seen, now);
-  const mine = holds.filter((hold) => covers(hold, machine));
+  const mine = holdsCovering(holds, machine);
   const own = mine.filter(({ scope }) => scope === "machine");
   return {
     own: [

@@ -4,11 +4,11 @@ import type { Scheduling, Template } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
   batteryBackRequested,
-  covers,
   createPause,
   createRuns,
   encodeToken,
   gpusKey,
+  holdsCovering,
   isAsleep,
   type LedgerEntry,
   listed,
@@ -106,7 +106,7 @@ function memberOf(machine: Machine, scale: Scale | undefined, site: Site): Membe
   const learned = stored.template && takesNoGpuPods(entry, site) ? { ...stored, template: withoutGpus(stored.template) } : stored;
   const settings = scale || entry.asleep ? settingsOf(machine, site.settings) : undefined;
   const { drill, nodeHold, trust = machine.trust } = settings ?? {};
-  const hold = site.holds.find((one) => covers(one, machine));
+  const [hold] = holdsCovering(site.holds, machine);
   const battery = entry.want === "off" ? site.batteryOf(name) : undefined;
   const runs = site.switchingRuns.get(name);
   // A run that waits for the end of quiet hours does not count, because a wake takes the sleeper from it.

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createMemoryStore, createSettings, type Hold } from "#events";
+import { createMemoryStore, createSettings, type Hold, holdsCovering } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 const place = { name: "gpu-01", pool: "gpus", rack: "a1" };
@@ -73,4 +73,16 @@ test("a release that is repeated gets its first start time, until its event is s
   expect(await settings.releaseBegins("one", clock.now())).toBeUndefined();
   await settings.forgetReleases(clock.now() + 1);
   expect(await settings.releaseBegins("one", clock.now())).toBeUndefined();
+});
+
+test("a thousand holds are not compared with each of a thousand machines", () => {
+  let reads = 0;
+  const names = Array.from({ length: 1000 }, (_, index) => `gpu-${index}`);
+  const shared = [hold("rack", "a1"), hold("pool", "other"), hold("all", "restore")];
+  const holds = [...shared, ...names.map((name) => hold("machine", name))].map(
+    (one) => new Proxy(one, { get: (target, key) => ++reads && Reflect.get(target, key) }),
+  );
+  const found = names.map((name) => holdsCovering(holds, { ...place, name }));
+  expect(reads).toBeLessThan(10_000);
+  expect(found[7]?.map(({ name }) => name)).toEqual(["a1", "restore", "gpu-7"]);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { leasesOf } from "#functions/fragments/other-nodes.ts";
 import { lastOf, lost, rack, seenToGo, startRig, untouched } from "./rig.ts";
 
 test("a repeated old event with the same id starts nothing new", async () => {
@@ -479,4 +480,14 @@ test("after the release of a quarantine, the next run takes over and removes wha
   expect(box.node).toMatchObject({ unschedulable: false, taintedAt: undefined, cordonedBy: undefined });
   const ledger = await rig.runtime.ledger.of("gpu-02");
   expect([ledger.left, ledger.quarantine]).toEqual([undefined, undefined]);
+});
+
+test("noting the leases of a thousand Nodes does not compare each with every other", async () => {
+  const names = Array.from({ length: 1000 }, (_, index) => `gpu-${index}`);
+  const nodes = async () => names.map((name) => ({ name, leaseRenewed: "2026-01-01T00:00:00Z" }));
+  let reads = 0;
+  const others = new Proxy(names.slice(1), { get: (target, key) => ++reads && Reflect.get(target, key) });
+  const leases = await leasesOf(others, { cluster: { nodes } } as never, new AbortController().signal);
+  expect(Object.keys(leases)).toEqual(names.slice(1));
+  expect(reads).toBeLessThan(5000);
 });

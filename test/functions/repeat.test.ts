@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { repeatGuard } from "#functions/guards/workloads.ts";
 import type { FakePod } from "#functions/testing/faults.ts";
 import { type Rig, rack, shows, startRig, untouched } from "./rig.ts";
 
@@ -46,4 +47,14 @@ test("two machines that each had a replica of a widespread workload are lost wit
   const { rig, run } = await twoLosses([web("web-a")], [web("web-b"), web("web-c")]);
   expect(await rig.ended(run)).toBe("ok");
   expect(rig.world.machine("gpu-07").did.on).toBe(1);
+});
+
+test("a list of a thousand machines reads each old incident once, not once for each machine", async () => {
+  let reads = 0;
+  const names = Array.from({ length: 1000 }, (_, index) => `gpu-${index}`);
+  const all = names.map((machine) => new Proxy({ machine, openedAt: 0 }, { get: (one, key) => ++reads && Reflect.get(one, key) }));
+  const guard = repeatGuard({ incidents: async () => all as never, replicas: async () => new Map(), now: () => 2 * 86_400_000 });
+  const intent = { function: { recovery: true }, first: true, event: { type: "node-lost" } };
+  for (const machine of names) expect((await guard.check({ ...intent, machine } as never)).says).toBe("allow");
+  expect(reads).toBeLessThan(5000);
 });
