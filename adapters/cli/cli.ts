@@ -152,7 +152,7 @@ function createProgram(hooks: CliHooks): Command {
     .configureOutput({ writeOut: print(hooks.out), writeErr: print(hooks.err), outputError: () => undefined })
     .showSuggestionAfterError()
     .exitOverride()
-    .addHelpText("after", `\nExit codes:\n${codes.join("\n")}\n\nIn a checkout: npx lightsout …`);
+    .addHelpText("after", `\nExit codes:\n${codes.join("\n")}`);
 }
 
 /** Adds the command's name to usage errors, so that the hint can point to that command's help. */

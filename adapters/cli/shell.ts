@@ -11,8 +11,13 @@ export interface CliHooks {
   schema(): Promise<object>;
   /** Runs the demonstration and returns the exit code. */
   demo(options: DemoOptions): Promise<number>;
-  /** Checks everything that a configuration names, and changes nothing. With `machines`, the other machines are left out. */
-  doctor(options: { readonly config: string; readonly machines: readonly string[] }): Promise<readonly Check[]>;
+  /** Checks everything that a configuration names, and changes nothing. With `machines`, `pool` or `rack`, the other machines are left out. */
+  doctor(options: {
+    readonly config: string;
+    readonly machines: readonly string[];
+    readonly pool?: string;
+    readonly rack?: string;
+  }): Promise<readonly Check[]>;
   /** Creates a first configuration from what BMCs report. */
   init(asked: InitOptions): Promise<InitResult>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */

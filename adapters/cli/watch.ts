@@ -4,6 +4,7 @@ import type { Exit } from "./failure.ts";
 import { Failure } from "./failure.ts";
 import { entryLine, nextLines } from "./journal.ts";
 import type { Shell } from "./shell.ts";
+import { paint } from "./text.ts";
 
 /** A run and its journal. */
 export interface Run {
@@ -81,4 +82,30 @@ export async function* poll<Answer extends object>(shell: Shell, read: () => Pro
     reachable = now !== undefined;
     if (now) yield now;
   }
+}
+
+/** A list that a command prints. */
+interface Listing<Answer> {
+  read(): Promise<Answer>;
+  lines(answer: Answer): readonly string[];
+  /** Fields that change all the time. A change of these alone is not printed. */
+  readonly ignored: readonly string[];
+}
+
+/** Prints a list. With `watch`, prints it again after each change, until the program is ended. */
+export async function showList<Answer extends object>(
+  shell: Shell,
+  watch: boolean | undefined,
+  { lines, read, ignored }: Listing<Answer>,
+): Promise<"ok"> {
+  const stateOf = (answer: Answer) => JSON.stringify(answer, (key, value) => (ignored.includes(key) ? undefined : value));
+  let shown = await read();
+  shell.show(shown, () => lines(shown));
+  for await (const answer of watch ? poll(shell, read) : []) {
+    if (stateOf(answer) === stateOf(shown)) continue;
+    shown = answer;
+    if (shell.json) shell.hooks.out(JSON.stringify(answer));
+    else shell.say("", paint("dim", new Date(shell.clock.now()).toISOString()), ...lines(answer));
+  }
+  return "ok";
 }

@@ -1,7 +1,8 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { forEachConcurrently, systemClock } from "#events";
+import { forEachConcurrently, LightsoutError, systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
 import { addressesOf, createOs } from "../os.ts";
 import { createMains, createPowers } from "../powers.ts";
@@ -36,6 +37,9 @@ export interface DoctorOptions {
   readonly config: string;
   /** The names of the machines to check. Default: all. */
   readonly machines?: readonly string[];
+  /** Checks only the machines of this pool, and in this rack. */
+  readonly pool?: string;
+  readonly rack?: string;
   readonly env: Environment;
   /** Listen address of the API that overrides the configured one. */
   readonly listen?: string | undefined;
@@ -62,8 +66,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   if ("checks" in read) return [...read.checks, ...of("this host", host)];
   const { config } = read;
   const inventory = createInventory({ site: config.site, machines: machinesOf(config), patience: patienceOf(config) });
-  const chosen = new Set((options.machines ?? []).map((name) => inventory.machine(name).name));
-  const machines = config.machines.filter(({ name }) => chosen.size === 0 || chosen.has(name));
+  const machines = chooseMachines(config, inventory, options);
   const at = listenOf(config, listen);
   const running = await findRunning(config, at, env.LIGHTSOUT_TOKEN);
 
@@ -119,6 +122,18 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   }
 }
 
+function chooseMachines(config: Config, inventory: Inventory, { machines = [], pool, rack }: DoctorOptions): Config["machines"] {
+  const named = new Set(machines.map((name) => inventory.machine(name).name));
+  const chosen = config.machines.filter(
+    (one) => (named.size === 0 || named.has(one.name)) && (pool ?? one.pool) === one.pool && (rack ?? one.rack) === one.rack,
+  );
+  const groups = Object.entries({ pool, rack }).flatMap(([group, name]) => (name === undefined ? [] : `${group} ${name}`));
+  if (chosen.length > 0 || groups.length === 0) return chosen;
+  throw new LightsoutError("LO_UNKNOWN_MACHINE", `No ${named.size > 0 ? "named " : ""}machine is in ${groups.join(" and ")}`, {
+    hint: "Compare the name with the configuration",
+  });
+}
+
 async function storeOf(
   config: Config,
   { now, running, withinMs }: { running: Awaited<ReturnType<typeof findRunning>>; withinMs: number; now: () => number },
@@ -156,6 +171,7 @@ async function checkMachines(
     now,
     withinMs,
   };
+  const nodes = cluster.nodes && new Map(cluster.nodes.map((node) => [node.name, node]));
   const results: { name: string; found: readonly Finding[] }[] = [];
   const check = async ([index, machine]: readonly [number, Config["machines"][number]]) => {
     const sleeps = context.sleepers.get(machine.name);
@@ -167,7 +183,7 @@ async function checkMachines(
     const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);
     results[index] = {
       name: machine.name,
-      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, cluster)), ...os, ...alive],
+      found: [...bmc, ...outlets, ...(sleeps ? [sleeps] : checkNode(machine, nodes, cluster.now)), ...os, ...alive],
     };
   };
   try {

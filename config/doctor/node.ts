@@ -2,12 +2,11 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import { isPlaceholderUuid, sameUuid } from "#events";
 import type { MachineConfig } from "../schema.ts";
 import { type Finding, failure, ok, warning } from "./check.ts";
-import type { ClusterSeen } from "./cluster.ts";
 
 /** Checks that a machine's Node exists, runs on this machine, and is alive. */
-export function checkNode(machine: MachineConfig, { nodes, now }: ClusterSeen): readonly Finding[] {
+export function checkNode(machine: MachineConfig, nodes: ReadonlyMap<string, NodeView> | undefined, now: number): readonly Finding[] {
   if (!nodes) return [];
-  const node = nodes.find(({ name }) => name === machine.node);
+  const node = nodes.get(machine.node);
   if (!node)
     return [
       warning(

@@ -24,7 +24,8 @@ export function openTalosFor(
   if (config.talos?.talosconfig === undefined) return { findings: [] };
   try {
     const inventory = createInventory({ site: config.site, machines: machinesOf(config) });
-    const seen = (machine: string) => cluster.nodes?.find((node) => node.machine === machine)?.addresses[0];
+    const addresses = new Map(cluster.nodes?.map((node) => [node.machine, node.addresses[0]]));
+    const seen = (machine: string) => addresses.get(machine);
     const talos = openTalos(config, { inventory, addressOf: options.osAddress ?? addressesOf(inventory, seen) });
     const { expiresAt, roles } = talos.credential();
     const login = judgeExpiry(

@@ -2,22 +2,25 @@ import type { Command } from "commander";
 import { type AttentionEntry, humanDuration } from "#events";
 import type { Shell } from "../shell.ts";
 import { paint, wrapped } from "../text.ts";
+import { showList } from "../watch.ts";
 
 /** `attention`: lists everything that needs a person. */
 export function attentionCommand(program: Command, shell: Shell): void {
   program
     .command("attention")
     .description("list everything that needs a person, urgent entries first, with the commands to type")
+    .option("--watch", "keep running, and print the list again when it changes")
     .action(
-      shell.action(async () => {
-        const answer = await shell.client.get<{ now: string; attention: AttentionEntry[] }>("/v1/attention");
-        shell.show(answer, () =>
-          answer.attention.length === 0
-            ? ["Nothing needs a person"]
-            : answer.attention.flatMap((entry) => attentionLines(entry, { now: Date.parse(answer.now), columns: shell.columns })),
-        );
-        return "ok";
-      }),
+      shell.action(({ watch }: { readonly watch?: boolean }) =>
+        showList(shell, watch, {
+          read: () => shell.client.get<{ now: string; attention: AttentionEntry[] }>("/v1/attention"),
+          ignored: ["now"],
+          lines: ({ attention, now }) =>
+            attention.length === 0
+              ? ["Nothing needs a person"]
+              : attention.flatMap((entry) => attentionLines(entry, { now: Date.parse(now), columns: shell.columns })),
+        }),
+      ),
     );
 }
 

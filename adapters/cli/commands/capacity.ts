@@ -4,7 +4,7 @@ import { humanDuration } from "#events";
 import { segment } from "../client.ts";
 import type { Shell } from "../shell.ts";
 import { firstOf, paint, table } from "../text.ts";
-import { poll } from "../watch.ts";
+import { showList } from "../watch.ts";
 
 type Options = { readonly pool?: string; readonly all?: boolean; readonly watch?: boolean };
 
@@ -23,22 +23,11 @@ export function capacityCommand(program: Command, shell: Shell): void {
       shell.action(async ({ all, pool, watch }: Options) => {
         const read = () => shell.client.get<CapacityView>(`/v1/capacity${pool === undefined ? "" : `?pool=${segment(pool)}`}`);
         const most = all ? Number.POSITIVE_INFINITY : maxRows;
-        let shown = await read();
-        shell.show(shown, () => linesOf(shown, most));
-        for await (const view of watch ? poll(shell, read) : []) {
-          if (statesOf(view) === statesOf(shown)) continue;
-          shown = view;
-          if (shell.json) shell.hooks.out(JSON.stringify(view));
-          else shell.say("", paint("dim", view.now), ...linesOf(view, most));
-        }
-        return "ok";
+        const ignored = ["now", "watts", "saved", "charge", "runtimeMs"];
+        return showList(shell, watch, { read, ignored, lines: (view) => linesOf(view, most) });
       }),
     );
 }
-
-/** Leaves out the figures that change all the time. */
-const statesOf = (view: CapacityView) =>
-  JSON.stringify(view, (key, value) => (["now", "watts", "saved", "charge", "runtimeMs"].includes(key) ? undefined : value));
 
 const joined = (parts: readonly (string | false | 0 | undefined)[], by = ", ") => parts.filter(Boolean).join(by);
 const wattsText = (watts: number | undefined) => (watts === undefined ? undefined : `${Math.round(watts).toLocaleString("en")} W`);

@@ -53,19 +53,20 @@ async function candidates(program: Command, before: readonly string[], last: str
   let expects: Option | undefined;
   let given = 0;
   for (const word of before) {
-    const option = expects ? undefined : optionsOf(command).find(({ long, short }) => word === long || word === short);
     const part = command.commands.find((one) => one.name() === word);
+    if (!part && !expects) command = listOf(command) ?? command;
+    const option = expects ? undefined : optionsOf(command).find(({ long, short }) => word === long || word === short);
     if (expects || word.startsWith("-")) expects = option && !option.isBoolean() ? option : undefined;
     else if (part && given === 0) command = part;
     else given += 1;
   }
   if (expects) return expects.argChoices ?? names(expects.flags, shell);
-  if (last.startsWith("-")) return optionsOf(command).flatMap(({ hidden, long }) => (hidden || !long ? [] : long));
-  if (command.commands.length > 0)
-    return command
-      .createHelp()
-      .visibleCommands(command)
-      .map((one) => one.name());
+  const list = listOf(command);
+  if (last.startsWith("-")) return optionsOf(list ?? command).flatMap(({ hidden, long }) => (hidden || !long ? [] : long));
+  if (command.commands.length > 0) {
+    const parts = command.createHelp().visibleCommands(command);
+    return [...parts.map((one) => one.name()), ...(list ? await names(list.registeredArguments[0]?.name() ?? "", shell) : [])];
+  }
   // `hold pool …` means `hold --pool …`.
   const group = given === 1 ? before.at(-1) : undefined;
   if (group === "pool" || group === "rack") return names(group, shell);
@@ -73,6 +74,9 @@ async function candidates(program: Command, before: readonly string[], last: str
   const argument = all[given] ?? (all.at(-1)?.variadic ? all.at(-1) : undefined);
   return argument ? (argument.argChoices ?? names(argument.name(), shell)) : [];
 }
+
+/** `gpus gpu-01` means `gpus list gpu-01`. */
+const listOf = (command: Command): Command | undefined => command.commands.find((one) => one.name() === "list");
 
 const optionsOf = (command: Command): readonly Option[] => [...command.options, ...(command.parent ? optionsOf(command.parent) : [])];
 

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import type { GroupOptions } from "../scope.ts";
 import type { Check, Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
@@ -8,10 +9,12 @@ export function doctorCommand(program: Command, shell: Shell): void {
     .command("doctor")
     .argument("[machines...]", "check only these machines; all other checks still run")
     .description("check configuration, store, every BMC, cluster and certificates, and say what to do; changes nothing")
+    .option("--pool <pool>", "check only the machines of this pool")
+    .option("--rack <rack>", "check only the machines in this rack")
     .option("--config <file>", "the configuration", "lightsout.yaml")
     .action(
-      shell.action(async (machines: readonly string[], { config }: { config: string }) => {
-        const checks = await shell.hooks.doctor({ config, machines });
+      shell.action(async (machines: readonly string[], given: GroupOptions & { config: string }) => {
+        const checks = await shell.hooks.doctor({ ...given, machines });
         const ok = checks.every(({ result }) => result !== "failure");
         shell.show({ ok, checks }, () => [...groups(checks), "", summary(checks)]);
         return ok ? "ok" : "failed";
@@ -25,15 +28,12 @@ const mark = (result: Check["result"]) => paint(marks[result][0], marks[result][
 
 /** Groups the checks by subject, in the order in which the subjects first appear. */
 function groups(checks: readonly Check[]): string[] {
-  const subjects = [...new Set(checks.map(({ subject }) => subject))];
-  return subjects.flatMap((subject) => [
+  return [...Map.groupBy(checks, ({ subject }) => subject)].flatMap(([subject, its]) => [
     paint("bold", subject),
-    ...checks
-      .filter((check) => check.subject === subject)
-      .flatMap(({ name, result, seen, todo }) => [
-        `  ${mark(result)} ${name}: ${seen}`,
-        ...(todo === undefined ? [] : [`      → ${todo}`]),
-      ]),
+    ...its.flatMap(({ name, result, seen, todo }) => [
+      `  ${mark(result)} ${name}: ${seen}`,
+      ...(todo === undefined ? [] : [`      → ${todo}`]),
+    ]),
   ]);
 }
 

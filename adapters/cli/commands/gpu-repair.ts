@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { VendorReport } from "#adapters/operator/port.ts";
 import { gpuReleaseRequested, gpuRepairRequested } from "#events";
 import { segment } from "../client.ts";
-import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, send, sendToEach } from "../orders.ts";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import { readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
@@ -42,10 +42,10 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
   const release = gpus
     .command("release")
     .description("let GPU pods go to a machine again whose GPU was set aside; nothing is restarted or checked")
-    .argument("<machine>");
-  addSendOptions(release).action(
-    shell.action((machine: string, given: SendOptions) =>
-      send(shell, `release the GPUs of ${machine}`, { type: gpuReleaseRequested.type, data: { machine: readMachine(machine) } }, given),
+    .argument("[machines...]", "several are done one at a time, until one fails");
+  addSelectOptions(addSendOptions(release)).action(
+    shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
+      sendToEach(shell, names, { what: "release the GPUs of", type: gpuReleaseRequested.type }, given),
     ),
   );
 }

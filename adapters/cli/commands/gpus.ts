@@ -2,13 +2,14 @@ import type { Command } from "commander";
 import type { GpuFaultRow, GpuList, GpuRow } from "#adapters/operator/port.ts";
 import { gpuFaultsDismissed, humanDuration } from "#events";
 import { segment } from "../client.ts";
-import { addSendOptions, type SendOptions, send } from "../orders.ts";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
+import { showList } from "../watch.ts";
 import { gpuRepairCommands } from "./gpu-repair.ts";
 
-type Options = GroupOptions & { readonly faults?: boolean; readonly wide?: boolean };
+type Options = GroupOptions & { readonly faults?: boolean; readonly watch?: boolean; readonly wide?: boolean };
 
 const columnsHelp = `
 Columns:
@@ -27,30 +28,34 @@ export function gpusCommand(program: Command, shell: Shell): void {
     .option("--pool <pool>", "only the machines of this pool")
     .option("--rack <rack>", "only the machines in this rack")
     .option("--faults", "only the GPUs that are not healthy")
+    .option("--watch", "keep running, and print the list again when it changes")
     .option("--wide", "with uuids and drivers")
     .addHelpText("after", columnsHelp)
     .action(
-      shell.action(async (names: readonly string[], { wide = false, ...only }: Options) => {
+      shell.action(async (names: readonly string[], { watch, wide = false, ...only }: Options) => {
         const filters = Object.entries({ ...only, ...(names.length > 0 && { name: names.join(",") }) });
-        const list = await shell.client.get<GpuList>(
-          `/v1/gpus?${filters.map(([name, value]) => `${name}=${segment(String(value))}`).join("&")}`,
-        );
+        const query = filters.map(([name, value]) => `${name}=${segment(String(value))}`);
         const none = only.faults
           ? "No GPU has a fault"
           : filters.length > 0
             ? "No machine with GPUs matches"
             : "No machine has `gpus` in lightsout.yaml";
-        shell.show(list, () => (list.gpus.length === 0 ? [none] : [...gpuTable(list, wide), ...(names.length > 0 ? history(list) : [])]));
-        return "ok";
+        return showList(shell, watch, {
+          read: () => shell.client.get<GpuList>(`/v1/gpus?${query.join("&")}`),
+          ignored: ["now"],
+          lines: (list) => (list.gpus.length === 0 ? [none] : [...gpuTable(list, wide), ...(names.length > 0 ? history(list) : [])]),
+        });
       }),
     );
-  addSendOptions(gpus.command("dismiss").description("end the open faults of a machine's GPUs; a new sign opens a new one"))
-    .argument("<machine>", "its name")
-    .action(
-      shell.action((machine: string, given: SendOptions) =>
-        send(shell, `gpus dismiss ${machine}`, { type: gpuFaultsDismissed.type, data: { machine } }, given),
-      ),
-    );
+  const dismiss = gpus
+    .command("dismiss")
+    .description("end the open faults of a machine's GPUs; a new sign opens a new one")
+    .argument("[machines...]", "several are done one at a time, until one fails");
+  addSelectOptions(addSendOptions(dismiss)).action(
+    shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
+      sendToEach(shell, names, { what: "gpus dismiss", type: gpuFaultsDismissed.type }, given),
+    ),
+  );
   gpuRepairCommands(gpus, shell);
 }
 

@@ -4,11 +4,11 @@ import { humanDuration } from "#events";
 import { type Accepted, showAccepted, showPlan } from "../accepted.ts";
 import { Failure } from "../failure.ts";
 import { addSendOptions, type SendOptions } from "../orders.ts";
-import { readMachine } from "../scope.ts";
+import { chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
 
-interface Options extends SendOptions {
+interface Options extends SendOptions, GroupOptions {
   readonly all?: boolean;
   readonly confirm?: string;
 }
@@ -20,19 +20,22 @@ export function recoverCommand(program: Command, shell: Shell): void {
     .description("show which machines are lost and what they have in common; or recover machines although a storm or a budget prevents it")
     .argument("[machines...]", "one at a time, in this order, until one fails")
     .option("--all", "all machines that are lost now")
+    .option("--pool <pool>", "the machines of this pool that are lost now")
+    .option("--rack <rack>", "the machines in this rack that are lost now")
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
   addSendOptions(command).action(
-    shell.action(async (given: string[], { all = false, plan, wait, ...rest }: Options) => {
+    shell.action(async (given: string[], { all = false, plan, wait, confirm, reason, ...group }: Options) => {
       if (all && given.length > 0) throw new Failure("usage", "--all and names contradict each other", { hint: "Give one of them" });
-      const machines = all ? await lostNow(shell) : given.map(readMachine);
+      const among = (group.pool ?? group.rack) === undefined ? undefined : new Set(await chooseMachines(shell, given, group));
+      const machines = all || among ? (await lostNow(shell)).filter((name) => among?.has(name) ?? true) : given.map(readMachine);
       if (machines.length === 0) {
-        if (all)
-          throw new Failure("failed", "No machine is lost: there is nothing to recover", { hint: "`lightsout machines` shows them all" });
+        const none = `No machine${among ? " there" : ""} is lost: there is nothing to recover`;
+        if (all || among) throw new Failure("failed", none, { hint: "`lightsout machines` shows them all" });
         const outage = await shell.client.get<Outage>("/v1/outage");
         shell.show(outage, () => linesOf(outage));
         return "ok";
       }
-      const body = { machines, ...rest };
+      const body = { machines, confirm, reason };
       if (plan) return showPlan(shell, await shell.client.post("/v1/recover?plan=true", body));
       return showAccepted(shell, `recover ${machines.join(", ")}`, await shell.client.post<Accepted>("/v1/recover", body), { wait });
     }),

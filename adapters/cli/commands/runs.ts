@@ -6,7 +6,7 @@ import { Failure } from "../failure.ts";
 import { entryLine, nextLines, summaryLine } from "../journal.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
-import { readRun, watch } from "../watch.ts";
+import { readRun, showList, watch } from "../watch.ts";
 
 const states = ["queued", "running", "waiting", "asking", "parked", "finished"];
 
@@ -19,19 +19,21 @@ export function runsCommand(program: Command, shell: Shell): void {
     .option("--machine <name>", "only this machine's")
     .option("--function <name>", "only this function's")
     .addOption(new Option("--limit <count>", "how many, at most (1 to 1000)").default("50").argParser(readLimit))
+    .option("--watch", "keep running, and print the list again when it changes")
     .action(
-      shell.action(async (filters: Readonly<Record<string, string>>) => {
-        const query = Object.entries(filters).map(([name, value]) => `${name}=${segment(value)}`);
-        const answer = await shell.client.get<{ runs: RunSummary[]; more: boolean }>(`/v1/runs?${query.join("&")}`);
-        shell.show(answer, () =>
-          answer.runs.length === 0
-            ? ["No runs"]
-            : [
-                ...table(["RUN", "FUNCTION", "FOR", "STATUS", "STEP", "SINCE", "REASON"], answer.runs.map(row)),
-                ...(answer.more ? ["There are more; see them with a higher --limit"] : []),
-              ],
-        );
-        return "ok";
+      shell.action(({ watch: watches, ...filters }: { readonly watch?: boolean }) => {
+        const query = Object.entries(filters).map(([name, value]) => `${name}=${segment(String(value))}`);
+        return showList(shell, watches, {
+          read: () => shell.client.get<{ runs: RunSummary[]; more: boolean }>(`/v1/runs?${query.join("&")}`),
+          ignored: ["updatedAt"],
+          lines: ({ more, runs }) =>
+            runs.length === 0
+              ? ["No runs"]
+              : [
+                  ...table(["RUN", "FUNCTION", "FOR", "STATUS", "STEP", "SINCE", "REASON"], runs.map(row)),
+                  ...(more ? ["There are more; see them with a higher --limit"] : []),
+                ],
+        });
       }),
     );
 }

@@ -6,6 +6,8 @@ import type { Shell } from "../shell.ts";
 
 interface Options extends SendOptions {
   readonly pool?: string;
+  readonly rack?: string;
+  readonly yes?: boolean;
   readonly all?: boolean;
   readonly to?: string;
   readonly now?: boolean;
@@ -13,13 +15,15 @@ interface Options extends SendOptions {
   readonly confirm?: string;
 }
 
-/** `upgrade`: upgrades Talos to a version on named machines, a pool or all machines. */
+/** `upgrade`: upgrades Talos to a version on named machines, a rack, a pool or all machines. */
 export function upgradeCommand(program: Command, shell: Shell): void {
   const command = program
     .command("upgrade")
-    .description("upgrade Talos to the declared version or to another, on named machines, a pool, or all, one at a time")
+    .description("upgrade Talos to the declared version or to another, on named machines, a rack, a pool, or all, one at a time")
     .argument("[machines...]", "several are done one at a time, until one fails")
     .option("--pool <pool>", "every machine of a pool, a canary of each hardware profile first")
+    .option("--rack <rack>", "every machine in this rack, as if each were named")
+    .option("--yes", "do not ask for confirmation of all machines of a rack")
     .option("--all", "every machine")
     .option("--to <version>", "the version, such as v1.13.9 (default: the declared one)")
     .option("--cold", "for named machines: restart them through the firmware, which proves that they start from cold")
@@ -28,12 +32,14 @@ export function upgradeCommand(program: Command, shell: Shell): void {
   addSendOptions(command).action(
     shell.action(async (names: readonly string[], { pool, all, to, cold, confirm, now, ...rest }: Options) => {
       const [machine] = names;
-      if ([machine, pool, all].filter((one) => one !== undefined).length !== 1) {
-        throw new Failure("usage", "It is not clear what to upgrade", { hint: "Give one of these: a machine, --pool <pool> or --all" });
+      if ([machine, rest.rack, pool, all].filter((one) => one !== undefined).length !== 1) {
+        throw new Failure("usage", "It is not clear what to upgrade", {
+          hint: "Give one of these: a machine, --rack <rack>, --pool <pool> or --all",
+        });
       }
       const version = to === undefined ? undefined : readVersion(to, "v1.13.9");
       const goal = version === undefined ? "" : ` to ${version}`;
-      if (names.length > 1) {
+      if (names.length > 1 || rest.rack !== undefined) {
         return sendToEach(shell, names, { what: "upgrade", type: "upgrade-requested", data: { version, cold, confirm, now } }, rest);
       }
       if (machine !== undefined) {

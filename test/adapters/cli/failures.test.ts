@@ -24,7 +24,7 @@ describe("exit codes", () => {
     expect(exit).toBe(0);
     for (const { code, meaning } of Object.values(exitCodes)) expect(out).toContain(`  ${code}  ${meaning}`);
     expect(Object.values(exitCodes).map(({ code }) => code)).toEqual([0, 1, 2, 3, 4, 5]);
-    expect(out).toContain("In a checkout: npx lightsout …");
+    expect(out).not.toContain("npx");
     expect((await run("power", "--help")).out).toContain("--url <url>");
     expect(await run("--version")).toMatchObject({ exit: 0, out: expect.stringMatching(/^\d+\.\d+\.\d+/) });
   });

@@ -16,6 +16,7 @@ async function rack(answers?: readonly string[]) {
   rig.operator.starts("run-1");
   return rig;
 }
+const waiting = { id: "freeze", severity: "normal", what: "frozen", since: "2026-01-01T00:00:00Z", machines: [], commands: [] };
 const orders = ({ operator }: Awaited<ReturnType<typeof rack>>) =>
   operator.accepted.map(({ data }) => (data as { machine: string }).machine);
 
@@ -36,12 +37,15 @@ test("the result of the run and its questions are shown for each machine", async
   expect([exit, out]).toEqual([1, "r740-01: run run-1\nr740-01: failed: it has not come back\nNot started: r740-02"]);
 });
 
-test.each(["rebuild", "install", "drill", "retire", "upgrade"])("%s accepts several machines", async (command) => {
-  const rig = await rack();
-  if (command === "retire") rig.operator.starts();
-  const { exit, out } = await rig.run(command, "r740-01", "r740-02");
-  expect([exit, out]).toEqual([1, expect.stringContaining('r740-01: ok\nr740-02: No machine is called "r740-02"')]);
-});
+test.each(["rebuild", "install", "drill", "retire", "upgrade", "gpus dismiss", "gpus release"])(
+  "%s accepts several machines",
+  async (command) => {
+    const rig = await rack();
+    if (command === "retire") rig.operator.starts();
+    const { exit, out } = await rig.run(...command.split(" "), "r740-01", "r740-02");
+    expect([exit, out]).toEqual([1, expect.stringContaining('r740-01: ok\nr740-02: No machine is called "r740-02"')]);
+  },
+);
 
 test.each(["power cycle", "hold --reason fans", "release"])("%s does nothing if one of several names is misspelt", async (command) => {
   const rig = await rack();
@@ -60,6 +64,39 @@ test.each([
   expect((await run(...line.split(" "))).exit).toBe(0);
   const sent = operator.accepted.map(({ data }) => data as { scope: string; name: string });
   expect(sent.map(({ scope, name }) => `${scope} ${name}`)).toEqual(scopes);
+});
+
+test.each(["upgrade", "gpus dismiss", "gpus release"])("%s takes the machines of a rack, after a confirmation", async (command) => {
+  const rig = await rack(["n", "y"]);
+  expect((await rig.run(...command.split(" "), "--rack", "a")).exit).toBe(1);
+  expect((await rig.run(...command.split(" "), "--rack", "a")).exit).toBe(0);
+  expect(orders(rig)).toEqual(["r740-01"]);
+});
+
+test("recover takes only the lost machines of a pool or a rack", async () => {
+  const { run } = await rack();
+  expect((await run("recover", "--pool", "gpu")).out).toContain("Accepted: recover r740-01 (");
+  expect(await run("recover", "--rack", "b")).toMatchObject({ exit: 1, err: expect.stringContaining("No machine there is lost") });
+});
+
+test.each([
+  ["gpus", "No machine has `gpus`", (more: boolean) => ({ gpus: [], more })],
+  ["attention", "Nothing needs a person", (more: boolean) => (more ? [waiting] : [])],
+])("%s --watch prints the list again only when it has changed", async (command, empty, answer) => {
+  const { operator, run } = await rack();
+  const changed = [false, false, true, true];
+  Object.assign(operator, {
+    [command]: async () => (changed.length > 0 ? answer(changed.shift() === true) : Promise.reject(new Error("the end"))),
+  });
+  const lists = (await run(command, "--watch")).out.split("\n\n");
+  expect(lists).toEqual([expect.stringContaining(empty), expect.any(String)]);
+});
+
+test("runs --watch prints the list again when a run begins", async () => {
+  const pauses = [() => undefined, () => rig.operator.begin("run-2", { status: "running", reason: "drain" }), () => undefined];
+  const sleep = async () => (pauses.length > 0 ? void pauses.shift()?.() : Promise.reject(new Error("the test is over")));
+  const rig = await createRig({ hooks: { clock: { ...systemClock, sleep } } });
+  expect((await rig.run("runs", "--watch")).out.split("\n\n")).toEqual(["No runs", expect.stringContaining("run-2")]);
 });
 
 test("each plan of a pool or a rack names its machine", async () => {
@@ -135,6 +172,10 @@ test.each([
   [["machines", "--pool", "=", "c"], ["control"]],
   [["hold", "pool", "c"], ["control"]],
   [["hold", "c"], ["cp-01"]],
+  [["gpus", "cp"], ["cp-01"]],
+  [["gpus", "di"], ["dismiss"]],
+  [["gpus", "--fa"], ["--faults"]],
+  [["gpus", "--pool", "c"], ["control"]],
   [["--site", "unknown", "why", "cp"], []],
   [["runs", "--status", "par"], ["parked"]],
 ])("%j is completed", async (words, expected) => {

@@ -34,12 +34,14 @@ test("a wrong password is tried once, and reported for each machine", async () =
   expect(JSON.stringify(checks)).not.toContain("wr0ng");
 });
 
-test("checks only the machines that are named, and refuses names that are unknown", async () => {
-  const { ask, rack } = await examine();
-  const checks = await ask({ machines: ["gpu-01"] });
+test("checks only the machines that are named and in the rack, and refuses names that are unknown", async () => {
+  const { ask, rack, write } = await examine();
+  write({ moreOf: ({ name }) => ({ rack: name === "worker-01" ? "b" : "a" }) });
+  const checks = await ask({ machines: ["gpu-01", "worker-01"], rack: "a" });
   expect(one(checks, "gpu-01", "BMC").result).toBe("ok");
-  expect(checks.filter(({ subject }) => subject === "cp-01")).toEqual([]);
+  expect(checks.filter(({ subject }) => subject === "cp-01" || subject === "worker-01")).toEqual([]);
   expect(logins(rack.bmcs.get("cp-01"))).toBe(0);
+  await expect(ask({ rack: "z" })).rejects.toThrow("No machine is in rack z");
   await expect(ask({ machines: ["gpu-1"] })).rejects.toMatchObject({ code: "LO_UNKNOWN_MACHINE", hint: "Did you mean gpu-01?" });
 });
 
