@@ -115,7 +115,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         if (answer.statusCode === 401) credentials.refused();
         const text = (await readAll(maxBytes, answer.body)).toString("utf8");
         const body = jsonOf(text);
-        if (answer.statusCode >= 400) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers));
+        if (answer.statusCode >= 300) throw refusedError(call, answer.statusCode, body, text, retryAfter(answer.headers));
         if (body === undefined) throw protocolError(call, text);
         return { body, date: answer.headers.date };
       });

@@ -1,12 +1,13 @@
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { resolve } from "node:path";
+import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { promisify } from "node:util";
 import { Agent, type Dispatcher, ProxyAgent } from "undici";
 import { z } from "zod";
 import { LightsoutError } from "#events";
 import { jsonOf } from "../../json-of.ts";
-import { type KubeContext, readPems } from "./kubeconfig.ts";
+import { type KubeContext, readNamedFile, readPems } from "./kubeconfig.ts";
 
 /** What a request needs to be authenticated. */
 interface Authenticated {
@@ -24,7 +25,8 @@ export interface Credentials {
 
 /** Authenticates as one context of a kubeconfig says. Requests share their connections for as long as the certificates stay the same. */
 export function createCredentials(context: KubeContext): Credentials {
-  const plugin = createPlugin(context);
+  const closed = new AbortController();
+  const plugin = createPlugin(context, closed.signal);
   let pool: { readonly pems: string; readonly dispatcher: Dispatcher } | undefined;
   return {
     async now() {
@@ -39,25 +41,43 @@ export function createCredentials(context: KubeContext): Credentials {
       return { headers: headersOf(context, issued?.token), dispatcher: pool.dispatcher };
     },
     refused: plugin.forget,
-    close: async () => pool?.dispatcher.destroy(),
+    async close() {
+      closed.abort();
+      await pool?.dispatcher.destroy();
+    },
   };
 }
 
 function connect({ cluster }: KubeContext, pems: ReturnType<typeof readPems>): Dispatcher {
   const { "tls-server-name": servername, "proxy-url": proxy } = cluster;
-  // No HTTP/2: a stuck watch and a write would share one connection.
-  const tls = { ...pems, ...(servername && { servername }), rejectUnauthorized: !cluster["insecure-skip-tls-verify"], allowH2: false };
+  const tls = {
+    ...pems,
+    ...(servername && nameOptions(servername)),
+    rejectUnauthorized: !cluster["insecure-skip-tls-verify"],
+    // The cluster's authority may be an intermediate one, whose root is not in the kubeconfig.
+    allowPartialTrustChain: true,
+    // A stuck watch and a write would share one connection.
+    allowH2: false,
+  };
   // Load balancers drop a connection that has been silent for a minute.
   const socket = { keepAlive: true, keepAliveInitialDelay: 30_000 };
   return proxy ? new ProxyAgent({ uri: proxy, requestTls: tls, proxyTls: socket }) : new Agent({ connect: { ...tls, ...socket } });
 }
 
-function headersOf({ user, folder }: KubeContext, issued: string | undefined): Authenticated["headers"] {
-  const token = (user.tokenFile ? readFileSync(resolve(folder, user.tokenFile), "utf8").trim() : user.token) || issued;
+/** A handshake must not name an IP address (RFC 6066, section 3), so an address is only compared with the certificate. */
+const nameOptions = (name: string) =>
+  isIP(name) ? { checkServerIdentity: (_: string, shown: PeerCertificate) => checkServerIdentity(name, shown) } : { servername: name };
+
+function headersOf(context: KubeContext, issued: string | undefined): Authenticated["headers"] {
+  const { user } = context;
+  const token = (user.tokenFile ? readNamedFile(context, user.tokenFile).trim() : user.token) || issued;
+  const extras = Object.entries(user["as-user-extra"] ?? {});
   return {
     ...(user.username && { authorization: `Basic ${Buffer.from(`${user.username}:${user.password ?? ""}`).toString("base64")}` }),
     ...(token && { authorization: `Bearer ${token}` }),
     ...(user.as && { "impersonate-user": user.as, "impersonate-group": user["as-groups"] ?? [] }),
+    ...(user["as-uid"] && { "impersonate-uid": user["as-uid"] }),
+    ...Object.fromEntries(extras.map(([key, values]) => [`impersonate-extra-${encodeURIComponent(key)}`, values])),
   };
 }
 
@@ -75,7 +95,7 @@ type Exec = NonNullable<KubeContext["user"]["exec"]>;
 const pluginMs = 60_000;
 
 /** Runs the exec plugin of a context once for all requests that wait, and keeps its answer until it expires. */
-function createPlugin(context: KubeContext): { answer(): Promise<Issued | undefined>; forget(): void } {
+function createPlugin(context: KubeContext, signal: AbortSignal): { answer(): Promise<Issued | undefined>; forget(): void } {
   const { exec } = context.user;
   let kept: Issued | undefined;
   let running: Promise<Issued> | undefined;
@@ -83,7 +103,7 @@ function createPlugin(context: KubeContext): { answer(): Promise<Issued | undefi
     async answer() {
       const expired = Date.parse(kept?.expirationTimestamp ?? "") <= Date.now();
       if (!exec || (kept && !expired)) return kept;
-      running ??= runPlugin(exec, context).finally(() => {
+      running ??= runPlugin(exec, context, signal).finally(() => {
         running = undefined;
       });
       kept = await running;
@@ -95,7 +115,11 @@ function createPlugin(context: KubeContext): { answer(): Promise<Issued | undefi
   };
 }
 
-async function runPlugin({ apiVersion, command, args, env, provideClusterInfo }: Exec, context: KubeContext): Promise<Issued> {
+async function runPlugin(
+  { apiVersion, command, args, env, provideClusterInfo }: Exec,
+  context: KubeContext,
+  closed: AbortSignal,
+): Promise<Issued> {
   const failed = (why: string) =>
     new LightsoutError("LO_CONFIG", `the kubeconfig's exec plugin ${command} ${why}`, {
       hint: "Try the kubeconfig as the user that runs Lightsout: kubectl get nodes",
@@ -103,14 +127,21 @@ async function runPlugin({ apiVersion, command, args, env, provideClusterInfo }:
   const cluster = { ...context.cluster, "certificate-authority-data": Buffer.from(readPems(context).ca ?? "").toString("base64") };
   const request = { apiVersion, kind: "ExecCredential", spec: { interactive: false, ...(provideClusterInfo && { cluster }) } };
   const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
-  const child = await promisify(execFile)(command.includes("/") ? resolve(context.folder, command) : command, args ?? [], {
+  const running = promisify(execFile)(command.includes("/") ? resolve(context.folder, command) : command, args ?? [], {
     env: { ...process.env, ...variables, KUBERNETES_EXEC_INFO: JSON.stringify(request) },
     timeout: pluginMs,
     killSignal: "SIGKILL",
-  }).catch(({ code, signal }) => {
-    // The error's message has the arguments and the output, and both may hold secrets.
-    throw failed(`has failed (${code ?? signal})`);
   });
+  // A plugin that asks a question must fail at once.
+  running.child.stdin?.end();
+  const kill = () => running.child.kill("SIGKILL");
+  closed.addEventListener("abort", kill);
+  const child = await running
+    .finally(() => closed.removeEventListener("abort", kill))
+    .catch(({ code, signal }) => {
+      // The error's message has the arguments and the output, and both may hold secrets.
+      throw failed(`has failed (${code ?? signal})`);
+    });
   const issued = execCredential.safeParse(jsonOf(child.stdout)).data?.status;
   if (!issued) throw failed("has printed no token and no certificate");
   return issued;

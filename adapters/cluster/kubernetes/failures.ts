@@ -1,4 +1,4 @@
-import { DeviceError, type Effect, TooLongError } from "#events";
+import { DeviceError, type Effect, LightsoutError, TooLongError } from "#events";
 import { field, items, text } from "./json.ts";
 
 export interface ApiCall {
@@ -42,8 +42,8 @@ const hints: Readonly<Record<number, string>> = {
 };
 
 /**
- * The error for an HTTP status of 400 and above. A 4xx changed nothing. A write that got a 5xx may have taken effect, and a 5xx says
- * nothing about the object.
+ * The error for an HTTP status of 300 and above. A redirect or a 4xx changed nothing. A write that got a 5xx may have taken effect, and a
+ * 5xx says nothing about the object.
  */
 export function refusedError(call: ApiCall, status: number, body: unknown, raw: string, retryAfterMs: number | undefined): DeviceError {
   const reason = text(field(body, "reason")) ?? "";
@@ -74,6 +74,8 @@ export function protocolError(call: ApiCall, raw: string): DeviceError {
 export function transportError(call: ApiCall, error: unknown, sent: boolean): DeviceError {
   if (error instanceof DeviceError) return error;
   const about = { target: call.target, operation: call.operation, effect: sent ? "unknown" : "none" } as const;
+  if (error instanceof LightsoutError && error.code === "LO_CONFIG")
+    return new DeviceError("LO_CLUSTER_UNREACHABLE", about, error.message, { ...(error.hint && { hint: error.hint }), cause: error });
   if (error instanceof TooLongError) {
     const hint = "Find out what makes it so long: kubectl get, with -o json and --chunk-size";
     return new DeviceError("LO_CLUSTER_PROTOCOL", about, `${call.path}: ${error.message}`, { hint, cause: error });

@@ -22,7 +22,10 @@ const clusterKeys = z.object({
   "certificate-authority-data": text,
   "insecure-skip-tls-verify": z.boolean().nullish(),
   "tls-server-name": text,
-  "proxy-url": z.url({ protocol: /^(https?|socks5)$/ }).nullish(),
+  "proxy-url": z
+    .url({ protocol: /^(https?|socks5)$/ })
+    .or(z.literal(""))
+    .nullish(),
 });
 
 const userKeys = z.object({
@@ -35,7 +38,9 @@ const userKeys = z.object({
   username: text,
   password: text,
   as: text,
+  "as-uid": text,
   "as-groups": list(z.string()),
+  "as-user-extra": z.record(z.string(), z.array(z.string())).nullish(),
   exec: z
     .object({
       apiVersion: z.string(),
@@ -43,6 +48,7 @@ const userKeys = z.object({
       args: list(z.string()),
       env: list(z.object({ name: z.string(), value: z.string() })),
       provideClusterInfo: z.boolean().nullish(),
+      interactiveMode: text,
     })
     .nullish(),
   "auth-provider": z.unknown().optional(),
@@ -50,11 +56,15 @@ const userKeys = z.object({
 
 /** A kubeconfig may hold many clusters and users. Only those of one context have to be valid. */
 const named = list(z.looseObject({ name: z.coerce.string() }));
-const documentKeys = z.object({ "current-context": z.coerce.string().optional(), contexts: named, clusters: named, users: named });
-const contextKeys = z.object({ cluster: z.coerce.string(), user: z.coerce.string().optional() });
+const reference = z.coerce.string().nullish();
+const documentKeys = z.object({ "current-context": reference, contexts: named, clusters: named, users: named });
+const contextKeys = z.object({ cluster: reference, user: reference });
 
 /** The cluster and the user of one context. */
 export interface KubeContext {
+  readonly name: string;
+  /** The names of all contexts in the kubeconfig. */
+  readonly contexts: readonly string[];
   readonly cluster: z.output<typeof clusterKeys>;
   readonly user: z.output<typeof userKeys>;
   /** Relative paths begin here. */
@@ -64,34 +74,60 @@ export interface KubeContext {
 /** Reads a kubeconfig. Throws `LO_CONFIG`. The error quotes no value of a user, because those are secrets. */
 export function loadKubeconfig(source: KubeconfigSource): KubeContext {
   const document = documentKeys.safeParse(readDocument(source)).data ?? {};
-  const name = source.context ?? document["current-context"] ?? "";
-  const context = contextKeys.safeParse(find(document.contexts, name, "context")).data;
-  if (!context && source.context !== undefined) throw unusable(source, `has no context ${name}`);
-  const itsCluster = find(document.clusters, context?.cluster, "cluster");
+  const find = (key: "context" | "cluster" | "user", name: string | null | undefined) => {
+    const [entry, second] = document[`${key}s`]?.filter((one) => one.name === name) ?? [];
+    if (second) throw unusable(source, `has more than one ${key} ${name}`);
+    return entry && (entry[key] ?? {});
+  };
+  const name = source.context ?? document["current-context"];
+  if (!name)
+    throw unusable(source, "has no current context", "Write cluster.context in lightsout.yaml, or run: kubectl config use-context");
+  const context = contextKeys.safeParse(find("context", name)).data;
+  if (!context) throw unusable(source, `has no context ${name}`);
+  const [itsCluster, itsUser] = [find("cluster", context.cluster), find("user", context.user)];
   if (!itsCluster) throw unusable(source, `its context ${name} names no cluster`);
+  if (!itsUser && context.user) throw unusable(source, `has no user ${context.user}`);
 
   const cluster = check(source, "cluster", clusterKeys, itsCluster);
-  const user = check(source, "user", userKeys, find(document.users, context?.user, "user") ?? {});
-  if (new URL(cluster.server).protocol === "http:" && !cluster["insecure-skip-tls-verify"])
+  const user = check(source, "user", userKeys, itsUser ?? {});
+  const hasTls = new URL(cluster.server).protocol === "https:";
+  if (!hasTls && !cluster["insecure-skip-tls-verify"])
     throw unusable(source, "its server has no TLS", "Use https://, or set insecure-skip-tls-verify: true");
-  if (user["auth-provider"])
-    throw unusable(
-      source,
-      "logs in with an auth-provider",
-      "Use the account in deploy/kubernetes/rbac.yaml, or an exec plugin such as kubelogin",
-    );
-  return { cluster, user, folder: dirname(source.file ?? ".") };
+  const mistake = mistakeIn(cluster, user);
+  if (mistake) throw unusable(source, ...mistake);
+  const contexts = document.contexts?.map((one) => one.name) ?? [];
+  return { name, contexts, cluster, user: usedOf(user, hasTls), folder: dirname(source.file ?? ".") };
 }
 
-const find = (entries: z.output<typeof named>, name: string | undefined, key: string): unknown =>
-  entries?.find((entry) => entry.name === name)?.[key];
+type User = KubeContext["user"];
+
+const hasCertificate = (user: User) => Boolean(user["client-certificate"] || user["client-certificate-data"]);
+
+/** Finds settings that cannot work, or that would silently give less protection than their author meant. */
+function mistakeIn(cluster: KubeContext["cluster"], user: User): readonly [why: string, hint: string] | undefined {
+  const useAccount = "Use the account in deploy/kubernetes/rbac.yaml";
+  if (cluster["insecure-skip-tls-verify"] && (cluster["certificate-authority"] || cluster["certificate-authority-data"]))
+    return ["has both a certificate authority and insecure-skip-tls-verify", "Remove insecure-skip-tls-verify"];
+  if (hasCertificate(user) && !user["client-key"] && !user["client-key-data"])
+    return ["has no client key for its client certificate", "Write client-key or client-key-data"];
+  if (!user.as && (user["as-uid"] || user["as-groups"]?.length || Object.keys(user["as-user-extra"] ?? {}).length > 0))
+    return ["its impersonation needs `as`", "Write the name of the user to act as"];
+  if (user["auth-provider"]) return ["logs in with an auth-provider", `${useAccount}, or an exec plugin such as kubelogin`];
+  return user.exec?.interactiveMode === "Always" ? ["its exec plugin needs a terminal", useAccount] : undefined;
+}
+
+/** Like kubectl, sends no credential without TLS, and runs the exec plugin only if there is no other credential. */
+function usedOf({ exec, ...user }: User, hasTls: boolean): User {
+  if (!hasTls) return Object.fromEntries(Object.entries(user).filter(([key]) => key.startsWith("as")));
+  return user.token || user.tokenFile || user.username || hasCertificate(user) ? user : { ...user, exec };
+}
 
 const unusable = ({ file = "the kubeconfig" }: KubeconfigSource, why: string, hint = "Check it with: kubectl config view") =>
   new LightsoutError("LO_CONFIG", `${file}: ${why}`, { hint });
 
 function readDocument(source: KubeconfigSource): unknown {
   try {
-    return parse(source.text ?? readFileSync(source.file ?? "", "utf8"), { logLevel: "error" });
+    return parse(source.text ?? readFileSync(source.file ?? "", "utf8"), { logLevel: "error", merge: true });
   } catch (error) {
     // The parser's message quotes the line.
     const { code, syscall } = error as NodeJS.ErrnoException;
@@ -106,14 +142,34 @@ function check<Keys extends z.ZodType>(source: KubeconfigSource, part: string, k
   throw unusable(source, `${[part, ...(checked.error.issues[0]?.path ?? [])].join(".")} is missing or not valid`);
 }
 
-/** Reads the certificates and the key of a context. Their files may be replaced at any time. */
-export function readPems({ cluster, user, folder }: KubeContext): Record<"ca" | "cert" | "key", string | undefined> {
+/** Reads a file that the kubeconfig names. Throws `LO_CONFIG`. */
+export function readNamedFile({ folder }: KubeContext, name: string): string {
+  const file = resolve(folder, name);
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    throw new LightsoutError(
+      "LO_CONFIG",
+      `${file}, which the kubeconfig names, cannot be read (${(error as NodeJS.ErrnoException).code})`,
+      {
+        hint: "Correct the path, or allow the user that runs Lightsout to read it",
+      },
+    );
+  }
+}
+
+/** Reads the certificates and the key of a context. Their files may be replaced at any time. Throws `LO_CONFIG`. */
+export function readPems(context: KubeContext): Record<"ca" | "cert" | "key", string | undefined> {
+  const { cluster, user } = context;
   const read = (data?: string | null, file?: string | null) => {
     if (data) return Buffer.from(data, "base64").toString("utf8");
-    return file ? readFileSync(resolve(folder, file), "utf8") : undefined;
+    return file ? readNamedFile(context, file) : undefined;
   };
+  const ca = read(cluster["certificate-authority-data"], cluster["certificate-authority"]);
+  // With an empty text, Node would trust every public authority.
+  if (ca !== undefined && !ca.includes("-----BEGIN ")) throw unusable({}, "its certificate authority holds no certificate");
   return {
-    ca: read(cluster["certificate-authority-data"], cluster["certificate-authority"]),
+    ca,
     cert: read(user["client-certificate-data"], user["client-certificate"]),
     key: read(user["client-key-data"], user["client-key"]),
   };

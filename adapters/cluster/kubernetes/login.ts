@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
-import { LightsoutError } from "#events";
+import { isSameJson, LightsoutError } from "#events";
 import { type Credentials, createCredentials } from "./credentials.ts";
-import { type KubeconfigSource, loadKubeconfig } from "./kubeconfig.ts";
+import { type KubeContext, type KubeconfigSource, loadKubeconfig } from "./kubeconfig.ts";
 
 /** The address of the API, and the credentials for it. */
 export interface Login {
@@ -18,8 +18,12 @@ export interface Login {
 export function createLogins(source: KubeconfigSource): { now(): Login; close(): Promise<void> } {
   let read: string | undefined;
   let login: Login | undefined;
+  let used: KubeContext | undefined;
   const load = () => {
-    const context = loadKubeconfig(source);
+    const [before, context] = [used, nextContext(source, used)];
+    used = context;
+    // A new login breaks the requests of the old one.
+    if (before && isSameJson([before.cluster, before.user], [context.cluster, context.user])) return;
     void login?.credentials.close();
     login = { server: context.cluster.server.replace(/\/+$/, ""), credentials: createCredentials(context) };
   };
@@ -29,7 +33,7 @@ export function createLogins(source: KubeconfigSource): { now(): Login; close():
     try {
       load();
     } catch (error) {
-      // Not marked as read: the next call says the same again.
+      // Not marked as read: the next call throws the same error.
       if (!login) throw error;
     }
     read = version;
@@ -47,8 +51,20 @@ export function createLogins(source: KubeconfigSource): { now(): Login; close():
   };
 }
 
-/** A value that changes whenever the file is replaced or written; `undefined` if there is no such file. */
+/** `kubectl config use-context` must not move a running Lightsout to another cluster. So it keeps its context while that one exists. */
+function nextContext(source: KubeconfigSource, used: KubeContext | undefined): KubeContext {
+  const current = loadKubeconfig(source);
+  const stays = used && current.cluster.server !== used.cluster.server && current.contexts.includes(used.name);
+  return stays ? loadKubeconfig({ ...source, context: used.name }) : current;
+}
+
+/** A value that changes whenever the file is replaced, is written or gets another mode; `undefined` if there is no such file. */
 function versionOf(file: string): string | undefined {
-  const found = statSync(file, { throwIfNoEntry: false });
-  return found && `${found.ino}/${found.mtimeMs}/${found.size}`;
+  try {
+    const found = statSync(file, { throwIfNoEntry: false });
+    return found && `${found.ino}/${found.ctimeMs}/${found.size}`;
+  } catch {
+    // Reading the file then fails too, with an error that says what to do.
+    return "unreadable";
+  }
 }

@@ -1,7 +1,8 @@
 import { execFile } from "node:child_process";
+import { createPrivateKey, createPublicKey } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { createServer as createProxy, type Server } from "node:http";
+import { createServer as createPlainServer, type Server } from "node:http";
 import { createServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
@@ -11,11 +12,20 @@ import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createKubeClient } from "#adapters/cluster/kubernetes/client.ts";
 import { systemClock } from "#events";
-import { createLabCertificate } from "#test/lab/kube-cert.ts";
+import { commonName, makeCertificate } from "#test/lab/certificate.ts";
+import { createLabAuthority, createLabCertificate } from "#test/lab/kube-cert.ts";
 import { peer } from "#test/peers/peer.ts";
 
-const served = createLabCertificate("api");
-const own = createLabCertificate("lightsout", "client");
+const served = createLabAuthority("api");
+const own = createLabAuthority("lightsout", "client");
+/** The authority of the API, signed by another one. */
+const intermediate = makeCertificate({
+  subject: [commonName("api CA")],
+  subjectKey: createPublicKey(served.caKey),
+  issuer: [commonName("root")],
+  issuerKey: createPrivateKey(own.caKey),
+  days: [-1, 1],
+});
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
 async function listen(server: Server): Promise<number> {
@@ -25,13 +35,13 @@ async function listen(server: Server): Promise<number> {
 }
 
 /** Starts an API that answers with what it knows about the sender, and writes a kubeconfig for it with the files that one may name. */
-async function start(user: object, cluster: object = {}) {
+async function prepare(user: object, cluster: object = {}, document: object = {}) {
   const api = createServer({ ...served, ca: own.ca, requestCert: true, rejectUnauthorized: false }, (request, response) => {
     const socket = request.socket as TLSSocket;
-    const { authorization, "impersonate-user": as, "impersonate-group": groups } = request.headers;
-    const certificate = socket.getPeerCertificate().subject?.CN;
-    response.statusCode = authorization === "Bearer revoked" ? 401 : 200;
-    response.end(JSON.stringify({ authorization, as, groups, certificate, servername: socket.servername || undefined }));
+    const { authorization, "impersonate-user": as, "impersonate-group": groups, "impersonate-uid": uid } = request.headers;
+    const [certificate, extra] = [socket.getPeerCertificate().subject?.CN, request.headers["impersonate-extra-a.io%2fb"]];
+    response.statusCode = { "Bearer revoked": 401, "Bearer redirected": 302 }[authorization ?? ""] ?? 200;
+    response.end(JSON.stringify({ authorization, as, groups, uid, extra, certificate, servername: socket.servername || undefined }));
   });
   const server = `https://127.0.0.1:${await listen(api)}`;
   const folder = mkdtempSync(join(tmpdir(), "lightsout-"));
@@ -39,26 +49,48 @@ async function start(user: object, cluster: object = {}) {
   const write = (name: string, content: string) => writeFileSync(join(folder, name), content, { mode: 0o700 });
   const issue = (status: object) => write("issued", JSON.stringify({ apiVersion: exec.apiVersion, kind: "ExecCredential", status }));
   for (const [name, content] of Object.entries({ ca: served.ca, cert: own.cert, key: own.key, token: "from-file\n" })) write(name, content);
-  write("plugin", `#!/bin/sh\ncd "$(dirname "$0")" && echo "$KUBERNETES_EXEC_INFO" >> "$1" && cat "$ANSWER"\n`);
+  write("plugin", `#!/bin/sh\ncd "$(dirname "$0")" && echo "$KUBERNETES_EXEC_INFO" >> "$1" && cat - "$ANSWER"\n`);
   issue({ token: "issued" });
-  write(
-    "kubeconfig",
-    JSON.stringify({
-      "current-context": "lab",
-      contexts: [{ name: "lab", context: { cluster: "lab", user: "me" } }],
-      clusters: [
-        { name: "unused", cluster: { server: "" } },
-        { name: "lab", cluster: { server, "certificate-authority": "ca", ...cluster } },
-      ],
-      users: [{ name: "me", user }],
-    }),
-  );
-  const file = join(folder, "kubeconfig");
-  const client = createKubeClient({ kubeconfig: { file }, clock: systemClock });
-  onTestFinished(() => client.close());
-  const ask = () => client.call({ method: "GET", path: "/who", target: "the API", operation: "ask" });
+  const kubeconfig = {
+    "current-context": "lab",
+    contexts: [
+      { name: "lab", context: { cluster: "lab", user: "me" } },
+      { name: "prod", context: { cluster: "prod", user: "me" } },
+      { name: "renewed", context: { cluster: "lab", user: "renewed" } },
+    ],
+    clusters: [
+      { name: "unused", cluster: { server: "" } },
+      { name: "prod", cluster: { server: "https://127.0.0.1:1" } },
+      { name: "lab", cluster: { server, "certificate-authority": "ca", ...cluster } },
+    ],
+    users: [
+      { name: "me", user },
+      { name: "renewed", user: { token: "renewed" } },
+    ],
+  };
+  const rewrite = (changes: object) => write("kubeconfig", JSON.stringify({ ...kubeconfig, ...changes }));
+  rewrite(document);
   const runs = () => readFileSync(join(folder, "runs"), "utf8").trim().split("\n");
-  return { ask, file, issue, runs, server, write };
+  return { file: join(folder, "kubeconfig"), issue, rewrite, runs, server, write };
+}
+
+/** The same, with a client. */
+async function start(...given: Parameters<typeof prepare>) {
+  const prepared = await prepare(...given);
+  const client = createKubeClient({ kubeconfig: { file: prepared.file }, clock: systemClock });
+  onTestFinished(() => client.close());
+  const about = { path: "/who", target: "the API", operation: "ask" };
+  return {
+    ...prepared,
+    ask: () => client.call({ method: "GET", ...about }),
+    post: (gate?: () => Promise<void>) => client.call({ method: "POST", ...about, ...(gate && { gate }) }),
+  };
+}
+
+async function kubectl(file: string): Promise<unknown> {
+  const running = promisify(execFile)("kubectl", ["--kubeconfig", file, "get", "--raw", "/who"]);
+  running.child.stdin?.end();
+  return JSON.parse((await running).stdout);
 }
 
 const exec = {
@@ -79,7 +111,54 @@ const logins: [string, object, object, object][] = [
   ["another user's name", { ...token, as: "sam", "as-groups": ["a", "b"] }, {}, { authorization: "Bearer t", as: "sam", groups: "a, b" }],
   ["a server name", token, { "tls-server-name": "localhost" }, { authorization: "Bearer t", servername: "localhost" }],
   ["no verification", token, { "certificate-authority": "", "insecure-skip-tls-verify": true }, { authorization: "Bearer t" }],
+  ["a token and a token file", { ...token, tokenFile: "token" }, {}, { authorization: "Bearer from-file" }],
+  ["a token and a broken exec plugin", { ...token, exec: { ...exec, command: "false" } }, {}, { authorization: "Bearer t" }],
+  ["a certificate and an exec plugin", { "client-certificate": "cert", "client-key": "key", exec }, {}, { certificate: "lightsout" }],
+  [
+    "another user's uid and extra",
+    { ...token, as: "sam", "as-uid": "7", "as-user-extra": { "a.io/b": ["c"] } },
+    {},
+    { authorization: "Bearer t", as: "sam", uid: "7", extra: "c" },
+  ],
+  ["an address as the server name", token, { "tls-server-name": "127.0.0.1" }, { authorization: "Bearer t" }],
+  ["an empty proxy", token, { "proxy-url": "" }, { authorization: "Bearer t" }],
+  [
+    "an intermediate authority",
+    token,
+    { "certificate-authority": "", "certificate-authority-data": base64(intermediate) },
+    { authorization: "Bearer t" },
+  ],
 ];
+
+const me = { name: "me", user: token };
+const mistakes: [string, object, object, object, string][] = [
+  [
+    "an authority and no verification",
+    token,
+    { "insecure-skip-tls-verify": true },
+    {},
+    "both a certificate authority and insecure-skip-tls-verify",
+  ],
+  [
+    "an authority that is not base64",
+    token,
+    { "certificate-authority": "", "certificate-authority-data": "!" },
+    {},
+    "holds no certificate",
+  ],
+  ["a wrong address as the server name", token, { "tls-server-name": "10.0.0.1" }, {}, "ALTNAME"],
+  ["a certificate without its key", { "client-certificate": "cert" }, {}, {}, "has no client key"],
+  ["a missing token file", { tokenFile: "gone" }, {}, {}, "gone, which the kubeconfig names, cannot be read (ENOENT)"],
+  ["groups to act as, but no user", { ...token, "as-groups": ["a"] }, {}, {}, "needs `as`"],
+  ["a plugin that needs a person", { exec: { ...exec, interactiveMode: "Always" } }, {}, {}, "needs a terminal"],
+  ["a user that does not exist", token, {}, { users: [] }, "has no user me"],
+  ["two users with one name", token, {}, { users: [me, me] }, "has more than one user me"],
+  ["no current context", token, {}, { "current-context": null }, "has no current context"],
+];
+
+test.each(mistakes)("a kubeconfig with %s is refused", async (_, user, cluster, document, why) => {
+  await expect(start(user, cluster, document).then(({ ask }) => ask())).rejects.toThrow(why);
+});
 
 test.each(logins)("a kubeconfig with %s logs in", async (_, user, cluster, seen) => {
   expect(await (await start(user, cluster)).ask()).toEqual(seen);
@@ -87,10 +166,46 @@ test.each(logins)("a kubeconfig with %s logs in", async (_, user, cluster, seen)
 
 describe.skipIf(!peer("kubectl", "kubernetes-client"))("kubectl sends the same", () => {
   test.each(logins)("with %s", async (_, user, cluster, seen) => {
-    const { file } = await start(user, cluster);
-    const { stdout } = await promisify(execFile)("kubectl", ["--kubeconfig", file, "get", "--raw", "/who"]);
-    expect(JSON.parse(stdout)).toEqual(seen);
+    expect(await kubectl((await prepare(user, cluster)).file)).toEqual(seen);
   });
+
+  test.each(mistakes)("nothing with %s", async (_, user, cluster, document) => {
+    await expect(kubectl((await prepare(user, cluster, document)).file)).rejects.toMatchObject({ code: 1 });
+  });
+
+  test("no secret without TLS", async () => {
+    expect(await kubectl((await prepare(token, await withoutTls())).file)).toEqual({});
+  });
+});
+
+async function withoutTls() {
+  const api = createPlainServer(({ headers: { authorization } }, response) => response.end(JSON.stringify({ authorization })));
+  return { server: `http://127.0.0.1:${await listen(api)}`, "certificate-authority": "", "insecure-skip-tls-verify": true };
+}
+
+test("no secret is sent without TLS", async () => {
+  expect(await (await start(token, await withoutTls())).ask()).toEqual({});
+});
+
+test("kubectl config use-context does not move a running Lightsout to another cluster, only to another login", async () => {
+  const { ask, rewrite } = await start(token);
+  rewrite({ "current-context": "prod" });
+  expect(await ask()).toEqual({ authorization: "Bearer t" });
+  rewrite({ "current-context": "renewed" });
+  expect(await ask()).toEqual({ authorization: "Bearer renewed" });
+});
+
+test("a change elsewhere in the kubeconfig does not break a write that is under way", async () => {
+  const { ask, post, rewrite } = await start(token);
+  const meanwhile = async () => {
+    rewrite({ preferences: { colors: true } });
+    await ask();
+  };
+  expect(await post(meanwhile)).toEqual({ authorization: "Bearer t" });
+});
+
+test("a write that is redirected does not count as done", async () => {
+  await expect((await start({ token: "redirected" })).post()).rejects.toThrow("HTTP 302");
 });
 
 test("a token file and a certificate that are replaced count from the next request", async () => {
@@ -103,7 +218,7 @@ test("a token file and a certificate that are replaced count from the next reque
 
 test("requests go through the proxy that the kubeconfig names", async () => {
   const tunnels: unknown[] = [];
-  const proxy = createProxy().on("connect", ({ url }, socket) => {
+  const proxy = createPlainServer().on("connect", ({ url }, socket) => {
     tunnels.push(`https://${url}`);
     const onward = connect(Number(url?.split(":")[1]), "127.0.0.1", () => socket.write("HTTP/1.1 200 OK\r\n\r\n"));
     for (const end of [socket, onward]) end.on("error", () => undefined);
@@ -138,7 +253,11 @@ describe("an exec plugin", () => {
     const { ask, write } = await start({ exec });
     write("plugin", `#!/bin/sh\n${script}\n`);
     const error = await ask().catch((thrown: unknown) => thrown);
-    expect(error).toMatchObject({ effect: "none", message: expect.stringContaining(message) });
+    expect(error).toMatchObject({
+      effect: "none",
+      message: expect.stringContaining(message),
+      hint: expect.stringContaining("kubectl get nodes"),
+    });
     expect(String(error)).not.toContain("s3cret");
   });
 });
@@ -150,4 +269,11 @@ test.each([
   [{ "auth-provider": { name: "oidc" } }, {}, "logs in with an auth-provider"],
 ])("a kubeconfig with %j and %j is refused", async (user, cluster, why) => {
   await expect(start(user, cluster)).rejects.toMatchObject({ code: "LO_CONFIG", message: expect.stringContaining(why) });
+});
+
+test("a login that fails for a call that was already cancelled leaves no unhandled rejection", async () => {
+  const { file } = await prepare({ tokenFile: "gone" });
+  const client = createKubeClient({ kubeconfig: { file }, clock: systemClock });
+  onTestFinished(() => client.close());
+  await expect(client.now(AbortSignal.abort(new Error("stopped")))).rejects.toThrow("stopped");
 });
