@@ -49,6 +49,8 @@ export interface MachineRow extends Trusted {
   /** The identifier that each of the three reports, as `uuid …` or `serial …`; absent if it reports none. */
   readonly witnesses: { readonly inventory?: string; readonly bmc?: string; readonly node?: string };
   readonly canProveOff: boolean;
+  /** It has no BMC, or one without a locator light. */
+  readonly noLight?: true;
   readonly ways: readonly Way[];
   /** SHA-256 of the BMC's certificate, if that was trusted on first use. */
   readonly pinned?: string;

@@ -90,6 +90,7 @@ async function rowOf(
     bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",
     ...seen,
     ...(isCutByOutlets(machine) && { canProveOff: isRead && !needsDrill }),
+    ...(![...(can ?? bmc?.can ?? [])].includes("identify") && { noLight: true }),
     // Silence is all that a machine can show for a shutdown that was asked of it.
     ...(seemsOff && ledger.want === "off" && { powerState: "off" }),
     ways,

@@ -79,6 +79,7 @@ export const machineRow = component<MachineRow>()(
         .strictObject({ inventory: text, bmc: text, node: text })
         .describe("what each of them says, as uuid … or serial …; absent if it reports nothing"),
       canProveOff: z.boolean(),
+      noLight: z.literal(true).exactOptional(),
       ways: z.array(way),
       pinned: text.describe("SHA-256 of its BMC's certificate, if that was trusted on first use"),
       ...trusted,

@@ -61,7 +61,7 @@ test("a machine with only a plug cannot prove off, and asks before a cut, until 
   const options = { runtime, runs: worker.runs, ports, drills: false, pinOf: async () => undefined };
   const list = listMachines({ ...options, guardsOver: () => [] }, { names: ["box"], live: true });
   expect((await list).machines).toMatchObject([
-    { canProveOff: false, objections: [{ against: ["recovery", "off"], guard: "mains", says: "ask" }] },
+    { canProveOff: false, noLight: true, objections: [{ against: ["recovery", "off"], guard: "mains", says: "ask" }] },
   ]);
 });
 

@@ -129,7 +129,7 @@ function Selection({ clear, hidden, selected }: { selected: readonly string[]; h
     off,
     wake,
     sleep,
-    identify,
+    ...(data?.machines.every(({ noLight }) => noLight) ? [] : [identify]),
     upgrade,
     drill,
     rebuild,

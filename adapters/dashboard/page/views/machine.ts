@@ -80,18 +80,18 @@ function actions(tile: Tile, { capacity, holds }: Board, row: MachineRow | undef
   // The hold of a pool, a rack or a Node does not end with a release of the machine.
   const isHeldAlone = holds.some(({ name, scope }) => scope === "machine" && name === id);
   const ofRunning = [orders.cycle, scales ? orders.sleep : orders.off];
-  const hasBmc = row?.bmc !== "none";
+  const hasLight = !row?.noLight;
   const usual: Order[] = [
     ...(lost && state !== "work" ? [orders.recover] : []),
     ...(state === "asleep" ? [orders.wake] : state === "off" || lamps[1] === "bad" ? [orders.on] : ofRunning),
     isHeldAlone || row?.quarantine || why?.incident?.ended ? orders.release : orders.hold,
-    ...(hasBmc ? [orders.identify] : []),
+    ...(hasLight ? [orders.identify] : []),
     orders.upgrade,
   ];
   const needless: Order[] = [
     ...(scales ? [] : [orders.wake, orders.sleep, orders.keep]),
     ...(me.value?.role === "admin" ? [] : [orders.trust]),
-    ...(hasBmc ? [] : [orders.identify, orders.dim]),
+    ...(hasLight ? [] : [orders.identify, orders.dim]),
     why?.attested ? orders.attest : orders.withdraw,
   ];
   const rare = Object.values(orders).filter((order) => !usual.includes(order) && !needless.includes(order));

@@ -60,3 +60,9 @@ test("a loose LED wire does not make power on press the button of a machine that
   expect((await power.on(permitFor("power-on"))).did).toBe("already");
   expect(host.power()).toBe("on");
 });
+
+test("a person who asks for the console is sent to its web page, and not told to turn on IPMI", async () => {
+  const open = (await rig("on")).open({ w1: undefined }).consoleOf("w1");
+  const opening = open?.({ output: () => undefined, ended: () => undefined }, { takeOver: false, signal: AbortSignal.timeout(20_000) });
+  await expect(opening).rejects.toMatchObject({ code: "LO_UNSUPPORTED", hint: expect.stringMatching(/^Use its web page/) });
+});
