@@ -178,10 +178,11 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
 /** Serves the API, nightwatch's API and the boot server, and returns where they are reached. */
 async function startListeners(
   config: Config,
-  { app, listeners, log, netboot, operator, worker }: Parts & Interfaces,
+  parts: Pick<Parts, "listeners" | "log" | "netboot" | "worker"> & Pick<Interfaces, "app" | "operator">,
   { opened, started }: Stops,
   listen: Listen | string = config.http.listen,
 ): Promise<Pick<Lightsout, "url" | "fingerprint" | "bootUrl">> {
+  const { app, listeners, log, netboot, operator, worker } = parts;
   const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
   const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
   if (certificate) started(certificate.follow((pair) => http.renew(pair)));
