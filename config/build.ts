@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { readPage } from "#adapters/dashboard/assets.ts";
 
 // Runs before `npm pack` and writes to dist/ what the package runs, because Node refuses TypeScript files below node_modules.
@@ -13,15 +13,8 @@ for (const [name, bytes] of await readPage()) {
   writeFileSync(file, bytes);
 }
 
-// Only what the package exports needs types. The others would take megabytes.
-const listing = ["--ignoreConfig", "--listFilesOnly", "--module", "nodenext", "functions/mod.ts", "functions/testing/mod.ts"];
-const exported = new Set(
-  execFileSync("tsc", listing, { encoding: "utf8" })
-    .split("\n")
-    .map((file) => resolve(file)),
-);
-for (const file of readdirSync("dist", { recursive: true, encoding: "utf8" }))
-  if (file.endsWith(".d.ts") && !exported.has(resolve(file.replace(/\.d\.ts$/, ".ts")))) rmSync(`dist/${file}`);
+// Only what the package exports needs types. The others would take megabytes, and most of the time of the build.
+execFileSync("tsc", ["--project", "tsconfig.types.json", "--singleThreaded"], { stdio: "inherit" });
 
 // The tables of Talos's keys are read as files, when they are first needed.
 cpSync("adapters/machineconfig/gen", "dist/adapters/machineconfig/gen", { recursive: true });
