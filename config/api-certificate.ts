@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { isIP } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
-import { createKey, fingerprintOf, type KeyPair, readPair, signOwn } from "#adapters/http/certificate.ts";
+import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
 import { writePrivate } from "#adapters/private-file.ts";
 import { isLoopback } from "#adapters/url-host.ts";
 import { type Clock, explain, jittered, LightsoutError, type RuntimeLog, type Stop, startPolling } from "#events";
@@ -102,6 +102,7 @@ async function keepOwn(file: string, names: readonly string[], now: number): Pro
     if (covered && read.validToDate.getTime() - now > renewBeforeMs) return pair;
   }
   const key = kept?.key ?? createKey();
+  const { signOwn } = await import("#adapters/http/self-signed.ts");
   const cert = signOwn(key, { names, now, days: validDays });
   await writePrivate(file, key + cert).catch((error: unknown) => {
     throw new LightsoutError("LO_HTTP_CERTIFICATE", `the API's own certificate cannot be saved: ${explain(error)}`, {

@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { createSecureContext } from "node:tls";
-import { createKey, type KeyPair, signOwn } from "#adapters/http/certificate.ts";
+import { createKey, type KeyPair } from "#adapters/http/certificate.ts";
 import type { Listeners } from "#adapters/http/mod.ts";
 import type { OperatorApi } from "#adapters/operator/port.ts";
 import { portOf } from "#adapters/power/drivers.ts";
@@ -63,6 +63,7 @@ export async function prepareReceiver(config: BmcEventsConfig): Promise<KeyPair>
   if (config.key.reveal().length < 32)
     throw new LightsoutError("LO_CONFIG", "bmcEvents.key has fewer than 32 characters", { hint: "Make one with: openssl rand -hex 32" });
   if (!config.tls) {
+    const { signOwn } = await import("#adapters/http/self-signed.ts");
     const [key, host] = [createKey(), hostOf(receiverUrl(config))];
     return { key, cert: signOwn(key, { names: [host], now: systemClock.now(), days: 3650 }) };
   }

@@ -136,7 +136,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
       cluster: cluster.cluster,
       scheduling: cluster.scheduling,
       os,
-      talos: opened(openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
+      talos: opened(await openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
       etcd: await openEtcd(config, addressOf),
       netboot: netboot.port,
       snapshots: await openSnapshots(config, clock),

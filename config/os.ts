@@ -2,7 +2,6 @@ import type { Etcd } from "#adapters/etcd/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { probeAlive } from "#adapters/os/alive.ts";
 import type { Os, TalosMachines } from "#adapters/os/port.ts";
-import { createTalos } from "#adapters/os/talos/mod.ts";
 import { createTlsProbe, type ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, DeviceError, LightsoutError, systemClock } from "#events";
 import type { Config } from "./schema.ts";
@@ -29,13 +28,14 @@ export async function openEtcd({ etcd }: Config, addressOf: (machine: string) =>
 /**
  * Opens the Talos API with the configured talosconfig, or with `text` if given. Without either, every call throws an error that says so.
  */
-export function openTalos(
+export async function openTalos(
   config: Config,
   options: { inventory: Inventory; addressOf: (machine: string) => ProbeAddress | undefined; text?: string | undefined },
-): TalosMachines {
+): Promise<TalosMachines> {
   const { addressOf, inventory, text } = options;
   const { context, talosconfig: file } = config.talos ?? {};
   if (text === undefined && file === undefined) return noTalos;
+  const { createTalos } = await import("#adapters/os/talos/mod.ts");
   return createTalos({
     talosconfig: { ...(text === undefined ? { file: file ?? "" } : { text }), ...(context !== undefined && { context }) },
     addressOf(machine) {

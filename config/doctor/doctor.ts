@@ -29,7 +29,7 @@ import { checkServer, findRunning, listenOf, readPins, readSleepers, servesSite 
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
-import { checkTalos, openTalosFor } from "./talos.ts";
+import { checkTalos, openTalosFor, type TalosSeen } from "./talos.ts";
 import { checkTriggers } from "./triggers.ts";
 import { checkUps } from "./ups.ts";
 
@@ -84,7 +84,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
   const asleep = runs && Object.keys(config.scale).length > 0 ? await readSleepers(running, env.LIGHTSOUT_TOKEN) : undefined;
   const sleepers = findSleepers(config, cluster, asleep);
   const events = subscriptionCheck(config, runs);
-  const talos = openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
+  const talos = await openTalosFor(config, cluster, { osAddress: options.osAddress, now: now() });
   try {
     return [
       ...of("configuration", about),
@@ -151,7 +151,7 @@ async function checkMachines(
     addressOf: NonNullable<DoctorOptions["osAddress"]>;
     sleepers: ReadonlyMap<string, Finding>;
     events: SubscriptionCheck;
-    talos: ReturnType<typeof openTalosFor>["talos"];
+    talos: TalosSeen["talos"];
     withinMs: number;
     now: () => number;
   },

@@ -16,17 +16,17 @@ export interface TalosSeen {
 }
 
 /** Reads the talosconfig and opens the Talos API. The caller must close the returned `talos`. */
-export function openTalosFor(
+export async function openTalosFor(
   config: Config,
   cluster: ClusterSeen,
   options: { osAddress?: ((machine: string) => ProbeAddress | undefined) | undefined; now: number },
-): TalosSeen {
+): Promise<TalosSeen> {
   if (config.talos?.talosconfig === undefined) return { findings: [] };
   try {
     const inventory = createInventory({ site: config.site, machines: machinesOf(config) });
     const addresses = new Map(cluster.nodes?.map((node) => [node.machine, node.addresses[0]]));
     const seen = (machine: string) => addresses.get(machine);
-    const talos = openTalos(config, { inventory, addressOf: options.osAddress ?? addressesOf(inventory, seen) });
+    const talos = await openTalos(config, { inventory, addressOf: options.osAddress ?? addressesOf(inventory, seen) });
     const { expiresAt, roles } = talos.credential();
     const login = judgeExpiry(
       "talosconfig",

@@ -21,9 +21,9 @@ export async function completeThroughTalos(
   if (config?.talos?.talosconfig === undefined || !open?.length) return done;
   const { addressesOf, openTalos } = await import("../os.ts");
   const inventory = createInventory({ site: config.site, machines: machinesOf(config) });
-  let talos: ReturnType<typeof openTalos>;
+  let talos: Awaited<ReturnType<typeof openTalos>>;
   try {
-    talos = openTalos(config, { inventory, addressOf: osAddress ?? addressesOf(inventory, () => undefined) });
+    talos = await openTalos(config, { inventory, addressOf: osAddress ?? addressesOf(inventory, () => undefined) });
   } catch (error) {
     say(`Talos is not asked for uuids: ${explain(error)}`);
     return done;

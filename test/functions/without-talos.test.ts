@@ -16,7 +16,7 @@ const config = parseConfig("site: test", { file: "lightsout.yaml", folder: "/", 
 async function start(names = ["cp-1", "cp-2", "cp-3"]) {
   const machines = [...names.map((name) => ({ name, role: "control-plane" as const, alive: `ping://${name}` })), ...rack.slice(0, 3)];
   const rig = await startRig({ machines, etcd: true, functions: [nodeLost, powerCycle, powerOff, powerOn, coldStart] });
-  Object.assign(rig.ports.talos, openTalos(config, { inventory: rig.ports.inventory, addressOf: () => undefined }));
+  Object.assign(rig.ports.talos, await openTalos(config, { inventory: rig.ports.inventory, addressOf: () => undefined }));
   return { rig, sent: (name: string) => rig.world.machine(name).writes.map(({ verb }) => verb) };
 }
 

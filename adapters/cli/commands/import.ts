@@ -1,17 +1,17 @@
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
-import { stringify } from "yaml";
-import { importNightwatch } from "#adapters/inventory/mod.ts";
-import { importTalhelper } from "#adapters/machineconfig/mod.ts";
 import { Failure } from "../failure.ts";
-import { talhelperSection } from "../imported/talhelper.ts";
 import type { Shell } from "../shell.ts";
 
-/** `import`: converts another tool's configuration into a section of `lightsout.yaml`. Sends no requests. */
+/**
+ * `import`: converts another tool's configuration into a section of `lightsout.yaml`. Sends no requests. It loads its converters on demand,
+ * so that the other commands start without them.
+ */
 export function importCommand(program: Command, shell: Shell): void {
   const group = program.command("import").description("convert the configuration of another tool to a section for lightsout.yaml");
-  const show = ({ notes, section }: { notes: readonly string[]; section: object }) => {
+  const show = async ({ notes, section }: { notes: readonly string[]; section: object }) => {
+    const { stringify } = await import("yaml");
     const text = stringify(section, { lineWidth: 0 });
     if (!shell.json) for (const note of notes) shell.hooks.err(`# ${note}`);
     shell.show({ section, notes }, () => text.trimEnd().split("\n"));
@@ -26,6 +26,8 @@ export function importCommand(program: Command, shell: Shell): void {
         const talconfig = read(file, "the talconfig.yaml that `talhelper genconfig` reads");
         const talenv = ["talenv.yaml", "talenv.yml"].map((name) => join(dirname(file), name)).find(existsSync);
         const variables = talenv && read(talenv, "a talconfig.yaml whose talenv.yaml can be read");
+        const { importTalhelper } = await import("#adapters/machineconfig/mod.ts");
+        const { talhelperSection } = await import("../imported/talhelper.ts");
         return show(talhelperSection(importTalhelper(talconfig, variables), dirname(file)));
       }),
     );
@@ -35,8 +37,8 @@ export function importCommand(program: Command, shell: Shell): void {
     .argument("<file>", "nodes.yml")
     .action(
       shell.action(async (file: string) => {
+        const { importNightwatch } = await import("#adapters/inventory/mod.ts");
         const nodes = importNightwatch(read(file, "the nodes.yml that Nightwatch reads"), file);
-        // Loads all power drivers, which no other command needs so early.
         const { nightwatchSection } = await import("../imported/nightwatch.ts");
         return show(nightwatchSection(nodes, { file, env: shell.hooks.env }));
       }),

@@ -1,7 +1,6 @@
 import { admit, type Permit } from "#events";
 import type { ServingRequest } from "../port.ts";
 import type { KubeClient } from "./client.ts";
-import { readCsr } from "./csr.ts";
 import { refusal } from "./failures.ts";
 import { field, items, text, texts } from "./json.ts";
 
@@ -13,15 +12,17 @@ const requests = "/apis/certificates.k8s.io/v1/certificatesigningrequests";
 export async function readServingRequests(client: KubeClient, signal?: AbortSignal): Promise<ServingRequest[]> {
   const query = new URLSearchParams({ fieldSelector: `spec.signerName=${signer}` });
   const listed = await client.list({ path: `${requests}?${query}`, target: "serving certificates", operation: "list", signal });
-  return listed.items.flatMap((one) => servingRequest(one) ?? []);
+  const requested = await Promise.all(listed.items.map(servingRequest));
+  return requested.filter((one) => one !== undefined);
 }
 
-function servingRequest(object: unknown): ServingRequest | undefined {
+async function servingRequest(object: unknown): Promise<ServingRequest | undefined> {
   const name = text(field(object, "metadata", "name"));
   const uid = text(field(object, "metadata", "uid"));
   const resourceVersion = text(field(object, "metadata", "resourceVersion"));
   if (name === undefined || uid === undefined || resourceVersion === undefined || isDecided(object)) return undefined;
   if (text(field(object, "spec", "signerName")) !== signer) return undefined;
+  const { readCsr } = await import("./csr.ts");
   return {
     name,
     uid,

@@ -1,8 +1,9 @@
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { createKey, signOwn } from "#adapters/http/certificate.ts";
+import { createKey } from "#adapters/http/certificate.ts";
 import { createToken, serveHttp } from "#adapters/http/mod.ts";
+import { signOwn } from "#adapters/http/self-signed.ts";
 import { compose } from "#config/compose.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { loadConfig } from "#config/load.ts";
