@@ -27,7 +27,9 @@ async function onContainerHost(script: string): Promise<string> {
 mount --make-rprivate /
 ip link set lo up
 export HOME=${folder} PATH="${folder}/bin:$PATH" CONTAINERS_CONF=${folder}/containers.conf CONTAINERS_STORAGE_CONF=${folder}/storage.conf
-mkdir -p ${folder}/bin ${folder}/none ${folder}/site
+mkdir -p ${folder}/bin ${folder}/none ${folder}/site ${folder}/packages ${folder}/upper ${folder}/work
+# The build may change these packages. Without redirect_dir no folder can be renamed, and npm copies each one before it removes it.
+mount -t overlay overlay -o lowerdir=${root}node_modules,upperdir=${folder}/upper,workdir=${folder}/work,redirect_dir=on ${folder}/packages
 printf '[containers]\\ndefault_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]\\n[engine]\\nruntime = "runc"\\n' > $CONTAINERS_CONF
 printf '[storage]\\ndriver = "overlay"\\ngraphroot = "${folder}/images"\\nrunroot = "${folder}/run"\\n' > $CONTAINERS_STORAGE_CONF
 cat > ${folder}/bin/docker <<'END'
@@ -38,7 +40,7 @@ case $command in
   compose) exec ${compose} "$@" ;;
   # The packages of this checkout are there already, but for the Node that may be among them.
   build) exec podman build --isolation chroot --network host --format docker --layers=false --build-arg BASE=localhost/base \\
-    --volume ${root}node_modules:/src/node_modules:O --volume ${folder}/none:/src/node_modules/.node "$@" ;;
+    --volume ${folder}/packages:/src/node_modules --volume ${folder}/none:/src/node_modules/.node "$@" ;;
   *) exec podman "$command" "$@" ;;
 esac
 END
