@@ -1,13 +1,6 @@
 import { Command } from "commander";
 import { whole } from "#test/whole.ts";
-import { fuzzAmt } from "./amt.ts";
-import { createApiFuzz } from "./api.ts";
-import { createConfigFuzz } from "./config.ts";
-import { fuzzConsole } from "./console.ts";
-import { fuzzIpmi } from "./ipmi.ts";
 import { createDice, type Dice } from "./mutate.ts";
-import { fuzzTime } from "./readers.ts";
-import { fuzzRedfish } from "./redfish.ts";
 
 /**
  * `npm run fuzz -- --seed N --count C` (default 1,000,000): so many mutated IPMI datagrams and Redfish bodies through everything that reads
@@ -41,6 +34,15 @@ async function fuzz(name: string, rounds: number, one: (dice: Dice) => void | Pr
   process.stdout.write(`${name}: ${rounds} in ${((performance.now() - started) / 1000).toFixed(1)} s, seed ${seed}\n`);
   return rounds;
 }
+
+// Loaded late, so that a wrong argument is refused at once.
+const { fuzzAmt } = await import("./amt.ts");
+const { createApiFuzz } = await import("./api.ts");
+const { createConfigFuzz } = await import("./config.ts");
+const { fuzzConsole } = await import("./console.ts");
+const { fuzzIpmi } = await import("./ipmi.ts");
+const { fuzzTime } = await import("./readers.ts");
+const { fuzzRedfish } = await import("./redfish.ts");
 
 const api = await createApiFuzz();
 const config = createConfigFuzz();

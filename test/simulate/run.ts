@@ -4,8 +4,6 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { Command } from "commander";
 import { whole } from "#test/whole.ts";
-import { withAlerts } from "./alerts.ts";
-import { historyOf, withMistakes, withSickGpus } from "./happenings.ts";
 import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
@@ -21,6 +19,10 @@ const { days, seed, seeds } = new Command("simulate")
   .parse()
   .opts<{ seed: number; seeds: number; days: number }>();
 const say = (line: string) => process.stdout.write(`${line}\n`);
+
+// Loaded late, so that a wrong argument is refused at once.
+const { withAlerts } = await import("./alerts.ts");
+const { historyOf, withMistakes, withSickGpus } = await import("./happenings.ts");
 
 /** The queue of histories to simulate. */
 const waiting: { readonly asked: Asked; readonly answer: (answered: Answered) => void; readonly fail: (error: Error) => void }[] = [];

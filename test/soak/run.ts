@@ -1,8 +1,6 @@
 import { Command, Option } from "commander";
-import { openPlace } from "#test/chaos/site.ts";
 import { peer } from "#test/peers/peer.ts";
 import { whole } from "#test/whole.ts";
-import { soak } from "./soak.ts";
 
 /**
  * `npm run soak -- --minutes M --seed N --store embedded|nats`: one worker on the embedded store, or three on NATS, each a process of its own, under
@@ -18,6 +16,10 @@ const { minutes, seed, store } = new Command("soak")
   .parse()
   .opts<{ minutes: number; seed: number; store: "embedded" | "nats" }>();
 const say = (line: string) => process.stdout.write(`${line}\n`);
+
+// Loaded late, so that a wrong argument is refused at once.
+const { openPlace } = await import("#test/chaos/site.ts");
+const { soak } = await import("./soak.ts");
 
 say(`${store}: ${minutes} minutes, seed ${seed}`);
 const place = await openPlace(store, { nats: nats ?? "", newNats: "" });
