@@ -5,10 +5,20 @@ import { expect, test } from "vitest";
 const program = (name: string) => fileURLToPath(new URL(`../${name}/run.ts`, import.meta.url));
 const command = (name: string, ...args: string[]) => spawnSync(process.execPath, [program(name), ...args], { encoding: "utf8" });
 
-test("the chaos command ends with one line of figures", { timeout: 120_000 }, () => {
-  const { status, stdout } = command("chaos", "--seed", "7", "--rounds", "1", "--store", "embedded");
+test("BMCs on a bad network: nothing is lost, doubled or stuck, and the chaos command ends with one line of figures", {
+  timeout: 240_000,
+}, () => {
+  const { status, stdout } = command("chaos", "--seed", "3", "--rounds", "25", "--store", "fleet");
   const figures = JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "");
-  expect(figures).toEqual({ ok: true, rounds: 1, events: expect.any(Number), lost: 0, doubled: 0, parked: expect.any(Number), stuck: 0 });
+  expect(figures, stdout).toEqual({
+    ok: true,
+    rounds: 25,
+    events: expect.any(Number),
+    lost: 0,
+    doubled: 0,
+    parked: expect.any(Number),
+    stuck: 0,
+  });
   expect(Object.keys(figures)).toEqual(["ok", "rounds", "events", "lost", "doubled", "parked", "stuck"]);
   expect(status).toBe(0);
 });

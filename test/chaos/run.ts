@@ -1,10 +1,8 @@
 import { Command, Option } from "commander";
 import { peer } from "#test/peers/peer.ts";
 import { whole } from "#test/whole.ts";
-import { fleetStorm } from "./fleet.ts";
 import type { Figures } from "./judge.ts";
-import { openPlace, type StoreName } from "./site.ts";
-import { type StormOptions, storm } from "./storm.ts";
+import type { StoreName } from "./site.ts";
 
 /**
  * `npm run chaos -- --seed N --rounds R` (default 1,000): workers killed again and again, on the embedded store, on a NATS server and, where
@@ -25,22 +23,17 @@ const stages = store === undefined ? ([...available, "fleet"] as const) : [store
 const share = Math.ceil(rounds / stages.length);
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
+// Loaded late, so that a wrong argument is refused at once.
+const { fleetStorm } = await import("./fleet.ts");
+const { stormOn } = await import("./storm.ts");
+
 const all: Figures[] = [];
 for (const name of stages) {
   say(`${name}: ${share} rounds, seed ${seed}`);
   const how = { rounds: share, seed, say: (line: string) => say(`${name}: ${line}`) };
-  const figures = name === "fleet" ? await fleetStorm(how) : await onPlace(name, how);
+  const figures = name === "fleet" ? await fleetStorm(how) : await stormOn(name, programs, how);
   say(`${name}: ${JSON.stringify(figures)}`);
   all.push(figures);
-}
-
-async function onPlace(name: StoreName, how: StormOptions): Promise<Figures> {
-  const place = await openPlace(name, programs);
-  try {
-    return await storm(place, how);
-  } finally {
-    await place.close();
-  }
 }
 
 const sum = (key: keyof Figures) => all.reduce((total, figures) => total + figures[key], 0);

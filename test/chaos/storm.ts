@@ -4,13 +4,13 @@ import { createDice } from "#test/fuzz/mutate.ts";
 import { type Figures, judge } from "./judge.ts";
 import { answerPeople } from "./people.ts";
 import { type Mix, nextRequest } from "./requests.ts";
-import { names, type Place } from "./site.ts";
+import { names, openPlace, type Place, type StoreName } from "./site.ts";
 import { breakSomething, mend, sleep, startWorker, strike } from "./strike.ts";
 
 /** How long mended things get to settle: 60 minutes of the lab, since an upgrade that was cut off waits for 16 before it looks. */
 const settleMs = 3_600_000;
 
-export interface StormOptions {
+interface StormOptions {
   readonly rounds: number;
   readonly seed: number;
   /** Default `mixed`. */
@@ -19,8 +19,18 @@ export interface StormOptions {
   say(line: string): void;
 }
 
+/** Opens a rack and a store, lets a storm pass over them, and closes them. */
+export async function stormOn(store: StoreName, programs: Parameters<typeof openPlace>[1], options: StormOptions): Promise<Figures> {
+  const place = await openPlace(store, programs);
+  try {
+    return await storm(place, options);
+  } finally {
+    await place.close();
+  }
+}
+
 /** Sends events, disturbs workers, servers, clocks and BMCs, removes all faults, and checks the result. */
-export async function storm(place: Place, options: StormOptions): Promise<Figures> {
+async function storm(place: Place, options: StormOptions): Promise<Figures> {
   const { rounds, seed, mix = "mixed", say } = options;
   const { site, servers } = place;
   const dice = createDice(seed);

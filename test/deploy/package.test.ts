@@ -48,10 +48,20 @@ beforeAll(async () => {
   for (const { name, text } of files) writeFileSync(join(home, name), text);
 }, 600_000);
 
-test("an installed package runs the demo without any other output", { timeout: 300_000 }, async () => {
+test("an installed package runs the demo, which ends with its proof and prints nothing else", { timeout: 300_000 }, async () => {
   const { stderr, stdout } = await run(node, ["node_modules/.bin/lightsout", "demo", "--json"]);
   expect(stderr).toBe("");
-  expect(JSON.parse(stdout)).toMatchObject({ ok: true, machine: "gpu-02", powerActions: { off: 1, on: 1 } });
+  const result = JSON.parse(stdout);
+  expect(result).toMatchObject({
+    ok: true,
+    machine: "gpu-02",
+    function: "node-lost",
+    status: "ok",
+    powerActions: { off: 1, on: 1 },
+    proof: { bootIdChanged: true, ready: true, gpus: ["gpu-02/gpu-0", "gpu-02/gpu-1"] },
+  });
+  expect(result.hardwareMs).toBeGreaterThan(90_000);
+  expect(result.wasteMs).toBeGreaterThanOrEqual(0);
 });
 
 test("it has the whole dashboard, and loads it without a warning", async () => {

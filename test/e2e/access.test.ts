@@ -5,12 +5,25 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
+import { createCli } from "#adapters/cli/mod.ts";
 import { createToken } from "#adapters/http/mod.ts";
 import { eventually } from "#test/contracts/store/opened.ts";
 
 const main = fileURLToPath(new URL("../../config/main.ts", import.meta.url));
 
-/** `lightsout serve` and people with `lightsout` on their own computers, each a process of its own. */
+/** Runs a command in this process. */
+async function runHere(args: readonly string[], env: NodeJS.ProcessEnv) {
+  const said = { out: "", err: "" };
+  const to = (stream: keyof typeof said) => (line: string) => {
+    said[stream] += `${line}\n`;
+  };
+  const never = () => Promise.reject(new Error("people only send requests"));
+  const others = { serve: never, demo: never, doctor: never, init: never, schema: never };
+  const exit = await createCli({ out: to("out"), err: to("err"), env, terminal: undefined, ...others }).run(args);
+  return { exit, ...said };
+}
+
+/** `lightsout serve` in a process of its own, and people with `lightsout` and a home folder each. */
 function start(config: object) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-access-"));
   const file = join(folder, "lightsout.yaml");
@@ -27,7 +40,9 @@ function start(config: object) {
   });
   const person = (name: string) => {
     const env = { PATH: process.env.PATH, NODE_COMPILE_CACHE: process.env.NODE_COMPILE_CACHE, HOME: join(folder, name), NO_COLOR: "1" };
-    return async (args: readonly string[], input = "") => {
+    return async (args: readonly string[], input?: string) => {
+      // Only a command that reads the standard input needs a process.
+      if (input === undefined) return runHere(args, env);
       const child = spawn(process.execPath, [main, ...args], { env, cwd: folder });
       child.stdin.end(input);
       const [out, err, exit] = await Promise.all([

@@ -4,7 +4,8 @@ import { startNatsServer } from "#test/peers/nats-server.ts";
 import { peer } from "#test/peers/peer.ts";
 import { createSite, type Site, type WorkerProcess } from "./outside.ts";
 
-const rounds = Number(process.env.CHAOS_ROUNDS ?? 2);
+/** One round of each kind is enough for every day, because test/chaos kills and stops workers at random too. */
+const rounds = Number(process.env.CHAOS_ROUNDS ?? 1);
 const seed = Number(process.env.CHAOS_SEED ?? 1);
 
 /** Numbers from 0 to 1 that are the same for the same round (mulberry32). */
@@ -37,10 +38,7 @@ async function hangs(site: Site, worker: WorkerProcess): Promise<void> {
 
 /** The run ended, or asks a person; the machine was switched off and on at most once, and exactly once where it is back. */
 async function settled(site: Site, worker: WorkerProcess, expect: ExpectStatic): Promise<void> {
-  const { journal, summary } = await site.until("the end of the run", async () => {
-    const run = await site.run(worker);
-    return (run?.summary.status === "finished" || run?.summary.status === "parked") && run;
-  });
+  const { journal, summary } = await site.ended(worker);
   const last = journal.at(-1);
   const { off, on, reset } = site.rack.host("gpu").count;
   if (last?.is === "parked") {
@@ -145,15 +143,15 @@ describe.skipIf(!peer("nats-server")).concurrent("several workers on nats-server
     const workers = await Promise.all([site.start(), site.start(), site.start()]);
     // All three see the machine go, and still it is one incident and one run.
     await hangs(site, workers[1]);
-    await site.until("the end of the recovery", async () => (await site.run(workers[2]))?.summary.status === "finished");
+    context.expect((await site.ended(workers[2])).summary.status).toBe("finished");
     context.expect(site.rack.host("gpu").count).toEqual({ off: 1, on: 1, reset: 0 });
 
     const event = { type: "power-cycle", data: { machine: "gpu", hard: true }, id: "the-same" };
     const answers = await Promise.all(workers.map((worker) => worker.call<{ runs: string[] }>("POST", "/v1/events", event)));
     context.expect(new Set(answers.flatMap(({ runs }) => runs)).size).toBe(1);
-    await site.until("the end", async () => (await site.run(workers[0], "power-cycle"))?.summary.status === "finished");
+    const { journal, summary } = await site.ended(workers[0], "power-cycle");
+    context.expect(summary.status).toBe("finished");
     context.expect(site.rack.host("gpu").count).toEqual({ off: 2, on: 2, reset: 0 });
-    const journal = (await site.run(workers[0], "power-cycle"))?.journal ?? [];
     context.expect(journal.filter((entry) => entry.is === "started")).toHaveLength(1);
   });
 });

@@ -16,7 +16,6 @@ export async function ofTheOff(site: Site, worker: WorkerProcess, is: "intent" |
 
 /** Waits for its end: it went well, and the machine was switched off and on once. */
 export async function endsWell(site: Site, worker: WorkerProcess, expect: ExpectStatic): Promise<void> {
-  await site.until("the run has ended", async () => (await site.run(worker, "power-cycle"))?.summary.status === "finished");
-  expect((await site.run(worker, "power-cycle"))?.journal.at(-1)).toMatchObject({ is: "finished", status: "ok" });
+  expect((await site.ended(worker, "power-cycle")).journal.at(-1)).toMatchObject({ is: "finished", status: "ok" });
   expect(site.rack.host("gpu").count).toEqual({ off: 1, on: 1, reset: 0 });
 }

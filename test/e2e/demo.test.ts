@@ -35,44 +35,17 @@ function start(test: Pick<TestContext, "onTestFinished">, name: string, args: re
   return { child, ended, folder, hears, said };
 }
 
+// The first story, a worker that hangs, runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
 describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
-  test("the demo ends with its proof", async (context) => {
-    const { said, ended } = start(context, "main.ts", ["demo", "--json"]);
-    context.expect(await ended).toEqual([0, null]);
-    context.expect(said.err).toBe("");
-    const result = JSON.parse(said.out.trim().split("\n").at(-1) ?? "");
-    context.expect(result).toMatchObject({
-      ok: true,
-      machine: "gpu-02",
-      function: "node-lost",
-      status: "ok",
-      powerActions: { off: 1, on: 1 },
-      proof: { bootIdChanged: true, ready: true, gpus: ["gpu-02/gpu-0", "gpu-02/gpu-1"] },
-    });
-    context.expect(result.hardwareMs).toBeGreaterThan(90_000);
-    context.expect(result.wasteMs).toBeGreaterThanOrEqual(0);
-  });
-
-  test("the lab starts, recovers a worker that hangs, keeps running, and ends cleanly on SIGTERM", async (context) => {
-    const { child, said, ended, hears } = start(context, "main.ts", ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
-    const [, url] = await hears(/serves at (http:\S+)/);
-    context.expect(await (await fetch(`${url}/healthz`)).json()).toMatchObject({ ok: true, site: "lab" });
-    await hears(/gpu-02 is back: off once, on once[\s\S]*lightsout machines/);
-    context.expect(said.out).toMatch(/→ force-off .*guards: all \d+ allow/);
-    const { runs } = (await (await fetch(`${url}/v1/runs`)).json()) as { runs: { status: string; reason: string }[] };
-    context.expect(runs).toMatchObject([{ status: "finished", reason: "ok" }]);
-    child.kill("SIGTERM");
-    context.expect(await ended).toEqual([0, null]);
-    context.expect(said.err).toBe("");
-    await context.expect(fetch(`${url}/healthz`)).rejects.toThrow();
-  });
-
-  test("a pod wakes the machine that fits, which sleeps again; the lab keeps running", async (context) => {
-    const { said, hears } = start(context, "main.ts", ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
+  test("a pod wakes the machine that fits, which sleeps again; the lab keeps running, and ends cleanly on SIGTERM", async (context) => {
+    const { child, said, ended, hears } = start(context, "main.ts", ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     const [, url] = await hears(/serves at (http:\S+)[\s\S]*lightsout capacity/);
     context.expect(said.out).toContain("gpu-02 wakes: the pods use 2 of its 2 devices");
     context.expect(said.out).toContain("scale: done. gpu-02 woke, ran the pod and sleeps again: 24 W instead of 1380 W");
-    context.expect(await (await fetch(`${url}/healthz`)).json()).toMatchObject({ ok: true });
+    context.expect(await (await fetch(`${url}/healthz`)).json()).toMatchObject({ ok: true, site: "lab" });
+    child.kill("SIGTERM");
+    context.expect([await ended, said.err]).toEqual([[0, null], ""]);
+    await context.expect(fetch(`${url}/healthz`)).rejects.toThrow();
   });
 
   test("if the first choice never boots, the second runs the pod", async (context) => {

@@ -1,6 +1,8 @@
+import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { describe, type TestContext, test } from "vitest";
 import { createSite } from "./outside.ts";
 
@@ -47,6 +49,13 @@ export default defineFunction(
 );
 `;
 
+const broken = {
+  "that is not TypeScript": { "broken.ts": "export default {{{" },
+  "without a function in it": { "broken.ts": "export const nothing = 1;" },
+  "that imports a missing package": { "broken.ts": 'import "no-such-package"; export default 1;' },
+  "with the id of another function": { "a.ts": inventoryWalk, "broken.ts": inventoryWalk },
+} as const;
+
 describe.concurrent("a user's functions in their own folder", { timeout: 300_000 }, () => {
   test("are loaded, run on their own events, and can replace a built-in function", async (context) => {
     const functions = folderOf(context, {
@@ -59,35 +68,31 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
     const worker = await site.start();
     await worker.call("POST", "/v1/events", { type: "walk-requested", data: { machine: "gpu" } });
     await worker.call("POST", "/v1/machines/gpu/power", { action: "on" });
-    const ended = (id: string) =>
-      site.until(`the end of ${id}`, async () => {
-        const run = await site.run(worker, id);
-        return run?.summary.status === "finished" && run;
-      });
-    const { summary, journal } = await ended("inventory-walk");
+    const { summary, journal } = await site.ended(worker, "inventory-walk");
     context.expect(summary.reason).toBe("ok");
     context.expect(journal.find((entry) => entry.is === "done" && entry.step === "look")).toMatchObject({ result: "on, 3, none" });
-    context.expect((await ended("power-on")).summary.reason).toContain("form in triplicate");
+    context.expect((await site.ended(worker, "power-on")).summary.reason).toContain("form in triplicate");
     await context.expect(worker.call("POST", "/v1/events", { type: "walk-requested", data: {} })).rejects.toThrow("LO_EVENT_INVALID");
   });
 
-  const broken = {
-    "that is not TypeScript": { "broken.ts": "export default {{{" },
-    "that throws": { "broken.ts": 'throw new Error("out of order");' },
-    "without a function in it": { "broken.ts": "export const nothing = 1;" },
-    "that imports a missing package": { "broken.ts": 'import "no-such-package"; export default 1;' },
-    "with the id of another function": { "a.ts": inventoryWalk, "broken.ts": inventoryWalk },
-  } as const;
-  for (const [what, files] of Object.entries(broken)) {
-    test(`are refused by name, and nothing starts, if there is a file ${what}`, async (context) => {
-      const functions = folderOf(context, files);
-      const site = await createSite(context, { change: (config) => Object.assign(config, { functions }) });
-      const refusal = await site.start().then(
-        () => "it started",
-        (error: Error) => error.message,
-      );
-      context.expect(refusal).toContain(join(functions, "broken.ts"));
-      context.expect(refusal).toContain("LO_FUNCTION");
-    });
-  }
+  test("are refused by name, and nothing starts, if one cannot be loaded", async (context) => {
+    const functions = folderOf(context, { "broken.ts": 'throw new Error("out of order");' });
+    const site = await createSite(context, { change: (config) => Object.assign(config, { functions }) });
+    const refusal = await site.start().then(
+      () => "it started",
+      (error: Error) => error.message,
+    );
+    context.expect(refusal).toContain(join(functions, "broken.ts"));
+    context.expect(refusal).toContain("LO_FUNCTION");
+  });
+
+  test("are refused by name for every other way in which a file can be wrong", async (context) => {
+    const folders = Object.values(broken).map((files) => folderOf(context, files));
+    // In a process of its own, because loading a folder changes how the process resolves modules.
+    const code = `const { loadFunctions } = await import("${import.meta.resolve("#config/functions.ts")}");
+      for (const folder of process.argv.slice(1))
+        console.log(await loadFunctions(folder).then(() => "loaded", ({ code, message }) => \`\${code} \${message.split(": ")[0]}\`));`;
+    const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", code, ...folders]);
+    context.expect(stdout.trim().split("\n")).toEqual(folders.map((folder) => `LO_FUNCTION ${join(folder, "broken.ts")}`));
+  });
 });

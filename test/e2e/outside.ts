@@ -26,6 +26,11 @@ export interface WorkerProcess {
   signal(signal: "SIGKILL" | "SIGSTOP" | "SIGCONT" | "SIGTERM" | "SIGUSR2"): Promise<void>;
 }
 
+interface Run {
+  readonly summary: RunSummary;
+  readonly journal: Entry[];
+}
+
 /** A rack in this process and workers outside of it, on one store. */
 export interface Site {
   readonly rack: Rack;
@@ -36,7 +41,9 @@ export interface Site {
   /** Asks until it answers something; gives up after three minutes. */
   until<Answer>(what: string, look: () => Promise<Answer | undefined | false> | Answer | undefined | false): Promise<Answer>;
   /** The only run of a function on the GPU machine, as this worker tells it. */
-  run(worker: WorkerProcess, functionId?: string): Promise<{ summary: RunSummary; journal: Entry[] } | undefined>;
+  run(worker: WorkerProcess, functionId?: string): Promise<Run | undefined>;
+  /** Waits until that run is finished or parked. */
+  ended(worker: WorkerProcess, functionId?: string): Promise<Run>;
 }
 
 /**
@@ -95,6 +102,14 @@ export async function createSite(
     }
   };
 
+  const summaryOf = async (worker: WorkerProcess, functionId = "node-lost") => {
+    const { runs } = await worker.call<{ runs: RunSummary[] }>("GET", `/v1/runs?machine=gpu&function=${functionId}`);
+    if (runs.length > 1) throw new Error(`${runs.length} runs of ${functionId}: ${JSON.stringify(runs)}`);
+    return runs[0];
+  };
+  const hasEnded = (summary: RunSummary | undefined): summary is RunSummary =>
+    summary?.status === "finished" || summary?.status === "parked";
+
   return {
     rack,
     folder,
@@ -138,10 +153,17 @@ export async function createSite(
         },
       };
     },
-    async run(worker, functionId = "node-lost") {
-      const { runs } = await worker.call<{ runs: RunSummary[] }>("GET", `/v1/runs?machine=gpu&function=${functionId}`);
-      if (runs.length > 1) throw new Error(`${runs.length} runs of ${functionId}: ${JSON.stringify(runs)}`);
-      return runs[0] && worker.call("GET", `/v1/runs/${runs[0].run}`);
+    async run(worker, functionId) {
+      const summary = await summaryOf(worker, functionId);
+      return summary && worker.call("GET", `/v1/runs/${summary.run}`);
     },
+    ended: (worker, functionId) =>
+      until("the end of the run", async () => {
+        // An end stays, so there is no hurry. To read the journal at every look would cost more than the run itself.
+        await rack.clock.sleep(2500);
+        const summary = await summaryOf(worker, functionId);
+        const run = hasEnded(summary) && (await worker.call<Run>("GET", `/v1/runs/${summary.run}`));
+        return run && hasEnded(run.summary) && run;
+      }),
   };
 }

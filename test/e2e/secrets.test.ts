@@ -97,10 +97,7 @@ async function misadventures(site: Site, worker: WorkerProcess, token: string): 
   site.rack.host("gpu").faults.hang = true;
   await worker.call("POST", "/v1/machines/wrong/power", { action: "off", hard: true });
   await worker.call("POST", "/v1/machines/silent/power", { action: "off", hard: true });
-  const run = await site.until("the end of the recovery", async () => {
-    const found = await site.run(worker);
-    return found?.summary.status === "finished" && found;
-  });
+  const run = await site.ended(worker);
   expect(run.summary.reason).toBe("ok");
   return everyAnswer(worker, run.summary.run, token);
 }

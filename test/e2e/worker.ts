@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { flushCompileCache } from "node:module";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { createPrinter } from "#adapters/cli/mod.ts";
@@ -28,9 +29,11 @@ export interface Usage {
   readonly descriptors: number;
 }
 
-setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
+let collectGarbage: (() => void) | undefined;
 process.on("SIGWINCH", () => {
+  // Not at the start: with another flag, V8 would compile everything again that is loaded later.
+  setFlagsFromString("--expose-gc");
+  collectGarbage ??= runInNewContext("gc") as () => void;
   collectGarbage();
   const { rss, heapUsed: heap } = process.memoryUsage();
   const native = 1024 * Number(/\[heap\]\n(?:.*\n)*?Rss: +(\d+) kB/.exec(readFileSync("/proc/self/smaps", "utf8"))?.[1] ?? 0);
@@ -62,5 +65,7 @@ const log: RuntimeLog = {
 };
 const { config } = loadConfig(file, { env: process.env });
 const lightsout = await compose(config, { log, clock, osAddress: (machine) => outside.osAddress[machine] });
+// Node writes its cache when a process exits, and this one is usually killed.
+flushCompileCache();
 process.stdout.write(`ready ${lightsout.url}\n`);
 process.on("SIGTERM", () => void lightsout.close());
