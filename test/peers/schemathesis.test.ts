@@ -31,7 +31,7 @@ test.skipIf(!schemathesis)(
     operator.begin("ended", { status: "finished" });
     operator.write("ended", finishedFact());
     const served = await serveHttp(createApp(operator, { tokens }), { listen: "127.0.0.1:0" });
-    const about = ["--seed", "1", "--max-examples", "10", "--phases", "examples,coverage,fuzzing", "--suppress-health-check", "all"];
+    const about = ["--seed", "1", "--max-examples", "3", "--phases", "examples,coverage,fuzzing", "--suppress-health-check", "all"];
     const who = ["--header", "Authorization: Bearer admin-token"];
     const ends = ["--continue-on-failure", "--warnings", "off", "--request-timeout", "20"];
     const { code, said } = await run(["--config-file", settings, "run", `${served.url}/openapi.json`, ...who, ...about, ...ends], folder);

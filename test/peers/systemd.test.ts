@@ -67,12 +67,15 @@ test.skipIf(!boots)(
     const out = await inBootedHost(
       nspawn ?? "",
       `${site}
+export NODE_COMPILE_CACHE=/tmp/compiled
 ${transcript.join("\n")}
+${until("journalctl --unit=lightsout | grep -q 'serves at'")}
 ${until("lightsout machines > /out/machines 2>&1")}
 stat --format='%A %U:%G %n' /etc/lightsout/* /var/lib/lightsout /var/lib/lightsout/* > /out/files
 
 echo '  desk-02: { serial: CZC8257XNM, bmc: { kind: none } }' >> /etc/lightsout/lightsout.yaml
 systemctl reload lightsout
+${until("journalctl --unit=lightsout | grep -q 'is in use'")}
 ${until("lightsout machines | grep -q desk-02")}
 lightsout machines > /out/reloaded
 touch /var/lib/lightsout/STOP
