@@ -7,7 +7,7 @@ import { stayOffSince } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 
-/** Switch a machine on that was shut down because of a battery, and check that it serves. Until then it does not count as lost. */
+/** Switch on a machine that was shut down because of a battery, and check that it serves. Until then it does not count as lost. */
 export default defineFunction(
   {
     id: "battery-back",

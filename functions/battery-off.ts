@@ -46,7 +46,7 @@ export default defineFunction(
       if (mayLack && (await step.read("see whether it lacks an agent", (signal) => lacksAgent(machine, ports, signal)))) continue;
       ({ result } = await step.act(name, { ...shedding(act), within: "20s" }));
     }
-    // Nobody can be asked about outlets that no drill has proven, so they stay on.
+    // Outlets that no drill has proven need a person's approval. There is no time to ask, so they stay on.
     if (
       isCutByOutlets(facts) &&
       (await step.read("see that its outlets are proven", async (signal) => !(await unprovenNow(machine, ports, signal))))
@@ -57,7 +57,7 @@ export default defineFunction(
     }
     if (result === "left-undone")
       throw new RefusedError(`${machine} could not be switched off through Talos or a BMC`, { hint: "Shut it down by hand" });
-    // The run that had the machine before may have switched it off, or have taken its own order out of the ledger only now.
+    // The previous run on this machine may have switched it off already, or may only just have removed its own order from the ledger.
     await step.run("note why it is off", async (signal) => {
       if (result === "done" || (await ports.shed.wasLeftOff(machine))) await ports.shed.begin(event.data);
       if (result === "done" && scales(machine, ports)) await noteWakeUndone(machine, ports, signal);

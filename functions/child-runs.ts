@@ -19,12 +19,12 @@ export interface ChildRuns {
   /** The id of the run that `by` started when it emitted `emitted`. */
   idOf(by: string, emitted: string, event: EventDefinition): string;
   /**
-   * How the run ended that `by` started when it emitted `emitted`, or `undefined` while it is still going. `parked`: the run waits for a
+   * How the run ended that `by` started when it emitted `emitted`, or `undefined` while it is still running. `parked`: the run waits for a
    * person.
    */
   ended(by: string, emitted: string, event: EventDefinition): Promise<Ended | undefined>;
   /**
-   * The plan that a person approved in the run that emitted this event, while that run is still going. `undefined` if the event was not
+   * The plan that a person approved in the run that emitted this event, while that run is still open. `undefined` if the event was not
    * emitted by the given step of such a run, whatever its source claims.
    */
   agreed(event: { readonly source: string; readonly id: string }, given: ApprovedStep): Promise<Json | undefined>;

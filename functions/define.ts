@@ -22,7 +22,7 @@ import type { Capacity } from "./scaling/capacity.ts";
 import type { Shed } from "./ups/shed.ts";
 import type { Supply } from "./ups/supplies.ts";
 
-/** What functions may use. A function gets only the ports that its `uses` names. */
+/** What functions may use. A function gets only the ports that it lists in `uses`. */
 export interface Ports {
   readonly inventory: Inventory;
   readonly power: Powers;
@@ -64,7 +64,7 @@ export interface FunctionOptions<Data, Use extends keyof Ports> {
   readonly aim?: Intent;
   /** Lightsout starts the function by itself, so the storm guard may hold it back. Default false. */
   readonly recovery?: boolean;
-  /** The marks (such as a cordon) that the function leaves on the machine on purpose when it ends well. */
+  /** The marks (such as a cordon) that the function leaves on the machine on purpose when it succeeds. */
   readonly keeps?: readonly Obligation["kind"][];
   readonly cancelOn?: EventDefinition;
   /**
@@ -72,7 +72,10 @@ export interface FunctionOptions<Data, Use extends keyof Ports> {
    * again. If `step.approve` asked it, that throws `RefusedError`.
    */
   readonly overtakenBy?: EventDefinition;
-  /** How a guard's question begins while the run has at most cordoned its machine. Default: the function's id and its next act. */
+  /**
+   * The opening of a guard's question, used until the run has done more than cordon its machine. Default: the function's id and its next
+   * act.
+   */
   readonly question?: FunctionSpec["question"];
   /** Working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;
@@ -88,12 +91,12 @@ export interface FunctionOptions<Data, Use extends keyof Ports> {
 }
 
 /**
- * Declares a function: a handler that reads like the runbook an operator would write. If the handler returns a text, it is shown as the
- * result of a run that ended well.
+ * Declares a function: a handler that reads like the runbook an operator would write. If the handler returns a string, that is shown as the
+ * result of a successful run.
  */
 export function defineFunction<Data, const Use extends keyof Ports>(
   options: FunctionOptions<Data, Use>,
-  // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks only do something and answer void
+  // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
   handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<Ports, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
   const { acts = [], certain = [], keeps = [], recovery = false } = options;

@@ -31,7 +31,7 @@ export default defineFunction(
       const { before, drift } = found;
       const repairable = drift.some(mayRepair);
       const isNew = newsIn(drift) !== newsIn(before);
-      // While a repair waits for a person, or after a person has refused it, another one would ask the same.
+      // While a repair waits for a person, or after a person has refused it, another repair would ask the same question.
       const isSettled = async () => (await ports.history.repairs(machine)).isSettled;
       const again = repairable && !isNew && (await step.read(`see whether ${machine} may be repaired`, isSettled));
       if (drift.length > 0 && (isNew || again)) await step.emit(`tell the drift of ${machine}`, driftFound, { machine, drift: [...drift] });

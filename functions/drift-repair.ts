@@ -33,13 +33,13 @@ export default defineFunction(
 type Repairing = Pick<Ports, "cluster" | "history">;
 type Aspects = readonly ("labels" | "taints")[];
 
-/** How often in a day a Node is repaired without a question. */
-const repairsADay = 3;
+/** How many times a day a Node is repaired without asking. */
+const maxRepairsPerDay = 3;
 
 /** If another program keeps changing the same values, a person decides which ones are right. */
 async function agreeToRepeat(machine: string, what: Aspects, step: Step, ports: Repairing): Promise<void> {
   const times = await step.read("see how often it was put right in a day", async () => (await ports.history.repairs(machine)).done);
-  if (times < repairsADay) return;
+  if (times < maxRepairsPerDay) return;
   const writers = await step.read("see who else writes it", async (signal) => {
     const found = await Promise.all(what.map((one) => ports.cluster.writersOf(machine, one, signal)));
     return [...new Set(found.flat())];

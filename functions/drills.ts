@@ -4,14 +4,12 @@ import type { Powers } from "#adapters/power/port.ts";
 import { type BmcIdentity, type Clock, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
 import { describeHardware, whyLapsed } from "./rules/drill.ts";
 
-/** Records the drills that machines have passed, and gives the time to measure them. */
+/** Records the drills that machines have passed. */
 export interface Drills {
-  /** Milliseconds since the epoch. */
-  now(): number;
   pass(machine: string, drill: Omit<Drill, "at">): Promise<void>;
   /** The last drill that the machine has passed. */
   of(machine: string): Promise<Omit<Drill, "at"> | undefined>;
-  /** Ends the proof of the machine's outlets, because something has contradicted it. */
+  /** Discards what the drill proved about the machine's outlets, because a later observation contradicts it. */
   forgetOutlets(machine: string): Promise<void>;
 }
 
@@ -19,7 +17,6 @@ export interface Drills {
 export const withoutOutlets = <Passed extends Partial<Drill>>({ outlets: _, startsWithMains: __, ...rest }: Passed) => rest;
 
 export const createDrills = (settings: Settings, clock: Clock): Drills => ({
-  now: () => clock.now(),
   pass: (machine, drill) => settings.setDrill(machine, { ...drill, at: new Date(clock.now()).toISOString() }),
   of: (machine) => settings.drill(machine),
   async forgetOutlets(machine) {

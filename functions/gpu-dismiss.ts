@@ -1,7 +1,7 @@
 import { gpuFaultsDismissed, openFaults } from "#events";
 import { defineFunction } from "./define.ts";
 
-/** End the open faults of a machine's GPUs on a person's word. A new sign opens a new fault. */
+/** Close the open faults of a machine's GPUs at a person's request. A new sign opens a new fault. */
 export default defineFunction(
   { id: "gpu-dismiss", on: gpuFaultsDismissed, uses: ["gpus"], timeout: "5m" },
   async ({ event, step, ports }) => {

@@ -5,8 +5,8 @@ import { uncordon } from "./fragments/service.ts";
 import { setAside } from "./rules/gpu-repair.ts";
 
 /**
- * Give the GPUs of a machine back to the cluster on an operator's word: end their faults, and allow GPU pods. It claims the machine, so it
- * ends a repair that only waits, and removes what a repair has left. Nothing is restarted.
+ * Give the GPUs of a machine back to the cluster at an operator's request: close their faults, and allow GPU pods. It claims the machine,
+ * so it ends a repair that is only waiting, and removes any marks that a repair has left. Nothing is restarted.
  */
 export default defineFunction(
   { id: "gpu-release", on: gpuReleaseRequested, uses: ["inventory", "gpus", "cluster", "capacity"], acts: ["settle-node"], timeout: "2h" },

@@ -12,8 +12,8 @@ import { restartLevels } from "./rules/gpu-repair.ts";
 const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 
 /**
- * Repair a faulty GPU as far as `gpuFaults` allows: keep new GPU pods off, wait for jobs, drain, restart the machine in ever stronger ways,
- * and prove each. A GPU that stays faulty or fails too often is set aside, with a report for its vendor.
+ * Repair a faulty GPU as far as `gpuFaults` allows: keep new GPU pods off, wait for jobs, drain, then try increasingly thorough restarts
+ * and check the GPUs after each. A GPU that stays faulty or fails too often is set aside, with a report for its vendor.
  */
 export default defineFunction(
   {

@@ -24,7 +24,8 @@ export interface History {
   /** The open incident of a machine that Lightsout saw disappear, and when it was opened. */
   loss(machine: string): Promise<{ readonly incident: string; readonly openedAt: string } | undefined>;
   /**
-   * The repairs of the machine's drift in the last day: how many have changed its Node, and whether all have ended without a person's no.
+   * The repairs of the machine's drift in the last day: how many changed its Node, and whether all have finished without a person denying
+   * one.
    */
   repairs(machine: string): Promise<{ readonly done: number; readonly isSettled: boolean }>;
   /** The machine's drift as last reported: empty if it is gone or was never reported. */

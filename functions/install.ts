@@ -52,7 +52,7 @@ export default defineFunction(
   },
 );
 
-/** A sleeper is off and has no Node, like a new machine. */
+/** Refuses a sleeping machine. It is off and has no Node, so it looks like a new one. */
 async function requireNoSleeper(machine: string, ports: Pick<Ports, "capacity" | "inventory" | "policy">): Promise<void> {
   if (!(await savedSleepOf(machine, ports))) return;
   throw new RefusedError(`${machine} is installed, and has no Node only because it fell asleep`, {

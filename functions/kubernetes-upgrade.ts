@@ -11,7 +11,7 @@ export default defineFunction(
   {
     id: "kubernetes-upgrade",
     on: kubernetesUpgradeRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "drills", "capacity"],
+    uses: ["inventory", "cluster", "talos", "configs", "power", "restrictions", "childRuns", "policy", "history", "capacity"],
     timeout: "48h",
   },
   async ({ event, step, ports }) => {

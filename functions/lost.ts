@@ -1,7 +1,7 @@
 import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
 import type { Ports } from "./define.ts";
 
-/** What is asked to find out whether a machine is lost. */
+/** The ports that are used to find out whether a machine is lost. */
 export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
 
 /**
@@ -43,7 +43,7 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
 }
 
-/** Silence proves nothing if there was no address to ask. */
+/** The error for a machine without a known address: it cannot be probed, so its silence proves nothing. */
 export const nobodyToAsk = (machine: string): DeviceError =>
   new DeviceError(
     "LO_TALOS_UNREACHABLE",
@@ -56,7 +56,7 @@ export const nobodyToAsk = (machine: string): DeviceError =>
 export const bootTimeout = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>
   `${Math.ceil(Math.max(300_000, 1.5 * milliseconds(ports.inventory.machine(machine).bootTime)) / 1000)}s`;
 
-/** What the BMC answers, or why it does not answer. */
+/** Returns the answer of a BMC or an outlet, or else the reason why there is none. */
 export async function answerOrReason<Answer>(ask: () => Promise<Answer>): Promise<Answer | string> {
   try {
     return await ask();

@@ -35,7 +35,7 @@ export async function hasNoMains(machine: string, ports: Pick<Ports, "mains">, s
 export const unprovenNow = async (machine: string, ports: Pick<Ports, "drills" | "inventory" | "mains">, signal?: AbortSignal) =>
   whyUnproven(ports.inventory.machine(machine), await ports.drills.of(machine), await outletIds(machine, ports, signal));
 
-/** What the BMC itself reports, or why it does not answer. Neither outlets nor an attestation stand in for it. */
+/** What the BMC itself reports, or why it does not answer. Outlets and attestations are not consulted. */
 export const askBmc = (machine: string, { power }: Pick<Ports, "power">, signal?: AbortSignal): Promise<PowerStatus | string> =>
   answerOrReason(() => power.of(machine, "bmc-only").state(signal));
 
@@ -50,8 +50,8 @@ export async function whatAnswersOn(machine: string, { inventory, os }: Pick<Por
   return signs.find(({ answered }) => answered)?.service ?? (own?.answered ? alive : undefined);
 }
 
-/** The end of a BMC that stayed silent although the run has cut its mains. */
+/** The error for a BMC that has stayed silent although a run has cut its mains. */
 export const revivalFailed = (machine: string, run: string): RefusedError =>
-  new RefusedError(`The BMC of ${machine} has not answered since run ${run} cut its mains: it needs hands`, {
-    hint: "Lightsout does not cut them twice for one silence. Check the BMC's cable, address and settings",
+  new RefusedError(`The BMC of ${machine} has not answered since run ${run} cut its mains: it needs a person on site`, {
+    hint: "Lightsout does not cut them again until the BMC has answered. Check the BMC's cable, address and settings",
   });

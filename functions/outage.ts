@@ -10,8 +10,8 @@ import type { Outage } from "./rules/storms.ts";
 export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "ledger" | "settings" | "specs"> & { readonly inventory: Inventory };
 
 /**
- * Judges the cluster as it is now: a machine is lost when its Node is Unknown and no run has taken it down for a reason other than
- * recovery. If fewer than `atLeast` Nodes are Unknown, nothing more is read. If fewer are lost, `meant` is empty.
+ * Judges the cluster as it is now: a machine is lost when its Node is Unknown and no run, other than a recovery, has taken it down. If
+ * fewer than `atLeast` Nodes are Unknown, nothing more is read. If fewer are lost, `meant` is empty.
  *
  * @param atLeast how many Nodes must be Unknown
  * @param counts whether to count a quarantined machine whose Node is Unknown; by default none is counted

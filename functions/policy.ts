@@ -2,7 +2,7 @@ import type { Duration } from "#events";
 import type { StormLimits } from "./rules/storms.ts";
 import type { WattsLimits } from "./rules/watts.ts";
 
-/** What the operator of a site has decided once for all functions that work on many machines. */
+/** The site-wide settings that functions read. */
 export interface Policy {
   readonly upgrade: {
     /** How long a canary must stay healthy before the others of its hardware profile follow. */

@@ -67,10 +67,10 @@ export const precedence: Precedence = (by, holder) => {
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
-  // The approval of a cold start answers what the planner's wake asks.
+  // A wake from an approved cold start replaces a planned wake that is waiting for an answer.
   if (holder.function === "wake" && by.function === "wake")
     return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
-  // What waits for a silent BMC gets no further without its revival.
+  // A run that waits for a silent BMC cannot continue until that BMC is revived.
   if (by.function === "revive") return holder.function !== by.function && waitsForBmc(holder);
   if (recoveries.includes(by.function)) return isOvertaken(by, holder);
   // Whatever the other run waits for, it cannot finish without etcd.
@@ -80,7 +80,7 @@ export const precedence: Precedence = (by, holder) => {
   const switches = strength(by) > 0 || (by.function === "power-on" && lastDisruption(holder.entries) === undefined);
   if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
   const waits = waitsFor(holder.entries) !== undefined;
-  // Only a revival that has cut the mains leaves something to do for `power on`: a silent BMC switches nothing.
+  // `power on` takes over only after the revival has cut the mains. Before that it would need the silent BMC.
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
   if (strength(by) === 0) return waits && (answered[by.function]?.includes(holder.function) ?? false);
   if (waits) return true;
@@ -106,7 +106,7 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
 
 /**
  * Whether the recovery was ordered by a person, or begun by Lightsout for a loss that it has seen. Another program's `node-lost` is only a
- * hint, and the machine may be well.
+ * hint, and the machine may be healthy.
  */
 const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
 
@@ -117,7 +117,7 @@ function waitsForBmc({ entries, function: name }: Contender): boolean {
 }
 
 /**
- * A repair of GPUs may wait for hours, and begins again by itself. So it gives way to a recovery and to what people order, until it has
+ * A repair of GPUs may wait for hours, and begins again by itself. So it gives way to recoveries and to people's orders, until it has
  * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
  */
 function interruptsRepair(by: Contender, holder: Contender): boolean {
@@ -128,7 +128,9 @@ function interruptsRepair(by: Contender, holder: Contender): boolean {
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
 }
 
-/** A battery takes a machine from every run, except from an installation that is making progress: the machine could not start again. */
+/**
+ * A shutdown for a battery takes over from every run, except an installation that is making progress: a half-installed machine cannot boot.
+ */
 function yieldsToBattery({ entries, function: name }: Contender): boolean {
   const installs = openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
   return name !== "battery-off" && (!installs || isHeldUp(entries));

@@ -32,7 +32,7 @@ export interface MachineRestrictions {
   /** Keeps the machine off for that reason. `undefined` ends it. */
   setOldEtcd(machine: string, oldEtcd: LedgerEntry["oldEtcd"]): Promise<void>;
   /** The run that cut the machine's mains to revive its BMC, if the BMC has not been seen to answer since. */
-  revivedInVain(machine: string): Promise<{ readonly run: string } | undefined>;
+  failedRevivalOf(machine: string): Promise<{ readonly run: string } | undefined>;
   /** Notes that this run has cut the mains of a machine whose BMC was silent. `undefined`: the BMC answers again. */
   setRevival(machine: string, run: string | undefined): Promise<void>;
 }
@@ -72,7 +72,7 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
     async setOldEtcd(machine, oldEtcd) {
       await ledger.change(machine, ({ oldEtcd: _, ...rest }) => ({ ...rest, ...(oldEtcd && { oldEtcd }) }));
     },
-    async revivedInVain(machine) {
+    async failedRevivalOf(machine) {
       const [entry, seen] = await Promise.all([ledger.of(machine), store.kv.get("seen", powerKey(machine))]);
       return failedRevival(entry, seen?.value as PowerSeen | undefined);
     },

@@ -19,8 +19,8 @@ import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
 import { revivalFailed } from "./mains.ts";
 
 /**
- * After a person has agreed, revive a silent BMC: cut the machine's mains once, and give them back. A machine that runs is drained and shut
- * down first. It ends as it is meant to be: in service, off or asleep.
+ * After a person has agreed, revive a silent BMC: switch the machine's outlets off and on again, once. A machine that runs is drained and
+ * shut down first. Afterwards the machine returns to its desired state: in service, off or asleep.
  */
 export default defineFunction(
   {

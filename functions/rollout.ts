@@ -8,7 +8,7 @@ export default defineFunction(
   {
     id: "rollout",
     on: rolloutRequested,
-    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "drills", "capacity"],
+    uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "capacity"],
     timeout: "30d",
   },
   async ({ event, step, ports }) => {

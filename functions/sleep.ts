@@ -19,8 +19,8 @@ import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
 
 /**
- * Put a machine to sleep that nobody needs: cordon it, wait until its storage is detached, shut it down, and delete its Node. A pod or a
- * cause that comes before the shutdown ends it, and the machine serves again. Its power is never cut while it runs.
+ * Put an unneeded machine to sleep: cordon it, wait until its storage is detached, shut it down, and delete its Node. If a pod or a request
+ * needs the machine before the shutdown, the sleep is called off and the machine serves again. Its power is never cut while it runs.
  */
 export default defineFunction(
   {

@@ -4,7 +4,7 @@ import { createStorms, explain, type RuntimeContext, type Storm } from "#events"
 import { readCutOff } from "./outage.ts";
 import { fleet, inCommon, nextStorms, type Outage, type StormLimits, stormsIn } from "./rules/storms.ts";
 
-/** Minimum time between two looks at the cluster. */
+/** Minimum time between two checks of the cluster. */
 const everyMs = 10_000;
 
 /**
@@ -21,7 +21,7 @@ export function createStormKeeper(options: {
   const storms = createStorms(store);
   const sources = { ...runtime, inventory };
   let lookedAt = Number.NEGATIVE_INFINITY;
-  /** Whether the store may hold a storm, as of the last look. */
+  /** Whether the store may hold a storm, as of the last check. */
   let mayHoldStorms = true;
 
   const look = async ({ nodes }: Picture) => {

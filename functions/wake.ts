@@ -5,8 +5,8 @@ import { uncordon } from "./fragments/service.ts";
 import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
 
 /**
- * Wake a sleeping machine: restore its Node, switch it on, check that it is what it was before, and let pods in. A machine that fails is
- * quarantined. If it lost mains, or somebody switched or opened it, a person is asked first.
+ * Wake a sleeping machine: restore its Node, switch it on, check that its system and GPUs are unchanged, and uncordon it. A machine that
+ * fails is quarantined. If it lost mains, or somebody switched or opened it, a person is asked first.
  */
 export default defineFunction(
   {

@@ -63,7 +63,7 @@ function failedRevivalEntry({ machine, since, why }: Silent, site: SiteRecords):
   return {
     id: `bmc-hands/${machine}`,
     severity: isDown(machine, site) ? severityOfDown([machine], site) : "normal",
-    what: `The BMC of ${machine} needs hands: it does not answer, although run ${run} has cut its mains`,
+    what: `The BMC of ${machine} needs a person on site: it does not answer, although run ${run} has cut its mains`,
     why,
     machines: [machine],
     commands: [`lightsout show ${run}`, "lightsout doctor"],

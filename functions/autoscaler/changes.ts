@@ -13,12 +13,12 @@ export type Scaling = Pick<Ports, "capacity" | "history" | "inventory" | "policy
 export type Edit = (orders: Map<string, Order>) => void;
 
 /** Keeps the record of a pool's orders small. cluster-autoscaler asks for 1,000 at most by default. */
-const mostOrders = 2000;
+const maxOrders = 2000;
 
 /** Orders `count` more sleepers to wake. */
 export function addWakes({ fleet, pool }: Omit<PoolState, "orders">, count: number, ports: Scaling): Edit {
   return (orders) => {
-    if (orders.size + count > mostOrders) throw new RefusedError(`at most ${mostOrders} machines of pool ${pool.name} wake at a time`);
+    if (orders.size + count > maxOrders) throw new RefusedError(`at most ${maxOrders} machines of pool ${pool.name} wake at a time`);
     const free = new Set(wakeable({ fleet, pool, orders }, ports, true).slice(0, count));
     if (free.size < count) {
       const held = pool.members
@@ -99,7 +99,7 @@ function withdraw({ name }: Member, orders: Map<string, Order>): void {
   if (order) orders.set(name, { ...order, withdrawn: true });
 }
 
-/** Why the machine must stay awake, by the fleet picture. The run checks again. */
+/** Why the machine must stay awake, according to the fleet picture. The run checks again. */
 function whyItStays(member: Member, now: number, { capacity }: Scaling): string | undefined {
   const { drill, learned, machine, node, observed, power, restricted, run, scale } = member;
   const reasons = [

@@ -37,7 +37,7 @@ export const isInGroup = ({ machine, scale }: Member): boolean => neverSleeps(ma
 export const providerIdOf = ({ learned, name, node }: Member, site: string): string =>
   node?.template.providerId ?? learned.template?.providerId ?? `lightsout://${site}/${name}`;
 
-/** What cluster-autoscaler is told of a machine; `undefined` if it is no instance. */
+/** What cluster-autoscaler is told of a machine; `undefined` if it does not count as an instance. */
 export function statusOf(member: Member, order: Order | undefined): Omit<Instance, "id"> | undefined {
   const { entry, node, run, state } = member;
   if (!isInGroup(member) || order?.withdrawn) return undefined;

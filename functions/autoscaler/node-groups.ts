@@ -7,9 +7,9 @@ import { addWakes, type Edit, removeNodes, type Scaling, withdrawWakes } from ".
 import { groupOf, poolsOf } from "./group.ts";
 import { createOrderKeeper, createOrders, type Submit } from "./orders.ts";
 
-/** How long the calls of one loop share a view. */
+/** How long a view is cached, so that the calls of one cluster-autoscaler loop share it. */
 const sharedMs = 5000;
-/** How often orders are looked at. */
+/** How often stored orders are processed. */
 const roundMs = 10_000;
 /** How long a call waits for the first list of pods and Nodes after a start or a reload. */
 const listMs = 3000;
@@ -27,7 +27,7 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
   const change = async (pool: Pool, signal: AbortSignal, edit: Edit) => {
     try {
       await stored.change(pool.name, (orders) => {
-        // After its deadline, cluster-autoscaler takes the call for failed.
+        // After its deadline, cluster-autoscaler treats the call as failed.
         signal.throwIfAborted();
         edit(orders);
       });
@@ -88,7 +88,7 @@ function createReaders(runtime: RuntimeContext, ports: Scaling) {
     return { fleet, pool };
   };
   const readView = async (): Promise<GroupsView> => {
-    // Orders first: one that ends meanwhile has its result in the fleet.
+    // Read the orders before the fleet: if an order ends in between, the fleet shows its result.
     const orders = new Map(await Promise.all(names.map(async (name) => [name, await stored.of(name)] as const)));
     const fleet = await fleetWithLoad();
     const groups = poolsOf(fleet).map((pool) => groupOf({ fleet, pool, orders: orders.get(pool.name) ?? new Map() }, ports));

@@ -84,7 +84,7 @@ export function createOrderKeeper(
   };
 }
 
-/** Returns a function that does the next thing for one order. That returns the order as it stands then, or `undefined` if it is over. */
+/** Returns a function that advances one order. It returns the updated order, or `undefined` if it is over. */
 function createAdvance({ ledger, site, store }: RuntimeContext, scheduling: Ports["scheduling"], submit: Submit) {
   const source = `lightsout/${site}/autoscaler`;
   return async (order: Order, member: Member, { now, open }: Fleet, signal: AbortSignal): Promise<Order | undefined> => {
@@ -109,7 +109,7 @@ function createAdvance({ ledger, site, store }: RuntimeContext, scheduling: Port
       return order;
     }
     if ((last && last.is !== "finished") || !isSameJson(await ledger.of(machine), entry)) return order;
-    // cluster-autoscaler takes the Node for deleted, and would leave its taint for ever.
+    // cluster-autoscaler assumes that the Node is deleted, and would never remove its taint.
     if (to === "sleep") await scheduling.undoAutoscaler(machine, "cordon and taint", signal);
     if (to === "sleep" || withdrawn || !entry.asleep || last?.status === "ok") return undefined;
     const why = last ? `its last wake ended ${last.status}: ${last.reason}` : "its last wake has not begun";

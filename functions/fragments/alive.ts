@@ -2,14 +2,14 @@ import { explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bootTimeout } from "../lost.ts";
 
-// Without a cluster no Node shows that a machine has gone or returned. The sign of life that its owner has named does.
+// Without a cluster there is no Node to show that a machine has gone or returned. Its configured sign of life (`alive`) is probed instead.
 
 type Probing = Pick<Ports, "inventory" | "cluster" | "os">;
 
-/** What a sign did while its machine was off; `null` if nobody looked. */
+/** The result of probing the sign while its machine was off; `null` if it was not probed. */
 export type WhileOff = { readonly gone: boolean; readonly seen: string } | null;
 
-/** A sign is gone after so many tries without an answer, because a single packet may be lost. */
+/** A sign is gone after this many tries without an answer, because a single packet may be lost. */
 const tries = 3;
 
 const nameOne = "Name a sign of life in lightsout.yaml, such as alive: tcp:22";
@@ -21,7 +21,7 @@ const signOf = (machine: string, { cluster, inventory }: Probing) => (cluster.ab
 export const hasNoProofOfBoot = (machine: string, ports: Probing): boolean =>
   ports.cluster.absent === true && signOf(machine, ports) === undefined;
 
-/** Whether the machine has a sign that answers now. A sign that cannot be tried does not. */
+/** Whether the machine has a sign that answers now. False if the sign cannot be probed. */
 export async function givesSign(machine: string, ports: Probing, signal: AbortSignal): Promise<boolean> {
   const sign = signOf(machine, ports);
   return sign !== undefined && (await look(sign, ports, signal).catch(() => signal.throwIfAborted()))?.gone === false;
@@ -40,7 +40,7 @@ export async function requireSignOfLife(machine: string, step: Step, ports: Prob
   });
 }
 
-/** Notes whether the sign of a machine that reads off is gone. No result ends the run, because the machine must not stay off for it. */
+/** Notes whether the sign of a machine that reads off is gone. It never fails the run, because that would leave the machine off. */
 export async function probeWhileOff(machine: string, step: Step, ports: Probing): Promise<WhileOff> {
   const sign = signOf(machine, ports);
   if (sign === undefined) return null;

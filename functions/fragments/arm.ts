@@ -14,7 +14,7 @@ export async function arm(machine: string, profile: BootProfile, step: Pick<Step
 }
 
 /**
- * Records that `work` arms the machine, and does it. If it fails in any way, the machine is disarmed.
+ * Records the mark `arm`, then calls `work`, which arms the machine. If it fails in any way, the machine is disarmed.
  *
  * @param purpose is added to the names of the steps, if the machine is not armed for its installation
  */
@@ -51,7 +51,7 @@ export async function disarmEarlier(machine: string, step: Step, ports: Arming):
   await step.run("take the arm of an earlier run back", take, { clears: "arm", attempts: untilItAnswers });
 }
 
-/** Ends the arm for good, because the machine has booted with it. */
+/** Marks the arm as used, because the machine has booted with it. */
 export async function endArm(machine: string, purpose: string, step: Step, ports: Arming): Promise<void> {
   const end = async () => {
     await ports.netboot.arms.consume(machine, step.self.run, `it has booted${purpose}`);

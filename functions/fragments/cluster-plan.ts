@@ -86,8 +86,8 @@ const nameOf = (disk: NonNullable<Declared["disk"]>) => ("serial" in disk ? `ser
 export const agreement = { function: "bootstrap", asked: "make the cluster", emitted: (machine: string) => `install ${machine}` };
 
 /**
- * Whether this event comes from a bootstrap that is still going, and a person has agreed to exactly this machine, disk, role and version in
- * its plan.
+ * Whether this event comes from a bootstrap that is still running, and a person has agreed to exactly this machine, disk, role and version
+ * in its plan.
  */
 export async function isAgreed(
   machine: string,

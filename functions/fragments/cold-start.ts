@@ -75,7 +75,7 @@ const wakeOf = (machine: string) => `wake ${machine}`;
 /** The question that `cold-start` asks. It must not be renamed: `wake` looks it up in the journal of that run. */
 export const agreement = { function: "cold-start", asked: "agree to the order" };
 
-/** Whether this wake comes from a cold start that is still going, and whose plan a person has agreed to. */
+/** Whether this wake comes from a cold start that is still running, and whose plan a person has agreed to. */
 export const isColdStart = async (machine: string, event: Record<"source" | "id", string>, { childRuns }: Pick<Ports, "childRuns">) =>
   (await childRuns.agreed(event, { ...agreement, emitted: wakeOf(machine) })) !== undefined;
 

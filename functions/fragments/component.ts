@@ -25,7 +25,7 @@ export async function requireNotNewer(
   }
 }
 
-/** Refuses a version that is older than the one that runs: the plan was made before a newer upgrade. */
+/** Refuses a downgrade, which happens if a newer upgrade has run since the plan was made. */
 export async function requireNotOlder(
   machine: string,
   component: KubernetesComponent,

@@ -32,7 +32,7 @@ export async function untilDetached(machine: string, step: Step, ports: Reading)
 
 /**
  * If the site has configured storage gates, waits for them before a drained machine is shut down, and asks a person if they do not clear.
- * After a no, the machine serves again.
+ * If they refuse, the machine serves again.
  */
 export async function detachedOrAgreed(machine: string, step: Step, ports: Reading & Pick<Ports, "inventory">): Promise<void> {
   const found = ports.storage.hasGates ? await untilDetached(machine, step, ports) : undefined;

@@ -18,7 +18,7 @@ export type DiskPlan = {
   readonly version?: string;
   readonly schematic?: string;
   readonly kubernetes?: string;
-  /** Set if the machine is declared disposable, which takes the place of a person's yes. */
+  /** Set if the machine is declared disposable, which replaces a person's approval. */
   readonly disposable?: boolean;
   /** The disk that is wiped and installed on. */
   readonly wiped: string;
@@ -84,7 +84,7 @@ export const isAsShown = (shown: DiskPlan, now: DiskPlan): boolean =>
 
 /**
  * Throws if the declared machine, its disk or what is installed is no longer what was agreed to: lightsout.yaml may have changed since, and
- * a yes counts only for what was shown. Reads the disks again if the machine answers, and returns them.
+ * an approval covers only what was shown. Reads the disks again if the machine answers, and returns them.
  *
  * @param at where the machine answers now, if not at its usual address
  */
@@ -110,7 +110,7 @@ export async function requireAgreed(
   return now;
 }
 
-/** What is installed, as a plan says it. */
+/** Describes what is installed, in the words of a plan. */
 export const installsOf = (version: string, role: Machine["role"]) => `Talos ${version} as a ${role}`;
 
 /** Identifies a machine by its uuid and serial in the inventory, because its name can move to another machine. */

@@ -21,7 +21,7 @@ export interface ChildRun<Data> {
   readonly pause?: Pause;
 }
 
-/** A wait of a child run that counts against no timeout of its parent. Afterwards `within` counts from the start. */
+/** A wait of a child run that does not count against its parent's timeout. After it, `within` starts again. */
 export interface Pause {
   hasBegun(run: string): Promise<boolean>;
   /** @param name differs for each pause */
@@ -34,7 +34,7 @@ export async function dispatch<Data>(child: ChildRun<Data>, step: Step, ports: P
   return await untilEnded(child, step, ports);
 }
 
-/** Waits until no other run of this kind is going over the machines. */
+/** Waits until no other run of this queue is under way. */
 export async function untilItsTurn(queue: Queue, step: Step, ports: Pick<Ports, "childRuns">): Promise<void> {
   const isTurn = async () => (await ports.childRuns.isTurnOf(step.self.run, queue)) || undefined;
   const name = `no other ${queue} is under way`;
@@ -66,8 +66,8 @@ export async function untilEnded<Data>(child: ChildRun<Data>, step: Step, ports:
 }
 
 /**
- * Waits until all of these runs have ended or wait for a person, but no longer than `within`. Returns how each ended, by its name, without
- * runs that are still going.
+ * Waits until all of these runs have ended or wait for a person, but no longer than `within`. Returns how each ended, by its name, leaving
+ * out those that are still running.
  */
 export async function endsOf<Data>(
   name: string,
@@ -91,23 +91,23 @@ export async function endsOf<Data>(
   return (await step.until(name, all, { every: "15s", within, planned })) ?? (await step.read(`${name}: so far`, look));
 }
 
-/** Like `dispatch`, but throws if the run does not end well. */
+/** Like `dispatch`, but throws if the run does not succeed. */
 export async function mustDispatch<Data>(child: ChildRun<Data>, step: Step, ports: Pick<Ports, "childRuns">): Promise<void> {
   const { run, status, reason } = await dispatch(child, step, ports);
   if (status !== "ok") throw new TerminalError(`${child.name}: ${status}: ${reason}`, { hint: `lightsout show ${run}` });
 }
 
 /**
- * Waits for the end of quiet hours before a run for many machines goes on to `next`. It waits in place of its child run, so no machine is
- * claimed meanwhile, and the wait counts against no timeout.
+ * Waits for the end of quiet hours before a run for many machines goes on to `next`. The parent waits instead of its child, so no machine
+ * is claimed meanwhile and no timeout runs.
  */
-export async function untilQuietHoursEnd(next: string, step: Step, { drills, policy }: Pick<Ports, "drills" | "policy">): Promise<void> {
+export async function untilQuietHoursEnd(next: string, step: Step, { history, policy }: Pick<Ports, "history" | "policy">): Promise<void> {
   if (!policy.hasQuiet) return;
   const look = () => {
-    const until = policy.quietUntil(drills.now());
-    return until === undefined ? null : { until: new Date(until).toISOString(), ms: Math.max(1, Math.ceil(until - drills.now())) };
+    const until = policy.quietUntil(history.now());
+    return until === undefined ? null : { until: new Date(until).toISOString(), ms: Math.max(1, Math.ceil(until - history.now())) };
   };
-  // It looks again after each wait, because Lightsout may have been down until the next quiet hours.
+  // Check again after each wait, because Lightsout may have been down until the next quiet hours.
   for (let waited = "now"; ; ) {
     const quiet = await step.read(`whether it is quiet before ${next} (${waited})`, look);
     if (quiet === null || quiet.until === waited) return;
@@ -118,7 +118,7 @@ export async function untilQuietHoursEnd(next: string, step: Step, { drills, pol
 }
 
 /** A freeze, a guard or a question can delay a child run until the quiet hours. It then waits for their end, and so does its parent. */
-export const quietPause = (step: Step, ports: Pick<Ports, "childRuns" | "drills" | "policy">): Pause => ({
-  hasBegun: async (run) => ports.policy.quietUntil(ports.drills.now()) !== undefined && (await ports.childRuns.heldBy(run)) === "quiet",
+export const quietPause = (step: Step, ports: Pick<Ports, "childRuns" | "history" | "policy">): Pause => ({
+  hasBegun: async (run) => ports.policy.quietUntil(ports.history.now()) !== undefined && (await ports.childRuns.heldBy(run)) === "quiet",
   untilOver: (name) => untilQuietHoursEnd(name, step, ports),
 });

@@ -37,7 +37,7 @@ export async function switchOffForDrill(
 }
 
 /**
- * Gives a machine that is off, and whose mains are cut, its mains back. The outlets are proven if the machine then starts by itself, or if
+ * Restores the mains of a machine that is off. The outlets are proven if the machine then starts by itself, or if
  * its BMC was silent meanwhile and answers again. Neither happens if they feed another machine, or if this one has another supply.
  */
 export async function proveOutlets(
@@ -49,7 +49,7 @@ export async function proveOutlets(
 ): Promise<Shown> {
   if (cut === undefined || cut instanceof TerminalError) return cut ?? {};
   const hasBmc = !isCutByOutlets(ports.inventory.machine(machine));
-  // A BMC with mains misses a request now and then.
+  // Ask several times, because even a powered BMC misses a request now and then.
   const asked = (signal: AbortSignal) => bmcAnswers(machine, ports, signal);
   const wasSilent =
     hasBmc && !cut.bmcAnswers && !(await step.until("see whether its BMC answers without mains", asked, { every: "15s", within: "30s" }));

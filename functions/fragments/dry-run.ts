@@ -7,21 +7,21 @@ import { type DiskPlan, targetOf } from "./disks.ts";
 
 type Asking = Pick<Ports, "inventory" | "configs" | "talos">;
 
-/** What dry runs have shown about a configuration. Runs of earlier versions have none of it. */
+/** What dry runs have shown about a configuration. Empty in the journals of earlier versions. */
 export type Checked = {
-  /** Tells whether the configuration has changed. */
+  /** A hash of the configuration, to detect changes. */
   readonly digest?: string;
-  /** The version to be installed, if no machine could answer for it. */
+  /** The version to be installed, if no machine with that release could check the configuration. */
   readonly unchecked?: string;
-  /** What another version says against the configuration. It may only lack a new feature. */
+  /** Why another release rejects the configuration. That release may merely lack a new feature. */
   readonly objection?: string;
 };
 
 const releaseOf = (version: string) => version.split(".", 2).join(".");
 
 /**
- * Has Talos check a machine's new configuration in a dry run, and refuses if the release to be installed does. The machine itself is asked
- * first. If it is silent or runs another release, the control planes are asked, which have the cluster's secrets anyway. A machine in
+ * Has Talos check a machine's new configuration in a dry run, and refuses if the release to be installed rejects it. The machine itself is
+ * asked first. If it is silent or runs another release, the control planes are asked, which have the cluster's secrets anyway. A machine in
  * maintenance is not authenticated, so only an act sends it a configuration.
  *
  * @param disks as they were read just now, which has proven the identity of a machine that answers
@@ -47,14 +47,14 @@ export async function requireAccepted(machine: string, disks: DiskPlan, ports: A
   return { digest, unchecked: version, ...(objection !== undefined && { objection }) };
 }
 
-/** Whether Talos accepts the configuration now, or it is the one that Talos has accepted or a person has agreed to with its risk. */
+/** Whether Talos accepts the configuration now, or else it is unchanged since Talos accepted it or a person accepted the risk. */
 export function hasNoNewRisk(shown: Checked, now: Checked): boolean {
   if (now.unchecked === undefined) return true;
   if (shown.digest === undefined) return now.objection === undefined;
   return now.digest === shown.digest && (shown.unchecked === undefined || shown.objection !== undefined || now.objection === undefined);
 }
 
-/** Refuses a wipe with a configuration that neither Talos has accepted nor a person has agreed to. */
+/** Refuses a wipe unless Talos or a person has accepted the configuration. */
 export function requireNoNewRisk(machine: string, shown: Checked, now: Checked): void {
   if (hasNoNewRisk(shown, now)) return;
   const news = now.objection ?? "It has changed during this run";

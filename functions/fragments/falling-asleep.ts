@@ -61,7 +61,7 @@ export async function requireMaySleep(
   return { at: ports.history.now(), bootId: node.bootID };
 }
 
-/** A machine that is on but does not serve is never switched off: somebody may be in its BIOS. */
+/** Returns the machine's Node, and refuses if it does not serve: somebody may be in its BIOS. */
 async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal) {
   const [node, loss] = await Promise.all([nodeWithGpus(machine, ports, signal), ports.history.loss(machine)]);
   if (node && isServing(machine, node, ports) && !loss) return node;
@@ -77,7 +77,7 @@ async function requireEmpty(machine: string, { cluster }: Sleeping, signal: Abor
   if (pods.length > 0) throw staysAwake(machine, `it runs ${listed(pods)}`, `To evict its pods: lightsout sleep ${machine} --drain`);
 }
 
-/** Refuses if the machine has a pod, has restarted, or if a cause has come for it since its sleep began. */
+/** Refuses if the machine has a pod, has restarted, or if something has needed it since its sleep began. */
 export async function requireUnneeded({ machine, planned }: Order, began: Began, ports: Sleeping, signal: AbortSignal): Promise<void> {
   const [node] = await Promise.all([servingNode(machine, ports, signal), requireEmpty(machine, ports, signal)]);
   if (!node.unschedulable) throw staysAwake(machine, "somebody has uncordoned it");
@@ -124,7 +124,7 @@ export async function evict({ machine, planned }: Order, step: Step, ports: Slee
   await step.run("drain", drain, { timeout: "11m", attempts: 2, guarded: true, planned: [] });
 }
 
-/** The machine may have got other pods since the scaler chose it. */
+/** Refuses unless all its pods fit elsewhere. The machine may have received other pods since the scaler chose it. */
 function requireRoom(machine: string, { inventory, scheduling }: Sleeping): void {
   const { node } = inventory.machine(machine);
   const load = scheduling.seen();
@@ -146,7 +146,10 @@ export async function orStayAwake<Result>(machine: string, step: Step, ports: Sl
   }
 }
 
-/** A Node stays Ready for a while after its machine hangs, and *asleep* would hide that loss. A silent BMC would keep it cordoned. */
+/**
+ * Refuses unless Talos and the BMC answer. A Node stays Ready for a while after its machine hangs, and *asleep* would hide that loss. With
+ * a silent BMC, the machine would stay cordoned.
+ */
 async function requireAnswers(machine: string, { power, talos }: Sleeping, signal: AbortSignal): Promise<void> {
   const presence = async () => (await talos.of(machine).presence(signal)).is;
   // It throws if Talos is not configured, or the machine's address is not known.

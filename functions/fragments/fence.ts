@@ -11,7 +11,7 @@ import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";
 import { untilItAnswers } from "./steps.ts";
 
-/** How long a BMC has to cut the power before a person is asked for the outlets. A BMC that restarts is back sooner. */
+/** How long a BMC has to cut the power before a person is asked to allow the use of the outlets. A BMC that restarts is back sooner. */
 const bmcPatience: Duration = "3m";
 
 /** How long a machine stays off after its power was cut while the cluster does not answer. */
@@ -26,8 +26,8 @@ const patience: Duration = "5m";
  * A machine whose power was cut must not stay off because the cluster does not answer. If the API does not answer in time, the machine ends
  * off and untainted. It may then be switched on, since its storage has not moved.
  *
- * Its outlets cut a machine without a BMC, and after a person's yes one whose BMC fails: then `isRevival` is true. Outlets that no drill
- * has proven may feed another machine, so this one ends untainted too. So does one that only seems off.
+ * A machine without a BMC is cut at its outlets. So is one whose BMC fails, if a person agrees; then `isRevival` is true. The machine is
+ * not tainted if it only seems off, or if no drill has proven its outlets, because they may feed another machine.
  */
 export async function fence(
   machine: string,
@@ -136,8 +136,8 @@ async function releaseStorage(machine: string, step: Step, ports: Cutting): Prom
 }
 
 /**
- * Asks a person for the outlets of a lost machine whose BMC has failed. Returns false instead if they cannot be used, or if the BMC answers
- * again before somebody does.
+ * Asks a person whether to switch off the outlets of a lost machine whose BMC has failed. Returns false if the outlets cannot be used, or
+ * if the BMC recovers before anybody answers.
  */
 async function mayCutMains(machine: string, step: Step, ports: Cutting): Promise<boolean> {
   const found = await step.read("see whether its outlets can cut it", async (signal) => {
@@ -146,7 +146,7 @@ async function mayCutMains(machine: string, step: Step, ports: Cutting): Promise
       answerOrReason(() => requireOutlets(machine, ports, signal)),
     ]);
     const isSilent = typeof bmc === "string";
-    return typeof outlets === "string" || (isSilent && (await ports.restrictions.revivedInVain(machine))) ? null : { isSilent };
+    return typeof outlets === "string" || (isSilent && (await ports.restrictions.failedRevivalOf(machine))) ? null : { isSilent };
   });
   if (!found) return false;
   const isBack = async (signal: AbortSignal) => (await nodeIfReachable(machine, ports, signal))?.ready === "true";

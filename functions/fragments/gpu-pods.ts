@@ -7,7 +7,7 @@ import { untilItAnswers } from "./steps.ts";
 
 type Serving = Pick<Ports, "cluster">;
 
-/** Keeps new GPU pods off a machine. Running pods stay. A label that a person has set stays theirs. */
+/** Keeps new GPU pods off a machine. Running pods stay. A label that a person has set is left alone. */
 export async function keepGpuPodsOff(machine: string, step: Step, { cluster }: Serving): Promise<void> {
   const undo = `lightsout gpus release ${machine}`;
   const [open, closed] = [
@@ -62,15 +62,15 @@ export async function allowGpuPods(machine: string, step: Step, { cluster }: Ser
   await endGpuMark(step);
 }
 
-/** Ends the run's duty to remove the label: it is gone, or it stays for as long as a GPU is set aside. */
+/** Clears the run's obligation to remove the label: either it is gone, or it stays for as long as a GPU is set aside. */
 export const endGpuMark = (step: Step): Promise<void> =>
   step.run("the label needs no more care", () => undefined, { clears: "no-gpu-pods" });
 
-/** The pods of a Deployment never end by themselves, and the drain moves them. */
+/** Whether the pod is worth waiting for. The pods of a Deployment are not: they never finish, and the drain moves them. */
 const isGpuJob = ({ daemonSet, mirror, owner = "", phase, risk }: PodView): boolean =>
   risk === "gpu" && !daemonSet && !mirror && phase === "Running" && !/^(ReplicaSet|Deployment)\//.test(owner);
 
-/** What jobs get at most when no GPU of the machine can be relied on. */
+/** The longest wait for jobs when no GPU of the machine can be relied on. */
 const shortWait: Duration = "2m";
 
 /** Gives the GPU jobs of a machine time to reach a checkpoint and end. The wait ends if the machine restarts, or its faults end. */

@@ -11,12 +11,12 @@ import { untaint } from "./service.ts";
 
 type Proving = Pick<Ports, "inventory" | "cluster" | "gpus">;
 
-/** Without a flaw, the repair is proven. */
+/** The result of checking a repair. It has succeeded if there is no `flaw`. */
 type Proof = {
   readonly flaw?: string;
   /** The machine does not answer. */
   readonly isDown?: true;
-  /** The machine was restarted during the proof, which then says nothing. */
+  /** The machine was restarted during the check, so the result does not count. */
   readonly isVoid?: true;
 };
 
@@ -39,7 +39,7 @@ const offersAll = ({ gpus: { allocatable, capacity }, ready }: NodeView, { offer
 
 /**
  * Proves a repair: the machine has a new boot id, it has the GPUs that it had before, its Node offers them, and none has a serious fault
- * during the soak. The record knows a card by its uuid, and only a new card at the same address takes the place of one.
+ * during the soak. Cards are identified by uuid. A missing card counts as replaced only if a new one has its PCI address.
  *
  * @param before.bootId `null` if the present boot is the one to prove
  */

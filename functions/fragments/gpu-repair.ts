@@ -27,7 +27,7 @@ interface Repair extends GpuFaults {
 /** A finding, or the result of a proof that ends the repair. */
 export type State = Omit<Finding, "next"> & { readonly next: Finding["next"] | "repaired"; readonly isDown?: true };
 
-/** Decides by what the store knows. A power cycle that another run has done since a fault began counts as tried. */
+/** Decides the next step from the stored record. A power cycle that another run has done since a fault began counts as tried. */
 async function decide({ isOrdered, lemon, machine, upTo }: Repair, flaw: string | undefined, ports: Repairing): Promise<Finding> {
   const { gpuRepairs, gpus, history, inventory, policy } = ports;
   const { boot, ...known } = await gpus.of(machine);
@@ -82,7 +82,7 @@ export async function prove(repair: Repair, before: State, bootId: string | null
   return { ...next, gpus: before.gpus, ...(isDown && { isDown }) };
 }
 
-/** Ends a repair as its last state demands, and says how it went. Throws if the GPUs are not fit for work. */
+/** Finishes a repair according to its last state, and returns a summary. Throws if the GPUs are not fit for work. */
 export async function conclude({ machine, soak }: Repair, state: State, step: Step, ports: Repairing): Promise<string> {
   const { faults, gpus, isDown, next, why } = state;
   const hint = `The report for the vendor: lightsout gpus report ${machine}`;

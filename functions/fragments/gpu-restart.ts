@@ -54,7 +54,7 @@ export async function cordonUnless(
 export async function restart(how: RestartLevel, order: Restart, step: Step, ports: Restarting): Promise<void> {
   const { bootId, faults, machine } = order;
   const note = async () => (faults.length > 0 ? ports.gpus.noteRepair(machine, faults, { how, bootId, run: step.self.run }) : undefined);
-  // It is noted before a request is sent, so that no later run tries the same again, however this one ends.
+  // Record the attempt before the request is sent, so that no later run repeats it, however this one ends.
   const noted: Adapt = (act) => ({ ...act, perform: (permit) => note().then(() => act.perform(permit)) });
   await clearNextStart(machine, step, ports);
   if (await ways[how](order, noted, step, ports)) await step.run("note the attempt", note);

@@ -8,7 +8,7 @@ import { type DiskPlan, isDisk, mustBe, requireAgreed, targetOf } from "./disks.
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";
 import { requireNoMember } from "./etcd.ts";
 import { bootFromNetwork, startFromNetwork } from "./netboot.ts";
-import { onlyIf } from "./steps.ts";
+import { asRefusal, onlyIf } from "./steps.ts";
 
 export type Installing = Pick<Ports, "inventory" | "power" | "talos" | "configs" | "netboot">;
 
@@ -184,8 +184,7 @@ function firstConfiguration(machine: string, agreed: DiskPlan, at: string | unde
         return `taken, ${mode}`;
       } catch (error) {
         // Talos refused the configuration, and would refuse the same one again.
-        const refused = error instanceof DeviceError && error.code === "LO_TALOS_REFUSED" && error.effect === "none";
-        throw refused ? new RefusedError(explain(error), { cause: error }) : error;
+        throw asRefusal(error);
       }
     },
     // The machine does not answer while it installs and restarts.

@@ -44,7 +44,7 @@ async function judgeOf(machine: string, ports: Approving, signal: AbortSignal): 
   const { node, ...inventory } = ports.inventory.machine(machine);
   const talos = ports.talos.of(machine);
   const [system, kubelet] = await Promise.all([talos.system(signal), talos.node(signal)]);
-  // Without a uuid or a serial to compare, only the name of its kubelet shows another machine.
+  // Without a uuid or a serial to compare, only the name of its kubelet can reveal that another machine is answering.
   const otherName = kubelet && kubelet.name !== node ? `the name ${kubelet.name}` : undefined;
   const differs = compareIdentity(inventory, system).differs ?? otherName;
   if (differs !== undefined)

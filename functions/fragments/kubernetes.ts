@@ -150,14 +150,14 @@ export async function pullImages(
   ports: Upgrading,
   signal: AbortSignal,
 ): Promise<Record<string, string>> {
-  const machines = [...new Set(steps.map(({ machine }) => machine))];
-  const failed = await mapInBatches(machines, async (machine) => {
+  const byMachine = Map.groupBy(steps, ({ machine }) => machine);
+  const failed = await mapInBatches([...byMachine], async ([machine, its]) => {
     // A sleeper pulls its image when its kubelet is upgraded.
     if (await sleepNow(machine, ports)) return [];
     try {
       const talos = ports.talos.of(machine);
       const running = await talos.configuration(signal);
-      for (const { component } of steps.filter((one) => one.machine === machine && one.component !== "kube-proxy")) {
+      for (const { component } of its.filter((one) => one.component !== "kube-proxy")) {
         const image = ports.configs.kubernetesImage(running, component, to);
         if (image !== undefined) await talos.pullImage(image, signal, component === "kubelet" ? "system" : "cri");
       }

@@ -18,7 +18,7 @@ import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
 import { restoreMains, switchOutletsOff } from "./outlets.ts";
 import { type Adapt, onlyIf } from "./steps.ts";
 
-/** The ports that switching outlets off uses. */
+/** The ports that are needed to switch outlets off. */
 export type Cutting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster" | "restrictions">;
 
 /** A power supply keeps a BMC alive for many seconds, and Intel AMT needs half a minute without mains. */
@@ -31,7 +31,7 @@ const clusterMs = 5000;
 export const cutQuestion = "agree to cut its mains";
 
 /**
- * Asks a person whether the machine's outlets may be switched off. The question names them and what is not known of them, so the guard
+ * Asks a person whether the machine's outlets may be switched off. The question names the outlets and any doubts about them, so the guard
  * `mains` does not ask again. Returns the plugs and PDUs that were agreed to.
  */
 export async function agreeToCut(machine: string, ask: string, step: Step, ports: Cutting, more: Partial<Approval> = {}) {
@@ -46,7 +46,7 @@ export async function agreeToCut(machine: string, ask: string, step: Step, ports
   return { outlets, ...(await step.approve(cutQuestion, { ask: text, plan, within: "24h", ...more })) };
 }
 
-/** How the machine is when its mains are cut. */
+/** The state of the machine when its mains are cut. */
 export interface HowToCut {
   /** It was shut down, so the cut interrupts nothing. If something on it answers by then, the run ends and cuts nothing. */
   readonly isDown?: boolean;
@@ -78,7 +78,8 @@ export async function cutMains(machine: string, step: Step, ports: Cutting, { fi
     attempts: 8,
     timeout: "1m",
   });
-  // A guard may delay the cut for hours, so this is read immediately before it. A worker that takes over in that moment has nothing.
+  // A guard may delay the cut for hours, so this is read immediately before it. It stays `null` on a worker that takes the run over after
+  // the cut.
   let seen: BeforeCut | null = null;
   const adapt = (act: Act, isFirst: boolean): Act => {
     const cut = isDown ? whileDown(machine, act, ports) : act;
@@ -134,7 +135,7 @@ async function checkCut(machine: string, before: BeforeCut | null, step: Step, p
   return { bmcAnswers, isProof: isProven && draws && isAlone, lostCluster: hadCluster && !isAlone };
 }
 
-/** `draws` is false if every meter shows nothing, because the cord may be somewhere else by now. `others` is null without a cluster. */
+/** `draws` is false if no meter shows a load, which suggests that the cord has been moved. `others` is null without a cluster. */
 type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
 
 async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSignal): Promise<BeforeCut> {
@@ -158,7 +159,7 @@ async function requireSilent(machine: string, ports: Pick<Ports, "inventory" | "
   if (life !== undefined) throw new RefusedError(`${machine} has started meanwhile (its ${life} answers), so it keeps its mains`);
 }
 
-/** `doubt` says what shows that the machine still has power. `mayLag`: only an outlet does, whose meter or answer may be late. */
+/** `doubt` is the evidence that the machine still has power. `mayLag`: it comes only from an outlet, whose readings may be delayed. */
 async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSignal) {
   const ofOutlet = async (outlet: Outlet) => {
     const [{ raw, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);

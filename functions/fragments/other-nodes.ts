@@ -5,7 +5,7 @@ import type { Ports } from "../define.ts";
 type Watching = Pick<Ports, "inventory" | "cluster" | "restrictions">;
 type Renewals = Readonly<Record<string, string>>;
 
-/** A node renews its lease every ten seconds. If it has not done so after this many looks, two seconds apart, it counts as silent. */
+/** A node renews its lease every ten seconds. If it has not done so after this many checks, two seconds apart, it counts as silent. */
 const looksToRenew = 10;
 
 /**
@@ -35,7 +35,7 @@ export async function onlyItWentSilent(
   // Nodes renew their leases through the API. While the API is away no node can, so stale leases prove nothing. Once it answers, the nodes
   // get time to renew them.
   const answers = async (signal: AbortSignal) => (await leasesOf([], ports, signal)) !== undefined;
-  // A minute of the patience has passed already.
+  // One of the five minutes that the machine may stay off has passed already.
   if (!(await step.until("see that the cluster's API answers", answers, { every: "5s", within: "4m", countsOutages: true }))) return false;
   if (await renewed("every other node renews its lease again")) return true;
   if (!(await step.read("see whether it answers still", (signal) => answers(signal).catch(() => false)))) return false;

@@ -28,7 +28,7 @@ function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Fe
   return {
     machine,
     verb: `mains-${to}`,
-    // Home Assistant cannot vouch for an outlet that has been off for long. To switch it on does no harm if it is on.
+    // Some drivers report `unknown` for an outlet that has been off for a long time. Switching it on is harmless if it is already on.
     before: look(to === "on" ? "not-done" : "cannot-tell"),
     observe: look("cannot-tell"),
     perform: async (permit) => (await outlet()[to](permit)).answer,

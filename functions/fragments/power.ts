@@ -24,8 +24,8 @@ function judged({ raw, state, seems, suspended }: PowerStatus, want: "on" | "off
 }
 
 /**
- * Switches a machine on. A machine that still seems off afterwards may be starting behind a loose LED wire, and a second press of its
- * button would switch it off. An attestation from before the press shows nothing either. So both are `cannot-tell`, except with
+ * Switches a machine on. A machine that still seems off afterwards may be starting with a loose wire on its power LED, and a second press
+ * of its button would switch it off. An attestation from before the press shows nothing either. So both are `cannot-tell`, except with
  * Wake-on-LAN: a machine that runs ignores the packets.
  */
 export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inventory">>): Act {

@@ -13,7 +13,10 @@ import { startsByItself, untilBmcAnswers } from "./switch-on.ts";
 
 type Resting = Cutting & Parameters<typeof finishSleep>[1];
 
-/** Refuses unless the machine has a silent BMC, outlets that answer, and no revival in this silence. Returns how the BMC fails. */
+/**
+ * Refuses unless the machine's BMC is silent, its outlets answer, and no revival was tried since the BMC last answered. Returns how the BMC
+ * fails.
+ */
 export async function requireRevivable(machine: string, ports: Cutting, signal: AbortSignal): Promise<string> {
   const facts = ports.inventory.machine(machine);
   if (!facts.mains)
@@ -21,7 +24,7 @@ export async function requireRevivable(machine: string, ports: Cutting, signal: 
       hint: "Pull its cords for half a minute, or name its outlets under mains: in lightsout.yaml",
     });
   if (isCutByOutlets(facts)) throw new RefusedError(`${machine} has no BMC to revive`, { hint: `lightsout power cycle ${machine}` });
-  const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.revivedInVain(machine)]);
+  const [silence, tried] = await Promise.all([silenceOf(machine, ports, signal), ports.restrictions.failedRevivalOf(machine)]);
   if (tried) throw revivalFailed(machine, tried.run);
   await requireOutlets(machine, ports, signal);
   return silence;
@@ -62,8 +65,8 @@ export const whileItHangs =
     }, act);
 
 /**
- * Leaves a machine off that is meant to be off or asleep, and gives it its mains back. Its firmware may start it then, and it is shut down
- * again. Returns whether its BMC answers.
+ * Restores the mains of a machine that is meant to be off or asleep. If its firmware then starts it, it is shut down again. Returns whether
+ * its BMC answers.
  */
 export async function restoreMainsAndLeaveOff(machine: string, step: Step, ports: Resting): Promise<boolean> {
   await restoreMains(machine, step, ports);

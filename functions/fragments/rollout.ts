@@ -11,7 +11,7 @@ import { notStartedCold, requireFit, runsTarget, targetOf } from "./upgrade.ts";
 
 type RolloutPorts = Pick<
   Ports,
-  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "drills" | "capacity"
+  "inventory" | "cluster" | "talos" | "configs" | "storage" | "restrictions" | "childRuns" | "history" | "policy" | "capacity"
 >;
 
 /** What a rollout will do, as shown to a person. */

@@ -14,7 +14,7 @@ type Switching = Serving & Pick<Ports, "power">;
 
 /**
  * Keeps new pods off a machine. This is an act although no power is switched: it is the first change to a machine, so the guards must be
- * asked before it. A cordon that a person has set stays theirs. With `unlessAway`, the run does not wait for a cluster that does not
+ * asked before it. A cordon that a person has set is left alone. With `unlessAway`, the run does not wait for a cluster that does not
  * answer.
  */
 export async function cordon(machine: string, step: Step, ports: Serving, options: { unlessAway?: boolean } = {}): Promise<void> {

@@ -10,11 +10,11 @@ type Scaling = Pick<Ports, "capacity" | "inventory" | "policy">;
 export const scales = (machine: string, { inventory, policy }: Omit<Scaling, "capacity">): boolean =>
   policy.scale.size > 0 && policy.scale.has(inventory.machine(machine).pool);
 
-/** What was saved of a machine that has not served since it fell asleep, even if a person wants it off by now. */
+/** The saved sleep record of a machine that has not served since it fell asleep, even if a person wants it off by now. */
 export const savedSleepOf = async (machine: string, ports: Scaling): Promise<Sleep | undefined> =>
   scales(machine, ports) ? (await ports.capacity.of(machine)).learned.sleep : undefined;
 
-/** What was saved of a machine that sleeps or is waking; `null` for any other. */
+/** The saved sleep record of a machine that is asleep or waking; `null` for any other. */
 export async function sleepNow(machine: string, ports: Scaling): Promise<Sleep | null> {
   if (!scales(machine, ports)) return null;
   const { entry, learned } = await ports.capacity.of(machine);

@@ -7,7 +7,10 @@ type Starting = Pick<Ports, "inventory" | "power" | "talos">;
 /** Marks a request that Talos has carried out, after which etcd has failed to start. */
 export const failedToStart = "etcd has failed to start";
 
-/** Marks an etcd that was found before a request. The act's result cannot tell: it is `done` after any attempt, even a refused one. */
+/**
+ * Marks an etcd that was already running before the request. The act's result does not show this: it is `done` after any attempt, even a
+ * refused one.
+ */
 export const notOurs = ", and this run has not started it";
 
 /** Timeout for the last check before etcd is started. */

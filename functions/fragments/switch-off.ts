@@ -15,7 +15,10 @@ import { shutdownOs } from "./talos.ts";
 type Asking = Pick<Ports, "inventory" | "power" | "talos">;
 type Switching = Asking & Cutting;
 
-/** Talos closes its port before it has unmounted its disks, and without a BMC nothing shows when that is over. */
+/**
+ * How long to wait after Talos has stopped answering. It closes its port before it unmounts its disks, and only a BMC could show when it
+ * has finished.
+ */
 export const shutdownTime: Duration = "1m";
 
 /**
@@ -117,7 +120,7 @@ export async function lacksAgent(machine: string, ports: Asking, signal: AbortSi
   return typeof can === "object" && !can.has("graceful-off");
 }
 
-/** Refuses, before anything is drained, to shut down a machine that neither Talos nor its BMC can ask to. */
+/** Refuses, before anything is drained, if neither Talos nor the BMC can shut the machine down. */
 export async function requireShutdown(machine: string, step: Step, ports: Asking): Promise<void> {
   if (!needsAgent(ports.inventory.machine(machine))) return;
   await step.read("see that it can be asked to shut down", async (signal) => {
@@ -129,7 +132,7 @@ export async function requireShutdown(machine: string, step: Step, ports: Asking
   });
 }
 
-/** Like `channelOf`, but the BMC if that would restart the machine after a shutdown through Talos. */
+/** Like `channelOf`, but chooses the BMC if it would restart a machine that Talos has shut down. */
 export async function whoShutsDown(machine: string, ports: Asking, signal: AbortSignal): Promise<"Talos" | "BMC"> {
   const mayKeepOn = ports.inventory.machine(machine).bmc?.can?.includes("keeps-on");
   const can = mayKeepOn ? await answerOrReason(() => ports.power.of(machine).capabilities(signal)) : undefined;

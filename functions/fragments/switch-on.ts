@@ -7,7 +7,7 @@ import { restoreMains } from "./outlets.ts";
 import { powerOn } from "./power.ts";
 import type { Adapt } from "./steps.ts";
 
-/** The ports that switching a machine on uses. */
+/** The ports that are needed to switch a machine on. */
 export type Starting = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os">;
 
 /** How long a BMC may take to answer after mains have returned. Large servers need several minutes. */
@@ -53,7 +53,7 @@ async function untilEitherAnswers(machine: string, step: Step, ports: Starting):
   await step.until("its outlets or its BMC answer", answers, { every: "15s", within: bmcStart, planned: true });
 }
 
-/** Sees to it that a machine starts whose mains have just returned. Its outlets count for that only after a drill. */
+/** Starts a machine whose mains have just returned. It is expected to start by itself only if a drill has shown that. */
 async function startWithMains(machine: string, step: Step, ports: Starting): Promise<void> {
   const facts = ports.inventory.machine(machine);
   if (!facts.bmc) {
@@ -84,7 +84,7 @@ async function byHand(machine: string, why: string, step: Step, ports: Starting,
   await step.approve("switch it on by hand", ports.inventory.machine(machine).mains ? { ...question, needless } : question);
 }
 
-/** Waits until the BMC answers after mains have returned. That ends its silence, so a later one may be revived again. */
+/** Waits until the BMC answers after mains have returned. That clears the recorded revival, so that it may be revived again later. */
 export async function untilBmcAnswers(machine: string, step: Step, ports: Pick<Ports, "power" | "restrictions">): Promise<boolean> {
   const answers = (signal: AbortSignal) => bmcAnswers(machine, ports, signal);
   if (!(await step.until("its BMC answers", answers, { every: "15s", within: bmcStart }))) return false;
@@ -92,7 +92,10 @@ export async function untilBmcAnswers(machine: string, step: Step, ports: Pick<P
   return true;
 }
 
-/** Whether a machine that was off starts by itself, now that its mains have returned. A BMC that answers tells that soon. */
+/**
+ * Whether a machine that was off starts by itself, now that its mains have returned. With a BMC this shows quickly; without one it takes a
+ * boot.
+ */
 export async function startsByItself(machine: string, hasBmc: boolean, step: Step, ports: Starting): Promise<boolean> {
   const runs = async (signal: AbortSignal) => {
     const status = hasBmc ? await askBmc(machine, ports, signal) : "no BMC";

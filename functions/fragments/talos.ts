@@ -30,13 +30,19 @@ export async function runningNow(machine: string, { talos }: Asking, signal?: Ab
   return { bootId, version: tag, schematic: schematic ?? null, pending, stage: status.stage, ready: status.ready };
 }
 
-/** Ends what is seen of a sequence that another one has cancelled, such as a second reboot. That one decides how the machine starts. */
+/**
+ * The suffix of an observation if another sequence, such as a second reboot, has cancelled ours. That sequence decides how the machine
+ * starts.
+ */
 export const takenOver = "another request has taken over";
 
 /** How long to listen for the events that show whether Talos has started an acknowledged sequence. */
 const listenMs = 10_000;
 
-/** Adds to an acknowledgement what the events show. A sequence that another one locks out has none: only its missing effect shows that. */
+/**
+ * Appends to an acknowledgement how Talos's events say that the sequence ended. A sequence that another one locks out emits no events, and
+ * is noticed only because it has no effect.
+ */
 async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, permit: Permit): Promise<string> {
   if (receipt.actor === undefined) return receipt.answer;
   const listening = AbortSignal.any([permit.signal, AbortSignal.timeout(listenMs)]);

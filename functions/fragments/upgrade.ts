@@ -101,7 +101,7 @@ export interface Started {
   readonly restart: "ours" | "theirs" | "early";
 }
 
-/** The reason of a successful upgrade that has not shown that the machine starts from cold, although that was requested. */
+/** The result of an upgrade that succeeded, but without the requested cold start. */
 export const notStartedCold = "it runs this version, but this run has not started it from cold";
 
 /** How an upgrade ended, with what the machine ran and its boot id at that time. */

@@ -11,7 +11,7 @@ export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step
 
 /**
  * Wakes a sleeper for a run that holds it, with the checks of `wake`. The machine then serves, so it sleeps again when it is idle, also if
- * the run is refused. Returns the steps with which the run goes on: they no longer count the cordon of the sleep as inherited.
+ * the run is refused. Returns the `Step` for the rest of the run, which no longer lists the sleep's cordon among its inherited marks.
  */
 export async function wakeFirst(
   event: { readonly type: string; readonly lsactor?: string | undefined; readonly data: { readonly machine: string } },
@@ -26,7 +26,7 @@ export async function wakeFirst(
   const waking: Step = { ...renamed, approve: (name, question) => (name === disturbedQuestion ? step : renamed).approve(name, question) };
   await wakeSleeper({ machine }, { sleep, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);
   await uncordon(machine, waking, ports);
-  // Talos calls itself ready some seconds after its Node is, and an upgrade refuses it until then.
+  // Talos reports ready some seconds after its Node is, and an upgrade refuses it until then.
   const isReady = async (signal: AbortSignal) => {
     const { ready, stage } = await ports.talos.of(machine).status(signal);
     return ready && stage === "running";

@@ -51,7 +51,7 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
   if ((await step.read("see whether it is attested off", look)) === "attested") return false;
   await cordon(machine, step, ports);
 
-  // Somebody may have their hands in a silent machine, so only its owner can allow a start without a question.
+  // Somebody may be working inside a silent machine, so only its owner can allow a start without a question.
   const unasked = { ...powerOn(machine, ports), within: "1m" } as const;
   if (facts.foundOff !== "power-on" || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
     const ask =

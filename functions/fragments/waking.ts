@@ -155,7 +155,7 @@ async function startIfWanted(order: Order, start: Start, step: Step, ports: Waki
   }
 }
 
-/** Switches a sleeper on whose Node is restored, checks it, and ends its sleep. It stays cordoned. */
+/** Switches on a sleeper whose Node has been restored, checks it, and ends its sleep. It stays cordoned. */
 async function startSleeper(machine: string, { by, sleep, untouched, why }: Start, step: Step, ports: Waking): Promise<void> {
   const { capacity, history } = ports;
   const { run } = step.self;
@@ -168,8 +168,8 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
   await proveAwake(machine, sleep, result === "done", step, ports);
   await step.run("it is awake", () => {
     const tookMs = history.now() - on;
-    // A machine that only wakes had booted when it was seen on. Any other time includes an outage of the API or of Lightsout, or comes from
-    // a wrong clock.
+    // With Wake-on-LAN, a machine is seen on only after its boot, so there is nothing to measure. An implausible time comes from an outage
+    // of the API or of Lightsout, or from a wrong clock.
     const isBoot =
       result === "done" &&
       !wakesOnly(ports.inventory.machine(machine)) &&
@@ -199,7 +199,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
   const { node: name, gpus: declared } = ports.inventory.machine(machine);
   const gpus = declared || sleep.gpus;
   const look = { every: "2s", within: bootTimeout(machine, ports), wakeOn: nodeReady as EventDefinition } as const;
-  // For the last seconds of a boot, whose end no event reports.
+  // No event reports that the GPUs are allocatable, so they are polled often.
   const often = { every: "250ms", within: look.within } as const;
   const failed = (what: string, hint = "Look at its console") =>
     new TerminalError(`${machine} is on, but ${what}`, {
@@ -246,7 +246,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
     async () => (await ports.capacity.of(machine)).learned.template?.room.devices.length ?? 0,
   );
   const isWhole = async (signal: AbortSignal) => {
-    // A Node that had a device plugin is not worth a second request in each look.
+    // If the Node had a device plugin, skip the second request, which counts the GPUs of a DRA driver.
     const node = await (sleep.gpus > 0 ? ports.cluster.node(machine, signal) : nodeWithGpus(machine, ports, signal));
     const offered = ports.scheduling.seen()?.nodes.get(name)?.template.room.devices.length ?? 0;
     if (node?.ready !== "true") return false;

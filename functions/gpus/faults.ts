@@ -3,10 +3,10 @@ import { causeOf, isRecoveryAction, isSerious, judgeFault } from "../rules/gpu-v
 import type { Sighting } from "./kernel-log.ts";
 import type { Reports } from "./reports.ts";
 
-/** Signs of one GPU that are closer than this have one cause. */
+/** Signs of one GPU within this time of each other count as one fault. */
 const burstMs = 3 * 60_000;
-const mostSigns = 12;
-const mostHints = 3;
+const maxSigns = 12;
+const maxHints = 3;
 /** A fault that needs no repair ends when it has shown no sign for this long. */
 const quietMs = 86_400_000;
 /** A fault that Lightsout may not repair ends when a new boot has shown no sign of it for this long. */
@@ -46,11 +46,11 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
 function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): readonly GpuSign[] {
   const before = signs.find((one) => isSameSign(one, sign));
   if (!before) {
-    if (sign.source === "hint" && signs.filter(({ source }) => source === "hint").length >= mostHints) return signs;
-    // A flood of codes must not keep out the one that decides.
+    if (sign.source === "hint" && signs.filter(({ source }) => source === "hint").length >= maxHints) return signs;
+    // A flood of harmless codes must not displace the one that decides the verdict.
     const added = [...signs, { ...sign, firstAt: at, lastAt: at, count: 1 }];
-    const needless = added.length > mostSigns && added.findLast((one) => !isRecoveryAction(one) && !isSerious({ signs: [one] }));
-    return added.filter((one) => one !== needless).slice(0, 2 * mostSigns);
+    const needless = added.length > maxSigns && added.findLast((one) => !isRecoveryAction(one) && !isSerious({ signs: [one] }));
+    return added.filter((one) => one !== needless).slice(0, 2 * maxSigns);
   }
   const { heard, ...known } = before;
   const count = heard && !sign.heard && before.bootId === sign.bootId ? before.count : before.count + 1;
@@ -62,7 +62,7 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
     lastAt: Math.max(at, before.lastAt),
     count,
   };
-  // The driver's last word counts, so it must come last.
+  // Only the driver's latest recovery action counts, so it must come last.
   return isRecoveryAction(sign) ? [...signs.filter((one) => one !== before), again] : signs.map((one) => (one === before ? again : one));
 }
 
@@ -103,7 +103,7 @@ function shownBy(before: GpuFault, sign: Dated, driver: string | undefined): Gpu
   return { ...begun, bootId: sign.bootId, openedAt: sign.at, ...(driver && { driver }) };
 }
 
-/** Adds a line that a stream has brought, unless it repeats a sign of its boot. Repeats are counted when the whole log is read. */
+/** Adds a line from the followed kernel log, unless it repeats a sign of its boot. Repeats are counted when the whole log is read. */
 export function addStreamed(record: MachineGpus, sign: Dated): MachineGpus {
   const signs = faultFor(openFaults(record), sign)?.signs ?? [];
   const isKnown = signs.some((one) => isSameSign(one, sign) && one.bootId === sign.bootId);
@@ -115,7 +115,7 @@ export function withReports(before: MachineGpus, reports: Reports, at: number): 
   const { boot, standing: known = [] } = before;
   const signs = [...new Map(Object.values(reports).flatMap((some) => some.map((sign) => [sign.key, sign] as const))).values()];
   const standing = [...known.filter((key) => !Object.hasOwn(reports, key.split("/")[0] ?? "")), ...signs.map(({ key }) => key)].sort();
-  // A count that is whole again is no sign any more, and a fault that had no other sign was none.
+  // When all GPUs are back, the sign of the low count is dropped, and so is a fault that had no other sign.
   const stands = ({ key = "", kind }: GpuSign) => kind !== "missing" || standing.includes(key);
   const faults = before.faults
     .map((fault) => (fault.ended || fault.repairs.length > 0 ? fault : { ...fault, signs: fault.signs.filter(stands) }))
@@ -127,7 +127,8 @@ export function withReports(before: MachineGpus, reports: Reports, at: number): 
 /**
  * Ends the faults that are over without a repair by Lightsout.
  *
- * @param options.isRepaired whether Lightsout repairs this machine. Then only its proof ends a fault that has outlived a boot
+ * @param options.isRepaired whether Lightsout repairs this machine. If so, a restart alone does not end a fault: the repair must prove that
+ * it is gone
  */
 export function endByThemselves(record: MachineGpus, { isRepaired, now }: { now: number; isRepaired: boolean }): MachineGpus {
   const { boot, gpus, standing = [] } = record;

@@ -12,7 +12,7 @@ export type InspectPorts = Pick<Ports, "cluster" | "inventory" | "power" | "talo
 
 const unread = (target: string, why: string) => new DeviceError("LO_TALOS_UNREACHABLE", { target, operation: "GPUs", effect: "none" }, why);
 
-/** The present boot of a machine. Before Talos 1.14 only an admin may ask for it, so other roles take the word of the Node. */
+/** The present boot of a machine. Before Talos 1.14 only an admin may ask for it, so other roles use the boot id that the Node reports. */
 export async function bootOf(machine: string, { cluster, talos }: Pick<Ports, "cluster" | "talos">, signal?: AbortSignal): Promise<string> {
   const ofNode = async (error: unknown) => {
     const node = await cluster.node(machine, signal);
@@ -57,7 +57,7 @@ function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalo
   return fresh.reduce((sum, logged) => addSign(sum, { ...dated(logged, now), bootId: boot.id }), withNames(record));
 }
 
-/** Implements `Gpus.inspect`. Runs and watchers may look at the same time: each line of the kernel is counted by one of them. */
+/** Implements `Gpus.inspect`. Runs and watchers may call it at the same time: each line of the kernel is counted by one of them. */
 export function createInspect({ clock, ports, store }: { store: EventStore; clock: Clock; ports: InspectPorts }): Gpus["inspect"] {
   const records = createGpuRecords(store);
 
@@ -84,7 +84,7 @@ export function createInspect({ clock, ports, store }: { store: EventStore; cloc
     return { record, bootId, isCounted };
   };
 
-  /** Adds what only matters beside a fault, so that a healthy machine costs neither its BMC nor the cluster anything. */
+  /** Adds the BMC's log and the workloads. They matter only if there is a fault, so a healthy machine causes no such requests. */
   const describe = async ({ boot, faults, machine }: MachineGpus, signal: AbortSignal | undefined) => {
     const from = Math.max(boot?.at ?? 0, ...faults.map(({ ended }) => ended?.at ?? 0));
     const withLog = faults.some((fault) => !fault.ended && fault.repairs.length === 0 && clock.now() - lastAtOf(fault) < bmcMs);
@@ -104,7 +104,7 @@ export function createInspect({ clock, ports, store }: { store: EventStore; cloc
 
   return async (machine, signal, hint) => {
     let { bootId, isCounted, record } = await count(machine, signal);
-    // In a flood the watcher always comes first, and then its record is as new as ours.
+    // During a flood of lines the watcher may win every attempt. Its record is then as recent as ours would be.
     for (let attempt = 1; !isCounted && attempt < 3; attempt += 1) ({ bootId, isCounted, record } = await count(machine, signal));
     if (record.boot?.id !== bootId) throw unread(machine, "it has just restarted");
     const hinted = hint && hintedSign(hint);

@@ -39,7 +39,7 @@ export function pciAddress(text: string): string | undefined {
 
 const addressOf = (found = "") => `${found.toLowerCase().replace(/^0+(?=[0-9a-f]{4}:)/, "")}.0`;
 
-/** Shortens the words of a source, and makes them safe to print. */
+/** Shortens the text of a sign, and makes it safe to print. */
 export const signText = (text: string): string => harmless(text.slice(0, 200).toWellFormed());
 
 /** Reads one line of Talos's `Dmesg`. Returns `undefined` if it says nothing about a GPU, or only reports an application's own error. */
@@ -82,7 +82,7 @@ function factOf(message: string): KernelLine | undefined {
   return version ? { driver: version } : undefined;
 }
 
-/** A sign in the log, with what tells it from other lines. */
+/** A sign in the log, with the mark that identifies its line. */
 export interface LoggedSign {
   readonly sign: Sighting;
   readonly mark: KernelMarks[number];
@@ -100,7 +100,7 @@ export interface KernelLog {
 }
 
 /** The kernel's buffer holds far fewer lines. This ends the reading of a log that is written faster than it is read. */
-const mostLines = 100_000;
+const maxLines = 100_000;
 
 /** The time of a line in microseconds; 0 if it has none. */
 function microsOf(line: string): number {
@@ -120,7 +120,7 @@ export async function readKernelLog(lines: AsyncIterable<string>): Promise<Kerne
   for await (const line of lines) {
     last = line;
     count += 1;
-    if (count > mostLines) break;
+    if (count > maxLines) break;
     isWhole ||= count <= 3 && line.includes("]: Linux version ");
     const read = readKernelLine(line);
     if (!read) continue;
@@ -151,14 +151,17 @@ type Logged = Pick<KernelLog, "isWhole" | "signs">;
 /** Two readings of one line differ by less than this, in microseconds, unless the machine's clock was set between them. */
 const nearMicros = 2e6;
 
-/** The marks to remember when all signs of the log have been counted. They stay as they are while they still serve. */
+/**
+ * The marks to remember when all signs of the log have been counted. The old marks are kept unless there are new signs or the clock was
+ * set.
+ */
 export function marksOf({ signs }: Logged, before: KernelMarks, hasNews: boolean): KernelMarks {
   const shift = (signs.at(-1)?.mark[1] ?? 0) - (before.at(-1)?.[1] ?? 0);
   return hasNews || (signs.length > 0 && Math.abs(shift) > nearMicros) ? signs.slice(-8).map(({ mark }) => mark) : before;
 }
 
 /**
- * The signs after those that `marks` end with. Talos sends no sequence numbers, and works out the times anew for each reader, from a clock
+ * The signs after those that `marks` end with. Talos sends no sequence numbers, and recomputes the times for each reader, from a clock
  * that may have been set meanwhile. So the place is found by the texts and by the distances between the lines.
  */
 export function signsAfter(marks: KernelMarks, { isWhole, signs }: Logged): readonly LoggedSign[] {

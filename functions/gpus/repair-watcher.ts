@@ -76,7 +76,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
       picture.records<Claim>("claims"),
       picture.records<RunSummary>("runs"),
     ]);
-    /** A repair that queued behind any other run would begin with old news. */
+    /** A repair that queued behind another run would start from stale facts. */
     const isBusy = (holder: Claim | undefined) =>
       holder && !clusterOnly.includes(holder.function) && runs.get(holder.run)?.value.guard !== "quiet";
     const look = async (node: NodeView) => {
@@ -102,7 +102,7 @@ function createRound(runtime: RuntimeContext, ports: Watching) {
   };
 }
 
-/** Remembers which boot NVSentinel's label asks to end, and forgets that when the label is gone. */
+/** Records the boot in which NVSentinel's label asked for a reboot, and deletes the record when the label is gone. */
 async function trackRequest(machine: string, node: NodeView, stored: RebootRequest | undefined, now: number, ports: Watching) {
   const { rebootLabel: label } = ports.policy;
   if (label === undefined) return undefined;
@@ -126,7 +126,7 @@ function needOf(
   const repair = (reason: string, since: number) => ({ event: gpuRepairDue as EventDefinition, data: { machine, reason }, since });
   const [aside] = setAside(record);
   if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`its Node has lost the label ${noGpuPods}`, aside.lemon.at);
-  // No restart has helped a GPU that is set aside, or none is worth it. So only a request that is fulfilled already is answered.
+  // A GPU that is set aside gets no further restart. So a run starts only to remove the label of a request that is already fulfilled.
   if (aside) return request?.bootId === node.bootID ? undefined : reboot;
   const faults = seriousFaults(record);
   const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
@@ -147,19 +147,19 @@ async function begin({ bootAt = 0, data, event, isFault, since }: Need, runtime:
   const types = event === gpuRepairDue ? [event.type, gpuRepairRequested.type] : [event.type];
   const earlier = runs.filter((run) => types.includes(run.event.type));
   const [last] = earlier;
-  // A restart that was refused to Lightsout, and that a person has made since, is proven at once.
+  // If the last repair was refused and a person has restarted the machine since, its GPUs are checked at once.
   const isOvertaken = last?.reason.startsWith("refused") && Date.parse(last.updatedAt) < bootAt;
   if (last && !isOvertaken && (isEndedByPerson(last) || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
   if (isFault && last?.reason.startsWith(`failed: ${unknownCard} `)) return;
   if (last?.reason.startsWith("observed") && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return;
-  // Workers that decide alike publish one event.
+  // The id is stable, so workers that reach the same decision publish only one event.
   await bus.publish(event, data, { id: stableId(event.type, machine, since, last?.run ?? ""), source: `lightsout/${site}/gpus` });
 }
 
 const isEndedByPerson = ({ reason }: RunSummary) =>
   reason.startsWith("cancelled") || (reason.startsWith("denied") && !reason.includes(noAnswer));
 
-/** A run that was interrupted, or that has left work for the next, is followed at once. Others wait ever longer, up to a day. */
+/** The pause before the next run: none after one that was interrupted or left work to do. Otherwise it doubles each time, up to a day. */
 const restMs = ({ reason }: RunSummary, count: number): number =>
   count <= 3 && /^(ok|superseded|observed)/.test(reason) ? 0 : Math.min(5 * minuteMs * 2 ** (count - 1), dayMs);
 

@@ -29,7 +29,7 @@ export interface GpuRepairs {
   cycledSince(machine: string, since: number): Promise<readonly Omit<GpuRepair, "bootId">[]>;
 }
 
-const mostReports = 3;
+const maxReports = 3;
 
 /** The key of a machine's `RebootRequest` in the bucket `seen`. */
 export const requestKey = (machine: string): string => `reboot-request.${encodeToken(machine)}`;
@@ -41,7 +41,7 @@ export function createGpuRepairs(store: EventStore): GpuRepairs {
   return {
     reports: async (machine) => (await reports.get(reportsKey(machine)))?.value ?? [],
     async keepReport(machine, report) {
-      const keep = (kept: readonly VendorReport[] = []) => [report, ...kept.filter(({ run }) => run !== report.run)].slice(0, mostReports);
+      const keep = (kept: readonly VendorReport[] = []) => [report, ...kept.filter(({ run }) => run !== report.run)].slice(0, maxReports);
       await reports.change(reportsKey(machine), keep);
     },
     request: (machine, seen) => requests.change(requestKey(machine), (known) => (known ? undefined : seen)),

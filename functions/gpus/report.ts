@@ -8,8 +8,8 @@ export type Reporting = Pick<Ports, "inventory" | "gpus" | "power" | "cluster" |
 
 /** A BMC that does not answer must not keep the report from being written. */
 const patienceMs = 20_000;
-const mostLogLines = 50;
-const mostFaults = 20;
+const maxLogLines = 50;
+const maxFaults = 20;
 
 const time = (at: number) => new Date(at).toISOString().replace(/\.\d+Z$/, "Z");
 const known = (facts: Readonly<Record<string, string | undefined>>) =>
@@ -36,7 +36,7 @@ export async function writeReport(machine: string, summary: string, ports: Repor
     ports.gpus.of(machine),
     orWhyNot(async () => known({ System: (await ports.cluster.node(machine, signal))?.osImage })),
     orWhyNot(async () => {
-      const entries = await ports.power.of(machine).eventLog({ limit: mostLogLines }, signal);
+      const entries = await ports.power.of(machine).eventLog({ limit: maxLogLines }, signal);
       return entries.map(({ at = "no time", message, severity }) => `${at} ${severity} ${message}`);
     }),
   ]);
@@ -46,7 +46,7 @@ export async function writeReport(machine: string, summary: string, ports: Repor
     harmless(summary),
     ...section("Machine", [...known({ Serial: serial, UUID: uuid, Driver: driver }), ...system]),
     ...section("GPUs", gpus.map(gpuLine)),
-    ...section("Faults, the newest first", faults.toReversed().slice(0, mostFaults).flatMap(faultLines)),
+    ...section("Faults, the newest first", faults.toReversed().slice(0, maxFaults).flatMap(faultLines)),
     ...section("Event log of the BMC", log),
   ];
   return { at, text: lines.join("\n") };

@@ -1,5 +1,5 @@
 import type { GpuReport, NodeView } from "#adapters/cluster/port.ts";
-import { alertsKey, type EventStore, type GpuSign, type MachineGpus, stableId } from "#events";
+import { alertsKey, type EventStore, type GpuSign, type MachineGpus, stableId, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { judgeSign } from "../rules/gpu-verdict.ts";
 import { pciAddress, type Sighting, signText } from "./kernel-log.ts";
@@ -8,7 +8,7 @@ import type { GpuHint } from "./port.ts";
 
 // The signs that do not come from the kernel's log.
 
-/** A sign that lasts. Its key tells it from an earlier or later one. */
+/** A sign that persists, such as a Node condition. Its key distinguishes it from earlier and later ones. */
 export type LastingSign = Sighting & { readonly key: string };
 
 /** What each source shows now. A source that could not be read is absent: its signs are neither new nor over. */
@@ -18,7 +18,7 @@ export type Reports = { readonly [Source in GpuSign["source"]]?: readonly Lastin
 export const bmcMs = 3_600_000;
 /** A BMC that does not answer must not hold a repair up. */
 const bmcTimeoutMs = 15_000;
-/** The words of BMCs for a GPU or its bus. */
+/** Matches the messages of a BMC that are about a GPU or its bus. */
 const aboutGpus = /\b(gpus?|xid|nvswitch|nvlink|pcie?)\b|\bGPU_|bus (fatal|uncorrectable)/i;
 
 const gpuOf = (named: string | undefined) => (named ? { gpu: pciAddress(named) ?? named } : {});
@@ -85,7 +85,7 @@ export async function readBmc(
   signal: AbortSignal | undefined,
 ): Promise<LastingSign[]> {
   const read = async () => {
-    const within = AbortSignal.any([AbortSignal.timeout(bmcTimeoutMs), ...(signal ? [signal] : [])]);
+    const within = withTimeout(signal, bmcTimeoutMs);
     return (await power.of(machine, "to-show").eventLog({}, within)).map((entry) => ({ ...entry, at: Date.parse(entry.at ?? "") }));
   };
   const logged = withLog ? await read().catch(() => []) : [];

@@ -8,6 +8,7 @@ import {
   type Gpu,
   gpusKey,
   isGpusKey,
+  jittered,
   type LedgerEntry,
   type MachineGpus,
   openFaults,
@@ -24,9 +25,9 @@ import { lacksOf } from "./offered.ts";
 
 /** How often the machines are divided among the workers, and their Nodes compared. */
 const roundMs = 20_000;
-/** After which time a machine is looked at. */
+/** How soon a machine is inspected, by the reason for it. */
 const delayMs = {
-  /** The lines of one fault come within a moment. */
+  /** Long enough for all lines of one fault to arrive. */
   newSign: 1000,
   /** A flood of the same line costs one reading of the log in this time. */
   repeat: 60_000,
@@ -35,22 +36,22 @@ const delayMs = {
   faulty: 5 * 60_000,
   healthy: 3_600_000,
 };
-/** Between the first connections to two machines. */
+/** The pause between the first connections to two machines. */
 const apartMs = 20;
 const firstRetryMs = 5000;
 const lastRetryMs = 60_000;
-/** How many machines are looked at at the same time. */
+/** How many machines are inspected at the same time. */
 const atOnce = 16;
-/** Of one machine between two looks. */
-const mostKinds = 64;
+/** How many kinds of signs are recorded from one machine's stream between two inspections. */
+const maxKinds = 64;
 
 interface Watched {
   readonly stop: AbortController;
-  /** The kinds of lines that were streamed since the last look. */
+  /** The kinds of lines that were streamed since the last inspection. */
   readonly streamed: Set<string>;
-  /** When to look next, on the monotonic clock. */
+  /** When the next inspection is due, on the monotonic clock. */
   due: number;
-  /** Set while it is looked at, or waits for its turn. */
+  /** Set while it is queued or being inspected. */
   isQueued: boolean;
   failed?: boolean;
   /** The uuids about which its BMC was asked. */
@@ -63,7 +64,7 @@ interface Watched {
 type Runtime = Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
 
 /**
- * Watches the machines with GPUs that fall to this worker. A followed stream of each kernel log only says when to look: `Gpus.inspect`
+ * Watches the machines with GPUs that are assigned to this worker. Following each kernel log only tells when to inspect: `Gpus.inspect`
  * reads the whole log and counts what is new in it, so a stream that breaks loses nothing.
  */
 export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus" | "inventory" | "power" | "talos">): Stop {
@@ -87,7 +88,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
   /** A new kind of sign is stored at once: the machine may hang, or a flood may push the line out of its log, before it is read. */
   const recordStreamed = async (machine: string, one: Watched, bootId: string, sign: Sighting) => {
     const kind = [sign.gpu, sign.source, sign.kind, sign.code, sign.asks].join();
-    if (one.streamed.has(kind) || one.streamed.size >= mostKinds) return inspectIn(one, delayMs.repeat);
+    if (one.streamed.has(kind) || one.streamed.size >= maxKinds) return inspectIn(one, delayMs.repeat);
     one.streamed.add(kind);
     let isNew = true;
     await records.change(machine, clock.now(), (before) => {
@@ -112,10 +113,10 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     };
     for (let retryMs = firstRetryMs; !signal.aborted; retryMs = Math.min(2 * retryMs, lastRetryMs)) {
       const began = clock.mono();
-      // The next look reports a machine that cannot be read.
+      // The next inspection reports a machine that cannot be read.
       await listen().catch(() => inspectIn(one, delayMs.faulty));
       if (clock.mono() - began > lastRetryMs) retryMs = firstRetryMs;
-      await clock.sleep(retryMs * (0.5 + Math.random() / 2), signal);
+      await clock.sleep(jittered(retryMs)(0), signal);
     }
   };
 
@@ -136,7 +137,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
       const { faults, gpus } = await ports.gpus.inspect(machine, signal);
       one.failed = false;
       if (faults.length > 0 || one.lacks) inspectIn(one, delayMs.faulty);
-      else if (!ports.talos.absent) inspectIn(one, delayMs.healthy * (0.75 + Math.random() / 2));
+      else if (!ports.talos.absent) inspectIn(one, jittered(delayMs.healthy)(0));
       start(askBmc(machine, one, gpus));
     } catch (error) {
       if (signal.aborted) return;
@@ -152,7 +153,7 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
     inspecting += 1;
     for (let next = queue.shift(); next; next = queue.shift()) {
       const [machine, one] = next;
-      // The next look tries again what the store did not accept.
+      // If the store rejects a write, the next inspection repeats it.
       if (!one.stop.signal.aborted) await inspect(machine, one).catch(() => undefined);
       one.isQueued = false;
       if (one.due < clock.mono() + roundMs) control.wake();

@@ -7,12 +7,15 @@ import { cached } from "./cached.ts";
 import { type Answer, allow, held, refuse, wait } from "./verdict.ts";
 
 const isReturn = ({ function: { on } }: ActIntent): boolean => on.type === batteryBackRequested.type;
-/** A machine that has only outlets and was shut down starts again only after a cut, so that cut goes on when mains is back. */
+/**
+ * Whether the act cuts the outlets of a machine that is already shut down. It is allowed even if mains is back, because without a BMC the
+ * machine starts only when its outlets go off and on.
+ */
 const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && intent.observed.isDown === true;
 
 /**
  * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats
- * its name. A shutdown for the battery ends when mains is back, and a return ends when mains fails again.
+ * its name. A shutdown for the battery is called off when mains is back. Switching machines back on stops when mains fails again.
  */
 export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, runtime: GuardSources["runtime"]): Guard {
   const { clock, ledger, store } = runtime;

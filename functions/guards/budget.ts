@@ -33,7 +33,9 @@ export function freeAgain(
   return broken.toSorted((a, b) => b.at - a.at)[0];
 }
 
-/** The fleet has its budget twice, so that faulty GPUs cannot keep a lost machine from being recovered. */
+/**
+ * The fleet has separate budgets for recoveries and for GPU repairs, so that faulty GPUs cannot keep a lost machine from being recovered.
+ */
 const ofRecoveries = { key: "fleet", whose: "the fleet's budget" };
 const ofGpus = { key: "fleet-gpus", whose: "the fleet's budget for GPUs" };
 

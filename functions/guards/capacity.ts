@@ -5,8 +5,9 @@ import { createOutcomeRecorder } from "../scaling/outcomes.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /**
- * A machine falls asleep only while its pool keeps its minimum without it. Each sleep first joins a list by compare-and-set. Then it reads
- * the Nodes of the pool, and does not count the machines before it on that list. So two sleeps cannot count on each other's machine.
+ * A machine falls asleep only while its pool keeps its minimum without it. Each sleep first joins a queue by compare-and-set. Then it
+ * counts the serving Nodes of the pool, leaving out the machines ahead of it in the queue. So two sleeps cannot each rely on the other's
+ * machine.
  */
 export function capacityGuard({
   runtime,

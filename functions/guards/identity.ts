@@ -88,7 +88,10 @@ const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgr
 /** More such acts, for a machine whose outlets show that it is off. */
 const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service"];
 
-/** Acts by which a BMC takes down whatever it is wired to. If it cannot tell which machine that is, only a drill shows it. */
+/**
+ * Acts that take down whichever machine the BMC is wired to. If the BMC cannot identify that machine, a drill must have confirmed the
+ * wiring.
+ */
 const buttons: readonly ActVerb[] = ["power-off", "force-off", "reset"];
 
 /** Whether the act leaves the BMC alone, which may have no mains or be the reason for the act. */
@@ -125,7 +128,7 @@ async function bmcIdentity(
 /**
  * Checks the identity without a BMC: the Node must still belong to this machine.
  *
- * @param without why no BMC tells the identity
+ * @param without why there is no identity from a BMC
  */
 export function judgeNode(
   { name, uuid }: Pick<Machine, "name" | "uuid">,

@@ -8,18 +8,18 @@ import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
  * Only with `mains`. An outlet does not know which machine it feeds, so a person is asked before it is switched off, unless the machine's
- * drill has proven it. The outlets of a machine with a BMC are switched off only after a person's yes, whatever the trust, and only once
- * for one silence of that BMC.
+ * drill has proven it. The outlets of a machine with a BMC are switched off only if a person agrees, whatever the trust, and not a second
+ * time until that BMC has answered.
  */
 export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" | "power" | "restrictions">): Guard {
   const judgeCut = async (intent: ActIntent, ids: OutletIds): Promise<Answer> => {
     const machine = ports.inventory.machine(intent.machine);
     const { name } = machine;
-    const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.revivedInVain(name);
+    const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.failedRevivalOf(name);
     if (tried && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
     const about = concernsOf(machine, await ports.drills.of(name), ids);
     if (about.length === 0) return allow("its drill has proven its outlets");
-    // Nobody waits for a sleep, so it asks nobody.
+    // A sleep is not urgent enough to ask a person.
     if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
     return { ...ask(`For ${name}, ${about.join("; ")}`), about };
   };

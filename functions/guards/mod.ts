@@ -52,8 +52,8 @@ function waitedForOnce<Answer>(ask: (machine: string) => Promise<Answer>, clock:
 }
 
 /**
- * All guards, in the order in which people see them: of several that answer alike, the first gives the run's reason. Every guard is asked
- * before every act; the guards that reserve something are asked last.
+ * All guards, in the order in which people see them: if several give the same answer, the run shows the reason of the first. Every guard is
+ * asked before every act; the guards that reserve something are asked last.
  */
 export function createGuards(
   options: GuardSources & {

@@ -9,6 +9,7 @@ import {
   type Reservations,
   type Runs,
   rebuildRequested,
+  switchesOff,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
@@ -16,10 +17,12 @@ import { isNameConfirmed, wakesFirst } from "../rules/acts.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
+const cutCommand = (machine: string) => `lightsout power off ${machine} --hard --confirm ${machine}`;
+
 /**
- * Keeps control planes off that were off during a restore of etcd: two of them could start a second cluster with their old data. A rebuild
- * or an installation may start one while the others are off. A person who repeats its name may switch one on, because after a failed
- * restore it may have the only good data.
+ * A control plane that was off during a restore of etcd is kept off: two such machines could start a second cluster with their old data. A
+ * rebuild or an installation may start one while the others are off. A person who repeats its name may switch one on, because after a
+ * failed restore it may have the only good data.
  */
 export function oldEtcdGuard(
   options: Pick<Ports, "inventory" | "power"> & { ledger: Pick<Ledger, "of">; reservations: Reservations; runs: Runs; now: () => number },
@@ -32,14 +35,15 @@ export function oldEtcdGuard(
     const { event, function: spec, machine, verb } = intent;
     const { oldEtcd } = await ledger.of(machine);
     if (!oldEtcd) return allow("it was not off during a restore of etcd");
-    // It waits before its first act too. Later it would hold the slot for control planes, and block the rebuild of the other machine.
+    // A rebuild also waits before its first act. If it waited only later, it would hold the control-plane slot and block the other rebuild.
     if (event.type === rebuildRequested.type || event.type === installRequested.type)
       return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
     if (event.type === powerOnRequested.type && isNameConfirmed(intent)) return allow("a person has confirmed that it may start");
     if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("it is not switched on");
-    return refuse(
-      `${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: lightsout power on ${machine} --confirm ${machine}`,
-    );
+    // `--confirm` lets only `power on` pass, and that does nothing for a machine that is on and hangs.
+    const first = spec.acts.some(switchesOff) ? `switch it off if it is on (${cutCommand(machine)}), then ` : "";
+    const start = `${first}lightsout power on ${machine} --confirm ${machine}`;
+    return refuse(`${oldEtcdText(oldEtcd)}. Rebuild it: lightsout rebuild ${machine}. If the restore has failed: ${start}`);
   };
   const mayRun = async (name: string) => (await ledger.of(name)).oldEtcd !== undefined && (await power.of(name).state()).state !== "off";
   const alone = async ({ machine, run }: ActIntent): Promise<Answer> => {
@@ -48,7 +52,7 @@ export function oldEtcdGuard(
     const [other] = await filterAsync(controlPlanesOf(options), async (name) => name !== machine && mayRun(name));
     if (other === undefined) return allow("no other control plane with old etcd data is on");
     await slot.giveBack(run);
-    return wait(`${other} is on, and has old etcd data too. Switch it off: lightsout power off ${other} --hard --confirm ${other}`);
+    return wait(`${other} is on, and has old etcd data too. Switch it off: ${cutCommand(other)}`);
   };
   const preview = async (intent: ActIntent) => (await byLedger(intent)) ?? allow("it is being rebuilt");
 

@@ -123,7 +123,7 @@ async function judgeByEtcd(intent: ActIntent, options: QuorumOptions): Promise<A
   const { machine } = intent;
   const others = controlPlanesOf(options).filter((name) => name !== machine);
   const picture = await pictureOf(others.length === 0 ? [machine] : others, etcdOf(options), AbortSignal.timeout(askMs));
-  // Whatever its name is, the member that answers on this machine does not stay.
+  // The member that answers on this machine is the one that goes down, whatever its name.
   const own = others.length === 0 ? picture.members?.find(({ id }) => id === picture.statuses[0]?.member) : undefined;
   const self = own?.name ?? memberNameOf(options.inventory.machine(machine), picture.members);
   const { safe, why } = judgeQuorum(picture, self, { consent: isNameConfirmed(intent) });

@@ -5,22 +5,22 @@ import { controlPlanesOf } from "../etcd-picture.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
 import { type Answer, allow, ask, wait } from "./verdict.ts";
 
-/** What tells about the control planes if etcd cannot be asked. */
+/** The sources of facts about the control planes when etcd cannot be asked. */
 export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> {
   readonly node: (machine: string) => Promise<NodeView | undefined>;
   readonly ledger: { of(machine: string): Promise<LedgerEntry> };
   readonly now: () => number;
 }
 
-/** A member can fail while its Node stays Ready, so a yes expires. This is long enough for a drain. */
+/** A member can fail while its Node stays Ready, so an approval expires. This is long enough for a drain. */
 const yesCountsMs = 30 * 60_000;
 
 const missing = "Lightsout cannot ask etcd: lightsout.yaml has neither talos.talosconfig nor etcd";
 
 /**
  * Asks a person whether etcd can do without a control plane, because a Ready Node does not prove that its member is healthy. Nobody is
- * asked if too many of the others are known to be down. A yes counts for half an hour, or until another control plane goes, returns or
- * restarts.
+ * asked if too many of the others are known to be down. An approval is valid for half an hour, or until another control plane goes, returns
+ * or restarts.
  */
 export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneSources): Promise<Answer> {
   const { machine } = intent;
@@ -39,7 +39,7 @@ export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneS
 
 const agreedAt = (facts: string, { approved }: ActIntent) => approved.get(`quorum: ${facts}`);
 
-/** Numbers the facts anew for each yes that has expired, because the runtime never asks the same question twice. */
+/** Gives the facts a new number after each expired approval, because the runtime never asks the same question twice. */
 function renewed(facts: string, intent: ActIntent, now: number): string {
   for (let count = 1; ; count += 1) {
     const numbered = `${facts} (question ${count})`;

@@ -14,11 +14,11 @@ import {
   wattsKey,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { createWattsBudget, mostOf, type WattsLimits } from "../rules/watts.ts";
+import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
 import { cached } from "./cached.ts";
 import { type Answer, allow, wait } from "./verdict.ts";
 
-/** A machine with a share counts as on, whatever was last seen of its power. */
+/** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
 interface Share {
   readonly machine: string;
   readonly run: string;
@@ -68,7 +68,7 @@ export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"]
       const reserved = new Set(shares.map((share) => share.machine));
       const machines = inventory.machines().map(({ name, pool, rack, watts }) => {
         const isOn = name !== machine && (reserved.has(name) || seen.get(powerKey(name))?.value.state !== "off");
-        return { name, pool, rack, isOn, most: mostOf(watts, drawn.get(wattsKey(name))?.value.most) };
+        return { name, pool, rack, isOn, most: peakWatts(watts, drawn.get(wattsKey(name))?.value.most) };
       });
       return createWattsBudget(limits, machines)(machine);
     };

@@ -24,9 +24,11 @@ type Told = Omit<AuditEntry, "at" | "machine" | "seq">;
 
 const itself = { kind: "automatic", who: "Lightsout" } as const;
 /** How many events are read at a time, and how many for one page at most. */
-const [atOnce, mostRead] = [250, 5000];
+const [atOnce, maxRead] = [250, 5000];
 
-/** Reads a page of the audit log. The log is a view of the stored events, so no interface can leave an order out. */
+/**
+ * Reads a page of the audit log. The log is a view of the stored events, so it contains every order, whichever interface it came through.
+ */
 export async function readAudit(runtime: Runtime, filter: AuditFilter): Promise<AuditPage> {
   const { after = 0, limit } = filter;
   const since = filter.since === undefined ? 0 : Date.parse(filter.since);
@@ -34,7 +36,7 @@ export async function readAudit(runtime: Runtime, filter: AuditFilter): Promise<
   const pause = createPause();
   const entries: AuditEntry[] = [];
   let { before } = filter;
-  for (let read = 0; read < mostRead; read += atOnce) {
+  for (let read = 0; read < maxRead; read += atOnce) {
     const { older, records } = await readNewest(runtime.store.log, "events", { before, limit: atOnce });
     const recent = records.filter(({ seq, time }) => seq > after && time >= since);
     const found = await Promise.all(recent.filter(({ time }) => time < until).map((record) => entryOf(runtime, record)));
@@ -128,9 +130,9 @@ const actsOf = (entries: readonly Entry[]): string[] =>
   });
 
 const hourMs = 3_600_000;
-const mostAnHour = 100;
+const maxPerHour = 100;
 
-/** Stores notes, and logs them. A viewer can cause any number, so a worker keeps no more than 100 alike in an hour. */
+/** Stores notes, and logs them. A viewer can cause any number, so a worker keeps at most 100 of one kind in an hour. */
 export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: string): OperatorApi["note"] {
   const counts = new Map<string, number>();
   let since = clock.mono();
@@ -142,8 +144,8 @@ export function createNotes({ bus, clock, log, site }: Runtime, usualIngress: st
     const key = `${by} ${data.what} ${data.what === "disarm" || data.what === "console" ? data.machine : ""}`;
     const count = (counts.get(key) ?? 0) + 1;
     counts.set(key, count);
-    if (count > mostAnHour) return;
-    const detail = data.detail.slice(0, 500) + (count === mostAnHour ? " (further ones are left out for up to an hour)" : "");
+    if (count > maxPerHour) return;
+    const detail = data.detail.slice(0, 500) + (count === maxPerHour ? " (further ones are left out for up to an hour)" : "");
     log.note("info", `${by}: ${data.what}: ${detail}`);
     bus
       .publish(auditNoted, { ...data, detail }, { id: randomUUID(), source: `lightsout/${site}/audit`, actor: by, ingress })

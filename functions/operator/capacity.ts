@@ -1,7 +1,7 @@
 import type { CapacityRow, CapacityView, CauseRow, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
 import { type EventStore, LightsoutError, listed, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
-import { mostOf } from "../rules/watts.ts";
+import { peakWatts } from "../rules/watts.ts";
 import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../scaling/fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../scaling/records.ts";
 import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/up.ts";
@@ -55,7 +55,7 @@ export async function viewCapacity({ picture }: RuntimeContext, ports: Ports, on
     causes: causesOf(fleet, only),
     watts: {
       ...{ limit, perRack, now: sum(all.map(drawOf)) },
-      most: sum(on.map(({ machine, watts }) => mostOf(machine.watts, watts?.most))),
+      most: sum(on.map(({ machine, watts }) => peakWatts(machine.watts, watts?.most))),
       unmeasured: on.filter(({ watts }) => watts?.now === undefined).length,
     },
     saved: savedBy(members, now, price),
@@ -77,7 +77,7 @@ export const upsRows = async ({ supplies }: Ports, store: EventStore): Promise<C
 /** What a machine draws. The last reading of a sleeper may be from before its shutdown. */
 export const drawOf = ({ power, state, watts }: Member) => (state === "asleep" && power?.state !== "on" ? watts?.standby : watts?.now);
 
-/** A sleeper saves nothing from the moment in which it is on. */
+/** A sleeper stops saving energy as soon as it is on. */
 const offUntil = ({ power }: Member, now: number) => (power?.state === "on" && power.since ? Date.parse(power.since) : now);
 
 function stateOf(member: Member, nextOfSleeper: (member: Member) => string | undefined): Omit<CapacityRow, "name" | "pool"> {

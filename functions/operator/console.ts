@@ -17,8 +17,8 @@ interface Writable {
 }
 
 /**
- * Shows event logs and consoles. Typing is a person's own work and no act, so no guard checks it. It needs a hold or a freeze instead:
- * otherwise Lightsout would take a machine that waits in its firmware's setup for lost, and cut its power.
+ * Shows event logs and consoles. Typing is not an act, so no guard checks it. It needs a hold or a freeze instead:
+ * otherwise Lightsout would treat a machine in its firmware setup as lost, and cut its power.
  */
 export function createConsoles(
   { clock, settings, store }: Pick<RuntimeContext, "clock" | "settings" | "store">,

@@ -40,7 +40,7 @@ export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "stor
 }
 
 const dayMs = 86_400_000;
-const mostRefusedPerDay = 100;
+const maxRefusedPerDay = 100;
 
 /**
  * Stores refused events as dead letters, and logs them. Anybody can send such events, so subject and reason are shortened, and a worker
@@ -55,12 +55,12 @@ export function keepRefused({ clock, store }: Pick<RuntimeContext, "clock" | "st
       refused = 0;
     }
     refused += 1;
-    if (refused > mostRefusedPerDay) {
-      if (refused > mostRefusedPerDay + 1) return;
+    if (refused > maxRefusedPerDay) {
+      if (refused > maxRefusedPerDay + 1) return;
       const until = new Date(clock.now() + since + dayMs - clock.mono()).toISOString();
       log.note(
         "warn",
-        `${mostRefusedPerDay} messages were refused within a day: further refused messages are neither kept nor logged until ${until}`,
+        `${maxRefusedPerDay} messages were refused within a day: further refused messages are neither kept nor logged until ${until}`,
       );
       return;
     }

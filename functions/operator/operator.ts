@@ -92,7 +92,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     },
     async follow(id, onEntry) {
       const summary = await find(id);
-      if (!summary) throw new LightsoutError("LO_RUN_UNKNOWN", `there is no run ${id}`, { hint: "lightsout runs" });
+      if (!summary) throw new LightsoutError("LO_UNKNOWN_RUN", `there is no run ${id}`, { hint: "lightsout runs" });
       return store.log.follow("journal", summary.subject, 0, (record) => onEntry(record.data as unknown as Entry, record.seq));
     },
     async questions() {

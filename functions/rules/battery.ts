@@ -75,7 +75,7 @@ export function nextSeen(
     (batteryMs >= flickerMs && stage.runtime !== undefined && runtimeMs <= milliseconds(stage.runtime)) ||
     (batteryMs >= flickerMs && stage.charge !== undefined && charge / 100 <= stage.charge);
   const pools = (isLow ? off : off.slice(0, off.findLastIndex(isReached) + 1)).flatMap((stage) => stage.pools);
-  // A stage stays reached although the runtime rises as machines go off. A low battery orders all stages anew.
+  // A stage stays reached although the runtime rises as machines go off. A low battery makes all stages due again.
   const kept = isLow && !outage?.low ? [] : (outage?.due ?? []);
   const due = [...kept, ...pools.filter((pool) => !kept.some((one) => one.pool === pool)).map((pool) => ({ pool, since: time.now }))];
   return { ...seen, outage: { batteryMs, due, reachedStage: due.length > 0 || !!outage?.reachedStage, low: isLow || !!outage?.low } };

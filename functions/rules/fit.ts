@@ -56,7 +56,7 @@ export function choicesOn(template: Template, room: Room, selects: Scheduling["s
 }
 
 /** Anybody who can create a pod writes its alternatives, and their combinations grow exponentially. */
-const mostAttempts = 1000;
+const maxAttempts = 1000;
 
 /** Finds devices that are not `taken` for one choice of each list, and prefers earlier choices. `undefined` if there are too few. */
 export function allocate(lists: readonly (readonly Choice[])[], taken: readonly number[]): number[] | undefined {
@@ -76,7 +76,7 @@ export function allocate(lists: readonly (readonly Choice[])[], taken: readonly 
     const list = lists[at];
     if (!list) return [...before.keys()];
     for (const choice of list) {
-      if (choice.among.length < choice.count || attempts++ >= mostAttempts) continue;
+      if (choice.among.length < choice.count || attempts++ >= maxAttempts) continue;
       const owners = new Map(before);
       let given = 0;
       while (given < choice.count && give(choice, owners, new Set())) given += 1;

@@ -42,7 +42,7 @@ export type Finding = {
   readonly bootId: string;
 };
 
-/** What a repair decides on. */
+/** The facts on which a repair decides. */
 interface Case {
   readonly record: MachineGpus;
   readonly now: number;
@@ -60,7 +60,7 @@ interface Case {
 export const faultsText = (faults: readonly GpuFault[]): string =>
   listed(faults.map((fault) => `${judgeFault(fault).cause}${fault.gpu === undefined ? "" : ` on GPU ${fault.gpu}`}`));
 
-/** How the reason of a run begins that has given up on a card that Lightsout does not know. */
+/** The first words of a run's reason when it gives up on a card that Lightsout cannot identify. */
 export const unknownCard = "A GPU";
 
 /** The GPUs of a machine that are set aside. */
@@ -117,7 +117,7 @@ function whyLemon(fault: GpuFault, { excused, lemon, now, record }: Case): strin
   return `it had ${size} ${size === 1 ? "fault" : "faults"} in ${lemon.split("/")[1]}, the last ${judgeFault(fault).cause}`;
 }
 
-/** What was tried for any open fault of the same GPU: a fault that changes its code is no new reason. */
+/** What was tried for any open fault of the same GPU: a fault that changes its code is not a reason to try again. */
 const triedFor = (fault: GpuFault, open: readonly GpuFault[]): RestartLevel[] =>
   restartLevels.filter((level) => open.some(({ gpu, repairs }) => gpu === fault.gpu && repairs.some(({ how }) => how === level)));
 

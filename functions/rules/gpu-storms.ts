@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import { type GpuFault, type MachineGpus, openFaults } from "#events";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
-import { fleet, mostLost, type StormLimits } from "./storms.ts";
+import { fleet, maxLost, type StormLimits } from "./storms.ts";
 
 /** A fault, or a request for a reboot, as the storm rule sees it. */
 export interface Trouble extends Pick<GpuFault, "id" | "openedAt" | "driver" | "workloads"> {
@@ -18,7 +18,7 @@ export interface GpuFleet {
 /** A bad driver reaches the machines one by one, so faults count together if they begin within this time. */
 const togetherMs = 6 * 3_600_000;
 /** Two machines with the same workload, or with the same fault one after the other, are a coincidence. */
-const mostByChance = 2;
+const maxByChance = 2;
 
 const troubleOf = (machine: string, fault: GpuFault): Trouble => ({ ...fault, machine, cause: judgeFault(fault).cause });
 
@@ -45,11 +45,11 @@ export function inGpuStorms(troubles: readonly Trouble[], { machines, records }:
   const stormy = new Set<Trouble>();
   for (const [group, its] of byTrait(troubles, groupsOf)) {
     const size = sizes.get(group)?.length ?? machines.length;
-    for (const one of crowded(its, mostLost(group, size, limits), togetherMs)) stormy.add(one);
+    for (const one of crowded(its, maxLost(group, size, limits), togetherMs)) stormy.add(one);
   }
   // A large job runs on most machines, so only faults that begin within the storm's window count against it.
   for (const its of byTrait(troubles, ({ workloads = [] }) => workloads).values()) {
-    for (const one of crowded(its, mostByChance, limits.windowMs)) stormy.add(one);
+    for (const one of crowded(its, maxByChance, limits.windowMs)) stormy.add(one);
   }
   return [...stormy];
 }
@@ -65,7 +65,7 @@ export function inGpuSeries({ machines, records }: GpuFleet, limits: StormLimits
   const sizes = Map.groupBy(records, ({ driver }) => driver);
   return [...Map.groupBy(recent, ({ cause, driver }) => `${driver} ${cause}`).values()].flatMap((its) => {
     const size = sizes.get(its[0]?.driver)?.length ?? machines.length;
-    return crowded(its, Math.max(mostByChance, mostLost(fleet, size, limits)), togetherMs);
+    return crowded(its, Math.max(maxByChance, maxLost(fleet, size, limits)), togetherMs);
   });
 }
 

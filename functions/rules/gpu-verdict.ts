@@ -18,7 +18,7 @@ type Finding = Pick<GpuVerdict, "remedy" | "cause" | "why">;
 /** Whether something has to be done to the machine or the card. */
 export const needsRepair = ({ remedy }: Pick<GpuVerdict, "remedy">): boolean => remedy !== "none" && remedy !== "report";
 
-/** Whether the sign is Xid 154, with which the driver says itself what the GPU needs. */
+/** Whether the sign is Xid 154, in which the driver names the recovery action that the GPU needs. */
 export const isRecoveryAction = ({ code, kind, source }: Sign): boolean => source === "kernel" && kind === "xid" && code === 154;
 
 /** Such as `Xid 48 (double-bit ECC error)`. Signs with the same cause belong to one fault. */
@@ -66,8 +66,8 @@ function besideCount(sign: GpuSign, missing: GpuSign): Finding[] {
 }
 
 /**
- * Judges a fault by its signs. The worst sign decides, and the driver's last word stands above the table. A hint proves nothing. Neither
- * does a lower count of GPUs, unless a second sign stands beside it.
+ * Judges a fault by its signs. The worst sign decides, and the driver's latest recovery action overrides the table. A hint proves nothing.
+ * Neither does a lower count of GPUs, unless a second sign confirms it.
  */
 export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
   const others = signs.filter((sign) => !isRecoveryAction(sign));
@@ -78,7 +78,7 @@ export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
   const action = last && (needsRepair(judgeSign(last)) || !isOvertaken(last)) ? last : undefined;
   const table = worst(others.filter(({ source }) => source !== "hint").map(judgeSign));
   const fatalToAll = action?.asks === "reboot" || signs.some(({ asks, kind, source }) => source === "kernel" && kind === "sxid" && asks);
-  // The driver has no word for a cut of the power or for a new card.
+  // The driver has no recovery action for a cold cycle or a replacement, so the table decides those.
   if (table?.remedy === "cold-cycle" || table?.remedy === "replace") return { ...table, fatalToAll };
   if (action?.asks) return { ...judgeSign(action), ...(table && { cause: table.cause }), fatalToAll };
   if (table && needsRepair(table)) return { ...table, fatalToAll };

@@ -20,8 +20,8 @@ export function replacedDevice(drill: Drilled, ids: OutletIds): string | undefin
 }
 
 /**
- * Why nothing shows that these outlets, and no others, feed the machine; `undefined` if its drill does. An outlet knows no identity, so
- * only a drill binds it to a machine.
+ * Why nothing shows that these outlets, and no others, feed the machine; `undefined` if its drill does. An outlet cannot identify its
+ * machine, so only a drill ties the two together.
  */
 export function whyUnproven(
   { mains = [], name }: Pick<Machine, "mains" | "name">,

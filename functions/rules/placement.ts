@@ -29,7 +29,7 @@ export interface Placing {
   coming: readonly Host[];
   sleepers: readonly Sleeper[];
   selects: Scheduling["selects"];
-  /** Asked once for a sleeper when it would be chosen. A text vetoes it. `undefined` means that it now counts as woken. */
+  /** Asked once for a sleeper when it would be chosen. A string vetoes it. `undefined` means that it now counts as woken. */
   admit?: (machine: string) => string | undefined;
 }
 
@@ -52,7 +52,7 @@ type Offer<One> = { readonly one: One; readonly packed: Packed };
 /** Machines whose used shares differ by less than this factor waste the same. */
 const alike = 0.98;
 /** Each attempt to do without a machine packs all machines again. This limits how many are packed for that in one plan. */
-const mostRepacked = 1000;
+const maxRepacked = 1000;
 
 const byWaste = (a: Packed, b: Packed) => a.idleDevices - b.idleDevices || b.used - a.used || b.pods - a.pods;
 const wastesMore = (a: Packed, b: Packed) => (a.idleDevices - b.idleDevices || b.used * alike - a.used) > 0;
@@ -104,7 +104,7 @@ export function place(placing: Placing): Placement {
     }
     let repacked = 0;
     for (const one of plan.woken) {
-      if (repacked >= mostRepacked || !othersHaveRoom(one, plan.chosen, groups)) continue;
+      if (repacked >= maxRepacked || !othersHaveRoom(one, plan.chosen, groups)) continue;
       repacked += plan.chosen.length;
       const without = asComing(plan.woken.filter((other) => other !== one));
       if (without.left.every((count, at) => count === 0 || (count <= (plan.left[at] ?? 0) && !fitsOn(one.kind, at)))) plan = without;
@@ -192,7 +192,7 @@ function othersHaveRoom(machine: Candidate, chosen: readonly Offer<Candidate>[],
   if (at < 0) return false;
   const left = groups.map(() => 0);
   for (const { group, count } of chosen[at]?.packed.takes ?? []) left[group.at] = count;
-  const last = chosen.slice(Math.max(at + 1, chosen.length - Math.ceil((4 * mostRepacked) / chosen.length)));
+  const last = chosen.slice(Math.max(at + 1, chosen.length - Math.ceil((4 * maxRepacked) / chosen.length)));
   for (const { one, packed } of last) subtract(left, pack(one.kind, left, packed));
   return left.every((count) => count === 0);
 }

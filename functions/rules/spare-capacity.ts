@@ -3,7 +3,7 @@ import { listed } from "#events";
 import { place } from "./placement.ts";
 
 /** A kubelet runs some hundreds of pods. Without these limits, anybody who can create pods could make the check take very long. */
-const mostMoving = 1000;
+const maxMoving = 1000;
 /** A pod whose demands are longer than this as JSON fits nowhere. */
 const longestShape = 10_000;
 
@@ -13,8 +13,8 @@ const longestShape = 10_000;
  */
 export function spareCapacity({ nodes }: Load, own: string): { fits: boolean; why: string } {
   const moving = nodes.get(own)?.pods ?? [];
-  if (moving.length > mostMoving) {
-    return { fits: false, why: `${moving.length} pods would have to move, and Lightsout checks the room for at most ${mostMoving}` };
+  if (moving.length > maxMoving) {
+    return { fits: false, why: `${moving.length} pods would have to move, and Lightsout checks the room for at most ${maxMoving}` };
   }
   const serving = [...nodes].flatMap(([name, node]) => (name !== own && node.ready && !node.cordoned ? { machine: name, ...node } : []));
   const pods = moving.filter(({ shape }) => JSON.stringify(shape).length <= longestShape);

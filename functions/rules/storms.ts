@@ -53,11 +53,11 @@ export function stormsIn({ lost, meant }: Outage, limits: Pick<StormLimits, "mos
   // One lost machine is always allowed.
   if (lost.length < 2) return [];
   const [sizes, losses] = [countByGroup(meant), countByGroup(lost)];
-  return [...losses].flatMap(([group, count]) => (count > mostLost(group, sizes.get(group) ?? 0, limits) ? [group] : []));
+  return [...losses].flatMap(([group, count]) => (count > maxLost(group, sizes.get(group) ?? 0, limits) ? [group] : []));
 }
 
 /** How many machines of a group of this size may fail at once without a storm. */
-export const mostLost = (group: string, size: number, { most, share }: Pick<StormLimits, "most" | "share">): number =>
+export const maxLost = (group: string, size: number, { most, share }: Pick<StormLimits, "most" | "share">): number =>
   Math.max(1, Math.min(share * size, group === fleet ? most : Number.POSITIVE_INFINITY));
 
 function countByGroup(machines: readonly Machine[]): ReadonlyMap<string, number> {

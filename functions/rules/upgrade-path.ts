@@ -66,7 +66,10 @@ function minorOf(version: string): number | undefined {
 /** `localeCompare` with options would create one of these for each comparison. */
 const byNumbers = new Intl.Collator("en", { numeric: true });
 
-/** Whether a version of Talos or Kubernetes is older than another. A pre-release is older than its release. False if one is no version. */
+/**
+ * Whether a version of Talos or Kubernetes is older than another. A pre-release is older than its release. False if either cannot be
+ * parsed.
+ */
 export function isOlder(one: string, other: string): boolean {
   const [a, b] = [one, other].map((version) => /^v?(\d+\.\d+\.\d+)(?:-((?:alpha|beta|rc)\.\d+))?/.exec(version));
   if (!a || !b) return false;

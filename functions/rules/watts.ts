@@ -11,7 +11,7 @@ export interface Drawing {
   readonly name: string;
   readonly rack?: string | undefined;
   readonly pool: string;
-  /** See `mostOf`. */
+  /** See `peakWatts`. */
   readonly most?: number | undefined;
   readonly isOn: boolean;
 }
@@ -20,7 +20,7 @@ export interface Drawing {
 const assumed = 1000;
 
 /** The most that a machine draws: the larger of what is declared and what was measured. */
-export const mostOf = (declared: number | undefined, measured: number | undefined): number | undefined =>
+export const peakWatts = (declared: number | undefined, measured: number | undefined): number | undefined =>
   Math.max(declared ?? 0, measured ?? 0) || undefined;
 
 /**

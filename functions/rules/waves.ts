@@ -18,10 +18,11 @@ export interface Placed extends RolloutMachine {
  * problems that only show in etcd or an API server are found while most machines still run the old version.
  */
 export function wavesOf(members: readonly RolloutMachine[]): Placed[] {
-  const like = (one: RolloutMachine) => members.filter(({ profile, role }) => profile === one.profile && role === one.role);
+  const kindOf = ({ profile, role }: RolloutMachine) => `${role} ${profile}`;
+  const byKind = Map.groupBy(members, kindOf);
   const placed = members.map((one) => {
-    const canary = like(one)[0] === one;
-    return { ...one, canary, soaks: canary && like(one).length > 1 };
+    const [first, second] = byKind.get(kindOf(one)) ?? [];
+    return { ...one, canary: first === one, soaks: first === one && second !== undefined };
   });
   const wave = ({ canary, role }: Placed) => (role === "control-plane" ? (canary ? 1 : 2) : canary ? 0 : 3);
   return placed.toSorted((a, b) => wave(a) - wave(b));

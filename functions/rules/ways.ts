@@ -11,7 +11,7 @@ export const cannotBeCut = (machine: Pick<Machine, "bmc" | "mains">): boolean =>
 /** Whether the machine's `bmc` can ask only an operating system with its maker's agent to shut down. */
 export const needsAgent = ({ bmc }: Pick<Machine, "bmc">): boolean => bmc?.can?.includes("needs-agent") === true;
 
-/** What is known of a machine's ways beyond its configuration. */
+/** What is known about the ways to switch a machine, beyond its configuration. */
 export interface WayFacts {
   /** What its `bmc` has said that it can do; `undefined` if it has not been read. */
   readonly can: Iterable<string> | undefined;
@@ -21,7 +21,7 @@ export interface WayFacts {
   readonly startsWithMains?: boolean;
 }
 
-/** What each way to switch a machine can do and prove, and where it ends. Empty if only a person can switch the machine. */
+/** What each way to switch a machine can do and prove, and its limits. Empty if only a person can switch the machine. */
 export function waysOf({ bmc, mains }: Pick<Machine, "bmc" | "mains">, facts: WayFacts): Way[] {
   const ofBmc = bmc ? [bmcWay(bmc, facts.can)] : [];
   return mains ? [...ofBmc, mainsWay(mains, facts)] : ofBmc;

@@ -73,11 +73,11 @@ function stoppedPools({ pools }: Fleet): Found[] {
 }
 
 /** A person is told after this many sleeps in a row that did not succeed. */
-const mostTries = 3;
+const maxTries = 3;
 
 function sleepless({ members, now }: Fleet): Found[] {
   const found = [...members.values()].flatMap(({ learned: { backoff, sleep }, name }) =>
-    backoff?.of === "sleep" && (backoff.times ?? 1) >= mostTries && isRecent(backoff, now) && !sleep?.off
+    backoff?.of === "sleep" && (backoff.times ?? 1) >= maxTries && isRecent(backoff, now) && !sleep?.off
       ? { machine: name, why: backoff.why }
       : [],
   );
@@ -91,7 +91,7 @@ function sleepless({ members, now }: Fleet): Found[] {
 }
 
 /** Each shape is compared with each sleeper, so only this many are. */
-const mostShapes = 50;
+const maxShapes = 50;
 
 /** Finds a pod for which nothing wakes although a sleeper fits. Leaves out causes and sleepers that have an entry of their own. */
 function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Found[] {
@@ -99,7 +99,7 @@ function blockedPods(fleet: Fleet, { policy, scheduling }: Judging): Found[] {
   const handled = new Set([...heldCauses(fleet).keys(), ...Object.values(wakes).flatMap(({ causes }) => causes)]);
   const waiting = load?.pending.filter(({ workload }) => demands.has(workload) && !handled.has(workload)) ?? [];
   if (waiting.length === 0) return [];
-  const pods = [...new Map(waiting.map((pod) => [pod.shape.id, pod])).values().take(mostShapes)];
+  const pods = [...new Map(waiting.map((pod) => [pod.shape.id, pod])).values().take(maxShapes)];
   const budget = wattsBudgetOf([...members.values()], policy);
   for (const member of members.values()) {
     const { entry, learned, name, poolStopped, power, run, scale, state } = member;

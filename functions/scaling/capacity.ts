@@ -37,7 +37,7 @@ export interface Capacity extends Planner {
   fleet(): Promise<Fleet>;
   /** Reads one machine from the store. */
   of(machine: string): Promise<{ readonly entry: LedgerEntry; readonly learned: Learned; readonly planned: PlannedWake | undefined }>;
-  /** Why no drill proves that the machine can be woken. Asks its BMC. */
+  /** Why the machine lacks the drill that it needs before it may sleep; `undefined` if it does not. Asks its BMC. */
   lacksDrill(machine: string): Promise<string | undefined>;
   /** Remembers what a wake needs, then writes *asleep* into the ledger. Refuses if a person has given another order. */
   fallAsleep(machine: string, sleep: Omit<Sleep, "at">, about: { why: string; by: string; idleWatts: number | undefined }): Promise<void>;
@@ -45,7 +45,7 @@ export interface Capacity extends Planner {
   noteOff(machine: string, log: readonly string[] | null): Promise<void>;
   /** Notes that a sleeper is off again after a wake that did not finish. */
   noteOffAgain(machine: string): Promise<void>;
-  /** Notes that the machine may wake although this has happened to it. */
+  /** Records that these disturbances need no further question before a wake. */
   excuse(machine: string, happened: readonly string[]): Promise<void>;
   /** Takes the next turn to be switched on, and returns how many milliseconds away it is. Orders do not wait behind planned wakes. */
   takeTurn(queue: "planned" | "ordered"): Promise<number>;

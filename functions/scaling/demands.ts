@@ -109,7 +109,7 @@ function whyWakeDidNotHelp(cause: string, pods: readonly PendingPod[], member: M
 }
 
 /**
- * Whether the reason is over for which a cause was stopped: a machine that had failed serves, a pod has come to the woken machine after
+ * Whether a stopped cause may wake machines again: a machine that had failed serves, a pod has come to the woken machine after
  * all, its pods have changed, or they fit a template that has changed.
  */
 function mayWakeAgain({ cause, failed = [], stopped }: Demand, { members }: Fleet, pods: readonly PendingPod[], selects: Selects): boolean {

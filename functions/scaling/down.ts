@@ -12,8 +12,8 @@ import { cheapestFirst, placeOnServing } from "./up.ts";
 export type IdleVerdict = { readonly stays: string } | { readonly inMs: number; readonly why: string; readonly drain: boolean };
 
 /** How many machines are drained for sleep together, and how many fall asleep together. */
-const mostAtOnce = 10;
-/** How often the machines to drain are chosen. It takes a placement for each of them. */
+const maxAtOnce = 10;
+/** How often the machines to drain are chosen. Choosing is costly: it computes a placement for each candidate. */
 const chooseEveryMs = 30_000;
 
 /** A sleep that is shorter than a few boots costs more than it saves. */
@@ -23,7 +23,7 @@ export const idleMs = ({ bootMs, scale }: Member): number => Math.max(millisecon
 export const sleepsLeft = ({ members }: Fleet): number =>
   Math.max(
     0,
-    mostAtOnce - [...members.values()].filter(({ run }) => isSleep(run) && !waitsForPerson(run) && run?.guard === undefined).length,
+    maxAtOnce - [...members.values()].filter(({ run }) => isSleep(run) && !waitsForPerson(run) && run?.guard === undefined).length,
   );
 
 /**
@@ -93,7 +93,7 @@ function whyItStays(member: Member, now: number, storage: StorageNodes, drills: 
   const reasons = [
     neverSleeps(machine, scale),
     typeof storage === "string" ? storage : storage.get(machine.node),
-    // With trust observe no drill can be run, and people want to see what sleep would save before they give more.
+    // With trust observe no drill can be run, and people want to see what sleep would save before they raise the trust.
     drills && !observed && whyLapsed(machine, drill, power?.bmc?.identity),
     scale?.by === "autoscaler" && "cluster-autoscaler decides when it sleeps",
     member.restricted,
@@ -122,12 +122,12 @@ function chooseDrainable(
     .filter((one) => one.scale?.drain && !one.observed && podsOf(one).length > 0 && podsOf(one).every(({ unmovable }) => !unmovable))
     .toSorted((a, b) => rank(a) - rank(b) || b.name.localeCompare(a.name));
   const names = new Set<string>();
-  for (const member of candidates.slice(0, 5 * mostAtOnce)) {
+  for (const member of candidates.slice(0, 5 * maxAtOnce)) {
     const pods = [...going, member].flatMap(podsOf);
     const except = new Set([...going, member].map(({ machine }) => machine.node));
     if (placeOnServing(pods, load, except, selects).size < pods.length) continue;
     going.push(member);
-    if (names.add(member.name).size === mostAtOnce) break;
+    if (names.add(member.name).size === maxAtOnce) break;
   }
   return names;
 }

@@ -35,7 +35,7 @@ export interface Member {
   readonly poolStopped?: string;
 }
 
-/** All that scaling is decided on, at one moment. */
+/** A snapshot of everything that scaling decisions depend on. */
 export interface Fleet {
   readonly now: number;
   /** `undefined` while the cluster cannot be read. Then nothing is planned. */
@@ -91,7 +91,7 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
   return backoffOf(learned, "wake", now)?.why;
 }
 
-/** Why a machine never sleeps, by what is declared about it. */
+/** Why a machine never sleeps, according to its configuration. */
 export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
   if (!scale) return `its pool ${pool} has no scale: in lightsout.yaml`;
   if (role === "control-plane") return "it is a control plane";

@@ -62,8 +62,8 @@ export function createLearner(records: ScaleRecords, clock: Clock, ports: Pick<P
 
 /** `lightsout shadow` shows two weeks by default. A machine sleeps about six times a day at most. */
 const shadowMs = 30 * dayMs;
-const mostShadows = 300;
-const mostPods = 10;
+const maxShadows = 300;
+const maxPods = 10;
 
 /** What people are shown of a verdict. What has not changed is the same value as before. */
 function shown(member: Member, verdict: IdleVerdict | undefined, now: number): Pick<Learned, "sleepsAt" | "stays" | "wouldSleep"> {
@@ -84,13 +84,13 @@ function shadowOf({ bootMs, learned: { wouldSleep }, node, observed, watts }: Me
   const last = spans.at(-1);
   const isOpen = last !== undefined && last.to === undefined;
   if (observed && inMs === 0 && !isOpen) {
-    return [...spans.filter(({ to = now }) => now - to < shadowMs), { from: now, watts: watts?.now }].slice(-mostShadows);
+    return [...spans.filter(({ to = now }) => now - to < shadowMs), { from: now, watts: watts?.now }].slice(-maxShadows);
   }
   if (!last || (isOpen && observed && inMs !== undefined)) return wouldSleep;
   const { to = now, waits = [] } = last;
   const waitMs = Math.round(to + bootMs - now);
   const arrived = (waitMs > 0 && node ? node.pods : [])
     .flatMap(({ name }) => (waits.some(({ pod }) => pod === name) ? [] : { pod: name, waitMs }))
-    .slice(0, mostPods - waits.length);
+    .slice(0, maxPods - waits.length);
   return isOpen || arrived.length > 0 ? spans.with(-1, { ...last, to, waits: [...waits, ...arrived] }) : wouldSleep;
 }

@@ -3,8 +3,8 @@ import type { Ports } from "../define.ts";
 import { isPlanned } from "../rules/acts.ts";
 import { type Backoff, createScaleRecords, dayMs, isRecent } from "./records.ts";
 
-/** After this many failed wakes in a row, the fault is hardly in the machines. */
-const mostFailures = 2;
+/** After this many failed wakes in a row, the machines are unlikely to be at fault. */
+const maxFailures = 2;
 
 /** How long the scaler leaves a machine alone after a wake or a sleep that ended like this. */
 const backoffMs: Partial<Record<RunStatus, number>> = { refused: 10 * 60_000, failed: 10 * 60_000, cancelled: 3_600_000, denied: dayMs };
@@ -52,7 +52,7 @@ export function createOutcomeRecorder({ clock, ledger, store }: GuardSources["ru
         if (serves) return { ...demand, failed: undefined };
         const failed = [...(demand.failed ?? []).filter((one) => one.run !== run), { machine, run }];
         const why = `its last wakes have failed: ${listed(failed.map((one) => one.machine))}`;
-        return { ...demand, failed, ...(failed.length >= mostFailures && { stopped: { at: clock.now(), why } }) };
+        return { ...demand, failed, ...(failed.length >= maxFailures && { stopped: { at: clock.now(), why } }) };
       });
     }
     await records.changeWake(machine, run, (wake) => (serves ? { servesSince: clock.now(), ...wake } : undefined));

@@ -8,7 +8,10 @@ import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, ty
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
 export interface Planner {
-  /** What an operator's request or retry would wake now, and why that would be too little. Refuses what they refuse, and writes nothing. */
+  /**
+   * What an operator's request or retry would wake now, and why that would be too little. Throws the same refusals as `request` and
+   * `retry`, and writes nothing.
+   */
   preview(cause: string | undefined, request: Request | undefined): Promise<{ readonly wakes: readonly Wake[]; readonly lacks?: string }>;
   /** Records a request as the demand of its cause. Refuses one that no sleeping machine could ever meet. */
   request(cause: string, run: string, request: Request): Promise<void>;
@@ -44,13 +47,13 @@ export const wakeStep = (machine: string): string => `wake ${machine}`;
 export const turnStep = "let other machines start first";
 
 /** Programs may send requests without a token, and each cause is a record. */
-const mostRequests = 1000;
+const maxRequests = 1000;
 /** How often a planner tries while other workers change what it has read. */
 const attempts = 20;
 /** A plan that is younger than this is not checked again. */
 const freshMs = 5000;
 /** How many cordoned Nodes are read again before machines are woken in their place. */
-const mostRead = 20;
+const maxRead = 20;
 
 export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRecords): Planner {
   const readNow = async () => readFleet(sourcesOf(), (await records.wakes()).value);
@@ -65,7 +68,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     const checks = await Promise.all([
       ...[...causes].map(async (cause) => isSameJson(await records.demand(cause), demands.get(cause))),
       ...wakes.map(async ({ machine }) => isSameJson(await runtime.ledger.of(machine), members.get(machine)?.entry)),
-      ...cordoned.slice(0, mostRead).map(async ({ name }) => (await ports.cluster.node(name))?.unschedulable !== false),
+      ...cordoned.slice(0, maxRead).map(async ({ name }) => (await ports.cluster.node(name))?.unschedulable !== false),
     ]);
     return checks.every(Boolean);
   };
@@ -98,7 +101,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
       const { demands, members, now } = fleet;
       await records.changeDemand(cause, (demand) => (demand?.request?.run === run ? demand : { cause, since: now, ...demand, request }));
       if (asked.to !== 0 || isAnonymous(cause)) return;
-      // An operator who asks for none also ends what programs have asked of the pool.
+      // An operator who scales to zero also ends what programs have asked of the pool.
       for (const { cause: other, request: its } of demands.values()) {
         const pool = its?.pool ?? members.get(its?.machine ?? "")?.machine.pool;
         if (its && pool === request.pool && isAnonymous(other)) await records.changeDemand(other, () => undefined);
@@ -185,8 +188,8 @@ function requestOf({ demands, load, members, now, pools }: Fleet, cause: string,
   }
   if (!load) throw clusterUnknownError();
   const isOfItsKind = (other: Demand) => other.request && isAnonymous(other.cause) === isAnonymous(cause);
-  if (!demands.has(cause) && [...demands.values()].filter(isOfItsKind).length >= mostRequests) {
-    throw new RefusedError(`${mostRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
+  if (!demands.has(cause) && [...demands.values()].filter(isOfItsKind).length >= maxRequests) {
+    throw new RefusedError(`${maxRequests} requests are open already`, { hint: "Send the same cause for the same purpose" });
   }
   const until = now + forMs;
   // Programs repeat their requests, and must not get more each time.
@@ -220,7 +223,7 @@ const whyNotAwake = (members: readonly Member[], vetoed: ReadonlyMap<string, str
 
 const noCause = (cause: string) => new RefusedError(`no cause is called ${cause}`, { hint: "`lightsout capacity` lists the causes" });
 
-/** The error while the watch knows nothing. */
+/** The error while the watch has no list of pods and Nodes. */
 export const clusterUnknownError = () =>
   new LightsoutError("LO_CAPACITY_UNKNOWN", "the cluster's pods and Nodes cannot be read, so nothing can be planned", {
     hint: "lightsout doctor",

@@ -182,15 +182,18 @@ function poolsOf(all: Fleet["members"], policy: Policy, { demands, now }: Site):
   return pools;
 }
 
-/** Each new cause may fail twice, and Jobs with ever new names are ever new causes. So a pool has a limit too. */
-const mostFailures = 4;
+/** Each new cause may fail twice, and every Job with a new name is a new cause. So the pool has a limit of its own. */
+const maxFailures = 4;
 
-/** Counts the quarantined sleepers that failed well after the pool's last good wake. Of many wakes together, the failed ones end last. */
+/**
+ * Counts the quarantined sleepers that failed well after the pool's last good wake. The margin is needed because, of wakes that start
+ * together, the failed ones end last.
+ */
 function whyPoolStops(members: readonly Member[]): string | undefined {
   const wokeAt = members.reduce((last, { learned }) => Math.max(last, learned.lately?.at(-1)?.at ?? 0), 0);
   const failed = members.filter(
     ({ entry: { asleep, quarantine }, machine }) =>
       asleep && quarantine && Date.parse(quarantine.since) - milliseconds(machine.bootTime) - returnMs > wokeAt,
   );
-  return failed.length < mostFailures ? undefined : `the last wakes in the pool have failed: ${listed(failed.map(({ name }) => name))}`;
+  return failed.length < maxFailures ? undefined : `the last wakes in the pool have failed: ${listed(failed.map(({ name }) => name))}`;
 }

@@ -57,9 +57,9 @@ export type Sleep = {
   readonly system: { readonly version: string; readonly schematic: string | null } | null;
   /** When it was seen off, and what its BMC had logged about mains, buttons and its case by then; `null` if the log could not be read. */
   readonly off?: { readonly at: number; readonly log: readonly string[] | null };
-  /** What was seen to happen to it that Lightsout did not do. */
+  /** A change of its power that was seen, and that Lightsout did not cause. */
   readonly disturbed?: string;
-  /** What has happened to it that a person has looked into. */
+  /** The disturbances that a person has accepted, or that Lightsout caused itself. */
   readonly excused?: readonly string[];
 };
 
@@ -122,7 +122,7 @@ export const provenKey = ({ profile, schematic, version }: SystemOn): string => 
 export const wakesKey = "wakes";
 
 export const airingCause = "airing";
-/** It names the sender, so that a program without a token cannot replace a person's request. */
+/** The cause of a request. It names the sender, so that a program without a token cannot replace a person's request. */
 export const requestCause = (target: string, name: string | undefined, actor: string | undefined): string =>
   `request:${target}${name === undefined ? "" : `:${encodeURIComponent(name)}`}${actor === undefined ? "" : `@${actor}`}`;
 /** Whether the cause of a request names no operator. */
@@ -202,16 +202,16 @@ export const savingOf = ({ idleWatts, sleep }: Learned, standbyWatts: number | u
     ? undefined
     : (Math.max(0, idleWatts - (standbyWatts ?? 0)) * Math.max(0, now - sleep.off.at)) / 3_600_000;
 
-const mostWakesADay = 6;
+const maxWakesPerDay = 6;
 export const dayMs = 86_400_000;
 
 /** Says that the machine was woken too often within a day. Each start wears disks and power supplies, so it stays awake for a day. */
 export function wornBy({ lately = [] }: Learned, now: number): string | undefined {
   const last = lately.at(-1);
   if (!last || now - last.at >= dayMs) return undefined;
-  const cause = last.causes.find((one) => lately.filter(({ causes }) => causes.includes(one)).length >= mostWakesADay);
-  if (cause) return `${cause} woke it ${mostWakesADay} times in a day`;
+  const cause = last.causes.find((one) => lately.filter(({ causes }) => causes.includes(one)).length >= maxWakesPerDay);
+  if (cause) return `${cause} woke it ${maxWakesPerDay} times in a day`;
   // Each bare pod, and each Job with a new name, is another cause.
   const { length } = lately.filter(({ causes }) => causes.length > 0);
-  return length >= 2 * mostWakesADay ? `it was woken ${length} times in a day` : undefined;
+  return length >= 2 * maxWakesPerDay ? `it was woken ${length} times in a day` : undefined;
 }

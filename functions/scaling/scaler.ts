@@ -68,7 +68,7 @@ export async function startScaler(runtime: RuntimeContext, ports: Scaling, quiet
         trouble = explain(error);
         return busyMs;
       });
-      // In a large and busy cluster, the scaler takes a tenth of the time.
+      // In a large and busy cluster, this limits the scaler to a tenth of the time.
       const pauseMs = Math.min(busyMs, Math.max(gatherMs, 9 * (clock.mono() - began)));
       await clock.sleep(pauseMs, control.signal).catch(() => undefined);
       await control.wait(nextMs - pauseMs);

@@ -2,7 +2,7 @@ import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { Load, Pod } from "#adapters/scheduling/port.ts";
 import { humanDuration, milliseconds } from "#events";
 import { byCost, type Host, type Placement, type Placing, place, type Sleeper } from "../rules/placement.ts";
-import { createWattsBudget, mostOf } from "../rules/watts.ts";
+import { createWattsBudget, peakWatts } from "../rules/watts.ts";
 import { type Fleet, isAwake, isSwitchedOn, type Member, neverSleeps, takesPods, waitsForPerson, whyNotWoken } from "./fleet.ts";
 import type { ScalingSources } from "./read-fleet.ts";
 import { airingCause, isAlike, minimumCause, openRequests } from "./records.ts";
@@ -23,18 +23,18 @@ export interface Plan {
 
 type Planning = Pick<ScalingSources["ports"], "policy" | "scheduling">;
 
-/** After a blackout every sleeper has lost mains. A cause asks about a few of them, not about all. */
-const mostQuestions = 3;
-/** The planned wakes are one record, and NATS takes 1 MiB. The other machines follow when these serve. */
-const mostAtOnce = 500;
-const mostBytes = 500_000;
+/** After a blackout every sleeper has lost mains. A cause stops waking machines while this many of its wakes wait for an answer. */
+const maxQuestions = 3;
+/** The planned wakes are one record, and NATS limits a record to 1 MiB. The other machines follow when these serve. */
+const maxAtOnce = 500;
+const maxBytes = 500_000;
 
 /** The causes that wake nothing now, each with the reason. */
 export function heldCauses({ demands, members }: Fleet): ReadonlyMap<string, string> {
   const asking = [...members.values()].flatMap(({ planned, run }) => (planned && waitsForPerson(run) ? planned.causes : []));
   const held = new Map<string, string>();
   for (const [cause, { length }] of Map.groupBy(asking, (cause) => cause)) {
-    if (length >= mostQuestions) held.set(cause, `${length} of its wakes wait for a person`);
+    if (length >= maxQuestions) held.set(cause, `${length} of its wakes wait for a person`);
   }
   for (const { cause, stopped } of demands.values()) if (stopped) held.set(cause, stopped.why);
   return held;
@@ -141,9 +141,9 @@ function chooseForAiring({ counts, members, wake }: Choice, { now }: Fleet, poli
 
 function withinOneRecord(chosen: readonly Wake[], { wakes }: Fleet): Wake[] {
   let bytes = JSON.stringify(wakes).length;
-  return chosen.slice(0, Math.max(0, mostAtOnce - Object.keys(wakes).length)).filter((wake) => {
+  return chosen.slice(0, Math.max(0, maxAtOnce - Object.keys(wakes).length)).filter((wake) => {
     bytes += JSON.stringify(wake).length;
-    return bytes <= mostBytes;
+    return bytes <= maxBytes;
   });
 }
 
@@ -156,12 +156,12 @@ export const wattsBudgetOf = (members: readonly Member[], policy: Planning["poli
     policy.watts,
     members.map((member) => ({
       ...member.machine,
-      most: mostOf(member.machine.watts, member.watts?.most),
+      most: peakWatts(member.machine.watts, member.watts?.most),
       isOn: countsAsOn(member) || keepsItsWatts(member),
     })),
   );
 
-/** Places pods on the Nodes that take pods now, but for those in `except`. Returns the Node of each pod that fits. */
+/** Places pods on the Nodes that take pods now, leaving out those in `except`. Returns the Node of each pod that fits. */
 export function placeOnServing(
   pods: readonly Pod[],
   load: Load,
@@ -204,7 +204,7 @@ export function asHost({ entry, learned, name, node, state }: Member): Host[] {
 
 /** What a sleeper offers and costs; nothing if it has no template. */
 export const asSleeper = ({ bootMs, learned: { idleWatts, template, wakes = 0 }, machine, name, watts }: Member): Sleeper[] =>
-  template ? [{ machine: name, template, watts: idleWatts ?? mostOf(machine.watts, watts?.most), bootMs, wakes }] : [];
+  template ? [{ machine: name, template, watts: idleWatts ?? peakWatts(machine.watts, watts?.most), bootMs, wakes }] : [];
 
 /**
  * Labels and devices may come some time after a wake. Until that wake is judged, its pods wait for them instead of waking more machines.

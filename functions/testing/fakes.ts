@@ -190,7 +190,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const snapshots = createFakeSnapshots(clock);
   const storage = createFakeStorage();
   const policy = { ...createFakePolicy(), ...options.policy };
-  const drills = createFakeDrills(clock);
+  const drills = createFakeDrills();
   const kubeconfig = createFakeKubeconfig();
   const cni = createFakeCni(() => {
     api.hasCni = true;

@@ -168,7 +168,11 @@ export const healthyHost = (): HostFaults => ({
   watts: { standby: 6, idle: 180, busy: 420 },
 });
 
-/** @param able whether there is a cluster that can answer */
+/**
+ * Creates an API that answers.
+ *
+ * @param able whether there is a cluster that can answer
+ */
 export function createFakeApi(able: () => boolean): FakeApi {
   let reachable = true;
   return {

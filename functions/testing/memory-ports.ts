@@ -136,11 +136,10 @@ export interface FakeDrills extends Drills {
   readonly passed: Map<string, Omit<Drill, "at">>;
 }
 
-export function createFakeDrills(clock: Clock): FakeDrills {
+export function createFakeDrills(): FakeDrills {
   const passed: FakeDrills["passed"] = new Map();
   return {
     passed,
-    now: () => clock.now(),
     async pass(machine, drill) {
       passed.set(machine, drill);
     },
@@ -168,7 +167,7 @@ export function createFakeRestrictions(): FakeRestrictions {
     ...{ reasons, gone },
     hasOldEtcd: async (machine) => old.get(machine) !== undefined,
     setOldEtcd: async (machine, oldEtcd) => void old.set(machine, oldEtcd),
-    revivedInVain: async (machine) => revivals.get(machine),
+    failedRevivalOf: async (machine) => revivals.get(machine),
     setRevival: async (machine, run) => void revivals.set(machine, run === undefined ? undefined : { run }),
     isMeantToBeOff: async (machine) => gone.has(machine),
     isMeantToBeGone: async (machine) => gone.has(machine),

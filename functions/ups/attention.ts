@@ -23,7 +23,8 @@ export function entriesOfStuck(way: "off" | "back", stuck: readonly Stuck[]): Ne
   const [first] = stuck;
   if (!first) return [];
   const machines = stuck.map(({ machine }) => machine);
-  const what = way === "off" ? "The battery runs down, and these machines are not off" : "Mains is back, and these machines are not";
+  const what =
+    way === "off" ? "The battery is running down, and these machines are not off" : "Mains is back, but these machines have not come back";
   return [
     {
       id: `battery-${way}`,

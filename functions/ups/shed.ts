@@ -4,13 +4,13 @@ import { createLedger, type EventStore, endShed, offSince, setShed, switchedOffB
 export interface Shed {
   /** Records that the machine is shed, unless it is meant to be off anyway. With `offBy`, it stays off for that person instead. */
   begin(order: { readonly machine: string; readonly reason: string; readonly offBy?: string | undefined }): Promise<void>;
-  /** Gives the machine the desired power back that it had before. */
+  /** Restores the desired power that the machine had before it was shed. */
   end(machine: string): Promise<void>;
   /** Whether a run switched the machine off, and lost it to another run before it could switch it on again. */
   wasLeftOff(machine: string): Promise<boolean>;
 }
 
-/** Keeps what is shed in the ledger. */
+/** Records shed machines in the ledger. */
 export function createShed(store: EventStore, now: () => number): Shed {
   const ledger = createLedger(store);
   return {

@@ -38,7 +38,7 @@ test("without a reload: a version that is declared in the middle of a rebuild do
   expect(rig.world.etcd.members.map(({ machine }) => machine).sort()).toEqual(["cp-01", "cp-02", "cp-03"]);
 });
 
-test("a second yes to the changed plan brings the control plane back into etcd", async () => {
+test("a second approval of the changed plan brings the control plane back into etcd", async () => {
   const { rig, run } = await halfRebuilt();
   rig.world.configs.declare("cp-02", { version: "v1.13.10" });
   await reload(rig, [rebuild]);

@@ -70,7 +70,7 @@ test.each([
   }
 });
 
-test("no to the drain question after a machine was left cordoned by an earlier run", async () => {
+test("refusing the drain question keeps the cordon that a person has set", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
   const box = rig.world.machine("gpu-02");
   box.pods = [{ name: "db-0", irreplaceable: "local-volume" }];
@@ -100,7 +100,7 @@ test("whoever cancels an upgrade between the installation and the restart is tol
   ]);
 });
 
-test("no to a pet that started after the drain leaves the machine in service, and says that another version would start", async () => {
+test("refusing to stop a pet that started after the drain leaves the machine in service, and says that another version would start", async () => {
   const rig = await startRig({ machines: ["gpu-01", "gpu-02", "gpu-03"], functions });
   const box = rig.world.machine("gpu-02");
   const run = await rig.say("upgrade-requested", { machine: "gpu-02", version: to });

@@ -28,7 +28,7 @@ test.each<[string, Partial<FakeMachineOptions>]>([
   expect(rig.world.machine("gpu-01").node.taints).toEqual({});
 });
 
-test("another controller that writes the same label is not fought for ever", async () => {
+test("another controller that writes the same label is not overwritten again and again without a question", async () => {
   const rig = await start({});
   const box = rig.world.machine("gpu-01");
   rig.world.configs.declare("gpu-01", { labels: { tier: "gold" } });
@@ -42,7 +42,7 @@ test("another controller that writes the same label is not fought for ever", asy
   expect(asked.join()).toContain("Others that write them: another-controller");
 });
 
-test("a controller that writes a new value each time is not fought either, and no repairs queue up", async () => {
+test("a controller that writes a new value each time is not overwritten endlessly either, and no repairs queue up", async () => {
   const rig = await start({});
   const box = rig.world.machine("gpu-01");
   rig.world.configs.declare("gpu-01", { labels: { tier: "gold" } });

@@ -81,7 +81,7 @@ const aside = { cordoned: false, takesGpuPods: false };
 const none = { reboot: 0, off: 0, on: 0 };
 const cycledOnce = { reboot: 0, off: 1, on: 1 };
 
-describe("the ladder", () => {
+describe("restarts, from the weakest to the strongest", () => {
   test("Xid 79: new GPU pods stay off, other pods come, the job is waited for, and one cold cycle is proven", async () => {
     const { at, box, clock, end, fail, listed, nth, ports, restarts, state, world } = await start();
     world.machine("gpu-01").node.unschedulable = true;
@@ -121,7 +121,7 @@ describe("the ladder", () => {
     ["a cold cycle follows if the fault comes back", { xid: 119 }, "cold-cycle", { ...cycledOnce, reboot: 1 }, serves],
     ["nothing goes beyond `upTo`", { xid: 119 }, "reboot", { ...none, reboot: 1 }, aside],
     ["a machine without outlets ends at the cold cycle", { curedBy: "mains" }, "mains", cycledOnce, aside],
-    ["a card that needs hands is not restarted", { xid: 54 }, "cold-cycle", none, aside],
+    ["a card that needs service is not restarted", { xid: 54 }, "cold-cycle", none, aside],
   ] as const)("%s", async (_, failure, upTo, sent, ends) => {
     const { clock, end, fail, nth, restarts, runs, state } = await start({ upTo });
     await fail(failure);
@@ -170,7 +170,7 @@ describe("the ladder", () => {
     expect(await end(rig.say("gpu-repair-requested", { machine: "gpu-01" }))).toMatch(/^refused: .*only reported/);
   });
 
-  test("with trust observe nothing is touched, and the repair begins when trust grows", async () => {
+  test("with trust observe nothing is touched, and the repair begins when trust is raised", async () => {
     const { box, clock, end, fail, nth, rig, runs, state } = await start({ each: { trust: "observe" } });
     await fail();
     expect(await end(nth())).toMatch(/^observed/);
@@ -180,7 +180,7 @@ describe("the ladder", () => {
     expect(await end(nth(2))).toMatch(/^ok: repaired/);
   });
 
-  test("with trust ask one yes covers what the question shows, and a no stays a no", async () => {
+  test("with trust ask, one approval covers what the question shows, and a refusal is final", async () => {
     const { clock, end, fail, nth, ports, rig, runs, state } = await start({ each: { trust: "ask" } });
     await fail();
     const run = await nth();
@@ -223,7 +223,7 @@ describe("the ladder", () => {
   });
 });
 
-describe("the proof", () => {
+describe("the check after a restart", () => {
   const offers = (count: number) => ({ gpus: { allocatable: count, capacity: count } });
 
   test.each([
@@ -350,7 +350,7 @@ describe("old signs", () => {
     expect((await ports.gpus.inspect(machine)).faults).toMatchObject([{ verdict: { remedy } }]);
   });
 
-  test("a power cycle after mere news is no attempt to repair the fault that follows", async () => {
+  test("a power cycle after a harmless fault does not count as an attempt to repair a later serious one", async () => {
     const { end, fail, nth, ports, restarts, rig } = await start();
     await ports.gpus.inspect(machine, undefined, { xid: 79 });
     await end(rig.say("power-cycle", { machine }));
@@ -411,7 +411,7 @@ describe("in the middle of a repair", () => {
     expect([await end(nth()), restarts(), box.did.drain, state()]).toEqual([expect.stringMatching(/^ok: repaired/), none, 0, serves]);
   });
 
-  test("a person's off takes the machine at once, and the repair is proven after their on", async () => {
+  test("a person's power off takes over at once, and the repair is checked after their power on", async () => {
     const { at, box, clock, end, fail, nth, restarts, rig, state } = await start();
     box.pods = [job];
     await fail();
@@ -451,7 +451,7 @@ describe("in the middle of a repair", () => {
     expect(await end(nth())).toMatch(/^ok: repaired/);
   });
 
-  test("what a person has cancelled stays cancelled, and the list says how to go on", async () => {
+  test("a repair that a person has cancelled stays cancelled, and the attention list says how to continue", async () => {
     const { at, box, end, fail, listed, nth, rig, runs, state } = await start();
     box.pods = [job];
     await fail();
@@ -514,7 +514,7 @@ describe("a lemon", () => {
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^ok: repaired/);
   });
 
-  test("is not made by one failure that logs three codes while a job is waited for", async () => {
+  test("is not declared after one failure that logs three codes while the repair waits for a job", async () => {
     const { box, clock, end, fail, nth, restarts } = await start();
     box.pods = [job];
     for (const xid of [119, 120, 79]) {
@@ -602,7 +602,7 @@ describe("storms and budgets", () => {
     expect(await end(nth(1, machine, "node-lost"))).toBe("ok");
   });
 
-  test("the faults of a storm make no lemon", async () => {
+  test("faults during a storm do not count towards a lemon", async () => {
     const { end, fail, nth, rig, runs } = await start({ lemon: "2/30d" });
     await Promise.all([fail({}, "gpu-01"), fail()]);
     for (const name of ["gpu-01", machine]) await end(rig.say("gpu-repair-requested", { machine: name }));

@@ -84,7 +84,7 @@ test("two GPUs, or two causes far apart, are two faults", async () => {
   ]);
 });
 
-test("an application's errors bother nobody, and tell the serial of a healthy GPU", async () => {
+test("an application's errors are not reported, but their log lines give the serial of a healthy GPU", async () => {
   const { box, open, record, told } = await start();
   for (let count = 0; count < 100; count += 1) box.gpus.logXid(31);
   expect([await open(2 * minutes), await told()]).toEqual([[], []]);
@@ -119,7 +119,7 @@ test("without Talos, NVSentinel's conditions and the BMC's log are the signs", a
   expect(await open(minutes)).toEqual([]);
 });
 
-test("an unknown code is news, and ends after a quiet day", async () => {
+test("an unknown code is only reported, and its fault ends after a day without signs", async () => {
   const { box, clock, open, ports, runtime, told } = await start();
   box.gpus.logXid(999);
   expect(await open()).toMatchObject([{ remedy: "report" }]);
@@ -198,7 +198,7 @@ test("a GPU that a restart does not bring back stays the same fault, and is reme
   expect((await ports.gpus.inspect("gpu")).missing).toMatchObject([box.gpus.cards[3]]);
 });
 
-test("another card at the address is no lemon, and has none of the faults of the old one", async () => {
+test("another card at the address is not a lemon, and has none of the faults of the old one", async () => {
   const { box, cycle, open, ports, told } = await start();
   box.gpus.fail({ xid: 54, curedBy: "never" });
   await open();
@@ -213,7 +213,7 @@ test("another card at the address is no lemon, and has none of the faults of the
   expect((await ports.gpus.inspect("gpu")).gpus[0]).toEqual(card);
 });
 
-test("a lower count alone is only news, and leaves no trace when it is whole again", async () => {
+test("a lower GPU count alone is only reported, and leaves no trace when all GPUs are back", async () => {
   const { box, open, record, told } = await start();
   box.host.gpusMissing = 1;
   expect(await open(10 * minutes)).toMatchObject([{ remedy: "report" }]);

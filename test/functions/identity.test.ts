@@ -25,7 +25,7 @@ test("a BMC that reports another serial is refused", async () => {
   expect(await lastOf(rig, run)).toContain("serial SN7K3Q99");
 });
 
-test("if the identity guard was deceived, the act's own session refuses, and a person is asked", async () => {
+test("if the identity guard has missed a wrong BMC, the act's own check refuses, and a person is asked", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   const power = rig.world.ports.power.of("gpu-02");

@@ -104,7 +104,7 @@ test("a BMC that is dead like its host parks the run, and nothing is tainted", a
   expect(box.did).toMatchObject({ off: 1, on: 1, taint: 1, untaint: 1 });
 });
 
-test("a BMC that is dead like its host: a person's word that the machine is off does not lead to a taint", async () => {
+test("a BMC that is dead like its host: a person's attestation that the machine is off does not lead to a taint", async () => {
   const rig = await startRig({ machines: rack });
   const box = rig.world.machine("gpu-02");
   box.bmc.silent = true;

@@ -7,7 +7,7 @@ const ok = expect.stringMatching(/^ok/);
 const wol = { switchedBy: "wol", outlets: 1 } as const;
 
 describe("outlets that read off", () => {
-  test("do not outvote a slow BMC that says on, so a machine whose cords were moved is not tainted while it runs", async () => {
+  test("do not override a slow BMC that reports on, so a machine whose cords were moved is not tainted while it runs", async () => {
     const { box, lose, ports, result, sent } = await startFed(server, "drilled");
     for (const outlet of box.outlets) Object.assign(outlet, { feeds: undefined }).press("off");
     box.bmc.answerMs = 1500;
@@ -29,7 +29,7 @@ describe("outlets that read off", () => {
 });
 
 describe("a drill proves no outlets", () => {
-  test("that take the cluster with them", async () => {
+  test("that also cut off the cluster's API", async () => {
     const { answer, box, order, ports, result, until, world } = await startFed(pi);
     const run = await order("drill-requested");
     await answer(run, true);

@@ -29,7 +29,7 @@ describe("a machine that has only a plug", () => {
     expect([sent().filter((verb) => verb.startsWith("mains")), box.did.taint, serves(box)]).toEqual([["mains-off", "mains-on"], 1, true]);
   });
 
-  test("without a drill, asks before it is touched, keeps its storage, and asks for its button if it does not start", async () => {
+  test("without a drill, asks before it is touched, keeps its storage, and asks a person to press its button if it does not start", async () => {
     const { answer, box, clock, lose, question, result, sent } = await startFed(pi);
     box.host.whenMainsReturn = "off";
     const run = await lose();
@@ -221,13 +221,16 @@ describe("the revival of a BMC", () => {
     expect([sent(), box.did.drain, serves(box)]).toEqual([["os-shutdown", "mains-off", "mains-off", "mains-on", "mains-on"], 1, true]);
   });
 
-  test("that does not help needs hands, and is tried again only for another silence", async () => {
+  test("that does not help asks for a person on site, and is tried again only after the BMC has answered", async () => {
     const { agreed, attention, box, clock, order, result } = await startSilent();
     box.bmc.broken = true;
-    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringContaining("it needs hands"), true]);
-    expect(await result(await order("revive-requested"))).toMatch(/^refused.*needs hands/);
+    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([
+      expect.stringContaining("it needs a person on site"),
+      true,
+    ]);
+    expect(await result(await order("revive-requested"))).toMatch(/^refused.*needs a person on site/);
     await clock.sleep(12 * minutes);
-    expect(await attention()).toEqual([expect.stringContaining("The BMC of box needs hands")]);
+    expect(await attention()).toEqual([expect.stringContaining("The BMC of box needs a person on site")]);
     Object.assign(box.bmc, { broken: false, silent: false });
     await clock.sleep(3 * minutes);
     box.bmc.silent = true;
@@ -244,7 +247,7 @@ describe("the revival of a BMC", () => {
     expect([await result(await order("wake-requested")), serves(box)]).toEqual([expect.stringMatching(/^ok/), true]);
   });
 
-  test("takes over from a recovery whose BMC went deaf when the machine was off", async () => {
+  test("takes over from a recovery whose BMC stopped answering when the machine was off", async () => {
     const { agreed, box, ended, lose, order, until } = await startFed(server);
     const recovery = await lose();
     await until("it is tainted", () => box.did.taint === 1);
@@ -256,7 +259,10 @@ describe("the revival of a BMC", () => {
   test("works for a BMC whose driver waits for minutes before it gives up", async () => {
     const { agreed, box, order } = await startSilent();
     Object.assign(box.bmc, { answerMs: 2 * minutes, broken: true });
-    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([expect.stringContaining("it needs hands"), true]);
+    expect([await agreed(await order("revive-requested")), serves(box)]).toEqual([
+      expect.stringContaining("it needs a person on site"),
+      true,
+    ]);
   });
 
   test("that a freeze has delayed does not blame its cut for a machine that was lost meanwhile", async () => {

@@ -14,7 +14,7 @@ const site: readonly FakeMachineOptions[] = [
   ...["gpu-01", "gpu-02"].map((name) => ({ name, talos: "v1.14.0" })),
 ];
 
-test("an older Kubernetes plan that is approved after a newer upgrade takes nothing back", async () => {
+test("an older Kubernetes plan that is approved after a newer upgrade downgrades nothing", async () => {
   const rig = await startRig({ machines: site, functions: [kubernetesUpgrade, componentUpgrade] });
   const older = await rig.say("kubernetes-upgrade-requested", { version: "v1.36.5" });
   await question(rig, older);
@@ -28,7 +28,7 @@ test("an older Kubernetes plan that is approved after a newer upgrade takes noth
   expect(await rig.world.ports.cluster.version()).toBe("v1.37.0");
 });
 
-test("an older rollout of Talos that is approved after a newer one takes no machine back", async () => {
+test("an older rollout of Talos that is approved after a newer one downgrades no machine", async () => {
   const rig = await startRig({ machines: site, functions: [rollout, upgrade], etcd: true });
   const older = await rig.say("rollout-requested", { version: "v1.14.1" });
   await question(rig, older);

@@ -52,7 +52,7 @@ test("two upgrades of storage machines at once: they are never away together", a
   expect(seen.most.length, seen.most.join(" and ")).toBeLessThan(2);
 });
 
-test("two rollouts are one queue", async () => {
+test("two rollouts run one after the other", async () => {
   const machines = ["a-01", "a-02", "b-01", "b-02"].map((name) => ({ name, pool: name.slice(0, 1) }));
   const rig = await startRig({ machines, functions });
   const seen = watched(
@@ -68,7 +68,7 @@ test("two rollouts are one queue", async () => {
   expect(seen.most.length, seen.most.join(" and ")).toBeLessThan(2);
 });
 
-test("two Kubernetes upgrades are one queue", async () => {
+test("two Kubernetes upgrades run one after the other", async () => {
   const machines = [
     ...["cp-01", "cp-02", "cp-03"].map((name) => ({ name, role: "control-plane" as const, talos: "v1.14.0" })),
     { name: "gpu-01", talos: "v1.14.0" },

@@ -21,7 +21,7 @@ test.each(["csr-approver", "drift-repair"])("%s never delays a recovery, not eve
 
 const loss = { data: { machine: "worker-1", incident: "i" } };
 
-test("another program's hint takes no machine from a run that waits, because the machine may be well", () => {
+test("another program's hint takes no machine from a run that waits, because the machine may be healthy", () => {
   expect(precedence(run("node-lost"), run("rebuild", [waiting("an answer")]))).toBe(false);
 });
 

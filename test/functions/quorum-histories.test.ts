@@ -34,7 +34,7 @@ test.each([3, 5])(
   },
 );
 
-test("without the quorum guard the same histories cost etcd its majority", async () => {
+test("without the quorum guard the same histories lose etcd's majority", async () => {
   const told = await Promise.all(fc.sample(histories(3), { numRuns: 20, seed: 2029 }).map((happenings) => live(3, happenings, false)));
   expect(told.filter(({ wrong }) => wrong.length > 0).length).toBeGreaterThan(5);
   expect(told.some(({ violations }) => violations.some((one) => one.includes("etcd lost its majority")))).toBe(true);

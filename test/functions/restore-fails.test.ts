@@ -6,7 +6,7 @@ import powerOn from "#functions/power-on.ts";
 import { controlPlanes, endOf } from "./clusters.ts";
 import { startRig } from "./rig.ts";
 
-test("after a restore that restores nothing, a person can start the machines that may have the last good data", async () => {
+test("after a failed restore, a person can start the machines that may have the last good data", async () => {
   const rig = await startRig({ machines: controlPlanes, etcd: true, watch: true, functions: [etcdRestore, etcdBootstrap, powerOn] });
   async function* whole() {
     yield Buffer.from("etcd of revision 7\nwhole");

@@ -2,6 +2,8 @@ import { expect, test } from "vitest";
 import coldStart from "#functions/cold-start.ts";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
 import rebuild from "#functions/rebuild.ts";
 import { controlPlanes, endOf, rebuilt } from "./clusters.ts";
@@ -14,7 +16,11 @@ async function* whole() {
 
 /** cp-01 was cleared by hand (docs/restore.md); cp-02 and cp-03 are off, with the data of the old cluster on their disks. */
 async function twoOldMembersOff() {
-  const rig = await startRig({ machines: controlPlanes, etcd: true, functions: [etcdRestore, etcdBootstrap, coldStart, powerOn, rebuild] });
+  const rig = await startRig({
+    machines: controlPlanes,
+    etcd: true,
+    functions: [etcdRestore, etcdBootstrap, coldStart, powerCycle, powerOff, powerOn, rebuild],
+  });
   await rig.world.snapshots.store("test-old.db", whole());
   for (const name of ["cp-02", "cp-03"]) rig.world.machine(name).press("off");
   await rig.clock.sleep(60_000);
@@ -48,6 +54,22 @@ test("neither a release nor a plain power on starts a member of the old cluster;
   expect(await endOf(rig, on)).toMatchObject({ status: "refused", reason: expect.stringContaining("lightsout rebuild cp-02") });
   expect(await rebuilt(rig, "cp-02")).toMatchObject({ status: "ok" });
   expect((await rig.runtime.ledger.of("cp-02")).oldEtcd).toBeUndefined();
+});
+
+test("a power cycle of a hung old member is refused with the two commands that restart it", async () => {
+  const { rig, run } = await twoOldMembersOff();
+  await rig.answer(run, true);
+  await endOf(rig, run);
+  const box = rig.world.machine("cp-03");
+  box.press("on");
+  await rig.clock.sleep(60_000);
+  box.hang();
+  const order = { machine: "cp-03", confirm: "cp-03" };
+  const { reason } = await endOf(rig, await rig.say("power-cycle", { ...order, hard: true }));
+  expect(reason).toContain("is on (lightsout power off cp-03 --hard --confirm cp-03), then lightsout power on cp-03 --confirm cp-03");
+  expect(await endOf(rig, await rig.say("power-off-requested", { ...order, hard: true }))).toMatchObject({ status: "ok" });
+  await rig.say("power-on-requested", order);
+  await rig.until("it runs", async () => box.up());
 });
 
 test("a rebuild does not start a member of the old cluster while another one is on, and lets that one be rebuilt first", async () => {

@@ -78,7 +78,7 @@ test("a restart during the installation is not reported as a rollback, and the n
   expect(await rig.ended(await order())).toBe("ok");
 });
 
-test("no to a question between the drain and the installation leaves the machine as it was found", async () => {
+test("refusing a question between the drain and the installation leaves the machine as it was found", async () => {
   const { rig, run } = await askedBeforeInstalling();
   await rig.answer(run, false);
   expect(await rig.ended(run)).toBe("denied");

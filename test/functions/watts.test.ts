@@ -40,7 +40,7 @@ test("an unknown draw counts as the largest of the pool, or as 1,000 W, and each
   expect(take("d")).toContain("1000 W and the machines that are on in rack r2 600 W");
 });
 
-test("stores real changes of the draw, and no nonsense", async () => {
+test("stores real changes of the draw, and ignores impossible readings", async () => {
   const { clock, runtime, world } = await start(1000);
   const stored = (name: string) => runtime.store.kv.get("capacity", wattsKey(name));
   const after = async (...readings: number[]) => {

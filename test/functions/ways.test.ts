@@ -62,7 +62,7 @@ describe("a machine with only Wake-on-LAN", () => {
     expect(box.did).toEqual(untouched);
   });
 
-  test("that hangs is not said to be off after an order to switch it off", async () => {
+  test("that hangs is not shown as off after an order to switch it off", async () => {
     const { box, rig } = await rigWith(wol);
     box.hang();
     const run = await rig.say("power-off-requested", { machine });

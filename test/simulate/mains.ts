@@ -221,7 +221,7 @@ export function createMainsJudge({ observed, world }: Site) {
       const earlier = tried.get(machine);
       // A run that a person or a faulty outlet has ended did not have its try.
       const { cancelled, ok, reason = "" } = observed.runs.get(earlier ?? "") ?? {};
-      const hadItsTry = cancelled === undefined && (ok || reason.includes("needs hands"));
+      const hadItsTry = cancelled === undefined && (ok || reason.includes("needs a person on site"));
       return verb === "mains-off" && earlier !== run && hadItsTry
         ? `the mains of ${machine} are cut again for the same silence`
         : undefined;

@@ -30,7 +30,7 @@ import { type PlanSources, stepsToCome } from "./steps-to-come.ts";
 import { tileOf } from "./tiles.ts";
 import { capacityForBoard, pendingWork, upcoming } from "./upcoming.ts";
 
-/** What the screen is read from. */
+/** What the dashboard's data is read from. */
 export interface ScreenSources extends FleetSources, PlanSources {
   readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run">;
   readonly clusterHealth: () => Health["cluster"];

@@ -24,8 +24,8 @@ import { drawOf, viewCapacity } from "../capacity.ts";
 
 const everyMs = 5 * 60_000;
 /** Every worker holds these records in memory, so a larger fleet keeps only its sums. */
-const mostMachines = 100;
-const mostDays = 31;
+const maxMachines = 100;
+const maxDays = 31;
 const siteKey = "history";
 const keyOf = (machine: string) => `${siteKey}.${encodeToken(machine)}`;
 
@@ -73,12 +73,12 @@ export function keepHistory(runtime: RuntimeContext, ports: Ports, timeZone: str
 
 function withSaving({ kWh: before, saved }: Kept, total: number, day: string): Kept["saved"] {
   const kWh = (saved.find((one) => one.day === day)?.kWh ?? 0) + Math.max(0, total - before);
-  return [...saved.filter((one) => one.day !== day), { day, kWh }].slice(-mostDays);
+  return [...saved.filter((one) => one.day !== day), { day, kWh }].slice(-maxDays);
 }
 
 async function sampleMachines({ picture, store }: RuntimeContext, ports: Ports, now: number, before: number | undefined): Promise<void> {
   const records = createRecords<MachineHistory>(store.kv, "capacity");
-  const members = ports.inventory.machines().length > mostMachines ? [] : [...(await ports.capacity.fleet()).members.values()];
+  const members = ports.inventory.machines().length > maxMachines ? [] : [...(await ports.capacity.fleet()).members.values()];
   const byKey = new Map(members.map((member) => [keyOf(member.name), member]));
   const stored = [...(await picture.records("capacity")).keys()].filter((key) => key.startsWith(`${siteKey}.`));
   const seen = ports.cluster.seen();

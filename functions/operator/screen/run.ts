@@ -16,7 +16,7 @@ export function lineOf({ function: name, guard, key, nextWake, reason, run, star
 }
 
 /** A rollout has several steps for each machine. */
-const mostSteps = 300;
+const maxSteps = 300;
 
 /** A run's journal, step by step. */
 export function storyOf(summary: RunSummary, journal: readonly Entry[], site: string): Omit<RunDetails, "toCome"> {
@@ -28,8 +28,8 @@ export function storyOf(summary: RunSummary, journal: readonly Entry[], site: st
     event: summary.event.type,
     orderedBy: started?.is === "started" ? started.event.lsactor : undefined,
     parent: runOfSource(site, summary.event.source),
-    steps: steps.slice(-mostSteps),
-    earlier: Math.max(0, steps.length - mostSteps),
+    steps: steps.slice(-maxSteps),
+    earlier: Math.max(0, steps.length - maxSteps),
     obligations: openObligations(journal),
     evidence: evidenceOf(journal),
     parked: waits?.is === "parked" ? { step: waits.step, reason: waits.reason, undo: waits.undo } : undefined,

@@ -65,7 +65,7 @@ const doing: Readonly<Record<string, string>> = {
   revive: "Reviving its BMC",
 };
 
-/** The state of a machine that a run, a person or an incident has taken. */
+/** The state of a machine that has an open run, a quarantine, a hold or an incident. */
 function handled(facts: MachineFacts): State | undefined {
   const { hold, incident, member, run } = facts;
   const { quarantine } = member.entry;
@@ -106,14 +106,14 @@ function condition(facts: MachineFacts): State {
 
 const serves = ({ node }: MachineFacts) => node?.ready === "true";
 
-/** A BMC is read only every minute or so. A Node that has become Ready since it read off knows better. */
+/** A BMC is read only every minute or so. If the Node has become Ready since the BMC read off, the machine is on. */
 function isOff(facts: MachineFacts): boolean {
   const { power } = facts.member;
   if (power?.state !== "off" || power.silent || (power.unproven && facts.member.entry.want !== "off")) return false;
   return !(serves(facts) && (timeOf(facts.node?.readySince) ?? 0) > (timeOf(power.since) ?? 0));
 }
 
-/** The lamp for a no: whether that is fine, being worked on, or wrong. */
+/** The lamp for a condition that is not met: that may be intended, in progress, or a fault. */
 function no({ incident, member, node, run }: MachineFacts): Lamp {
   if (member.state === "waking" || (member.state === "returning" && (!incident || run?.obligations.length))) return "work";
   return member.entry.want === "off" || !(node ?? incident) ? "off" : "bad";

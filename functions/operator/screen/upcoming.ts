@@ -3,7 +3,7 @@ import type { Load } from "#adapters/scheduling/port.ts";
 import type { Hold } from "#events";
 import { dayMs } from "../../scaling/records.ts";
 
-const mostRows = 40;
+const maxRows = 40;
 
 /** What happens by itself within a day, the soonest first. */
 export function upcoming(now: number, holds: readonly Hold[], capacity: Board["capacity"], scheduled: readonly Upcoming[]): Upcoming[] {
@@ -33,12 +33,12 @@ const rankOf = ({ next, sleepsAt, state }: CapacityRow) => ranks.indexOf(sleepsA
 /** The capacity with the machines that change soonest, so that its size does not grow with the fleet. */
 export const capacityForBoard = ({ now: _, causes, machines, ...rest }: CapacityView): Board["capacity"] => ({
   ...rest,
-  causes: causes.slice(0, mostRows),
-  machines: machines.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.sleepsAt ?? "").localeCompare(b.sleepsAt ?? "")).slice(0, mostRows),
+  causes: causes.slice(0, maxRows),
+  machines: machines.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.sleepsAt ?? "").localeCompare(b.sleepsAt ?? "")).slice(0, maxRows),
 });
 
 /** The first workloads that have pending pods. */
 export const pendingWork = (load: Load | undefined): PendingWork[] =>
   [...Map.groupBy(load?.pending ?? [], ({ workload }) => workload)]
-    .slice(0, mostRows)
+    .slice(0, maxRows)
     .flatMap(([workload, pods]) => (pods[0] ? { workload, pod: pods[0].name, pods: pods.length, needs: pods[0].shape.requests } : []));

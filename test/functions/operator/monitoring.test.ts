@@ -48,7 +48,7 @@ test("metrics and the summary leave out what is unknown, and answer while the st
   expect(await operator.summary()).toEqual({ site: operator.site, machines: 2, ok: false, status: "Lightsout cannot use its store" });
 });
 
-test("the audit log shows orders with their door, their outcome, and what Lightsout did by itself", async () => {
+test("the audit log shows orders with their interface, their outcome, and what Lightsout did by itself", async () => {
   const { audit, awake: machine, send, site } = await start();
   expect(await audit({})).toMatchObject([
     { kind: "automatic", who: "Lightsout", what: "sleep", data: { status: "ok", acts: expect.arrayContaining(["cordon"]) } },

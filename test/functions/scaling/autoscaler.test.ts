@@ -50,7 +50,7 @@ test("a Node that cluster-autoscaler has cordoned and tainted sleeps, and return
   expect((await site.runsOf("gpu-1")).map((run) => run.function)).toEqual(["sleep", "wake"]);
 });
 
-test("calls at two workers choose different machines, and the size never wavers", async () => {
+test("calls at two workers choose different machines, and the reported size stays steady", async () => {
   const { add, group, groups, open, site } = await start({ machines: alike(5), asleep: true });
   const calls = await Promise.allSettled([add(2), open().increase("workers", 2, signal), add(2)]);
   expect(calls.filter(({ status }) => status === "rejected")).toHaveLength(1);
@@ -159,7 +159,7 @@ test("a limit of watts lowers the largest size", async () => {
   expect((await group()).max).toBe(2);
 });
 
-test("no size is told while the cluster cannot be read", async () => {
+test("no size is reported while the cluster cannot be read", async () => {
   const { group, site } = await start({ machines: alike(1) });
   site.world.api.reachable = false;
   await expect(group()).rejects.toThrow("cannot be read");

@@ -87,7 +87,7 @@ test("a pod that comes while a machine falls asleep gets that machine, and no ot
   await expectAwake(site);
 });
 
-test("a pod that is bound to the cordoned Node ends the sleep right before the shutdown, and asleep is taken back", async () => {
+test("a pod that is bound to the cordoned Node ends the sleep right before the shutdown, and the machine is no longer recorded as asleep", async () => {
   const site = await startSite({ machines: alike(1) });
   const run = await atTheGate(site);
   Object.assign(site.world.machine("gpu-1"), { volumes: [], pods: [{ name: "debug" }] });
@@ -138,7 +138,7 @@ test("at trust observe nothing is done, and the time that the machine would have
   expect(await site.runsOf("gpu-1")).toEqual([]);
 });
 
-test("no machine sleeps for idleness that nobody could see", async () => {
+test("time in which Lightsout could not watch does not count as idle time", async () => {
   const site = await startSite({ machines: alike(1) });
   await site.clock.sleep(minutes);
   site.world.api.reachable = false;

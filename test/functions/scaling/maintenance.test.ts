@@ -43,7 +43,7 @@ test.each([
   await expectGivenBack(site, run);
 });
 
-test("sleepers that a person switches on together are no storm", async () => {
+test("sleepers that a person switches on together do not count as a storm", async () => {
   const site = await startAsleep({ machines: alike(3) });
   for (const { host, name } of site.world.machines()) {
     host.bootMs = 4 * minutes;

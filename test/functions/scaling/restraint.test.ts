@@ -57,7 +57,7 @@ test("many pods that the scheduler refuses on awake machines get one wake togeth
   expect([site.wakes(), await site.attention()]).toEqual([1, [stopped]]);
 });
 
-test("jobs with ever new names do not get a whole pool quarantined; a wake that succeeds lets it go on", async () => {
+test("jobs with a new name each time do not get a whole pool quarantined; a wake that succeeds lets it go on", async () => {
   const site = await startAsleep({ machines: alike(6) });
   for (const { host } of site.world.machines()) host.neverBoots = true;
   for (const job of ["a", "b", "c"]) {
@@ -74,7 +74,7 @@ test("jobs with ever new names do not get a whole pool quarantined; a wake that 
   expect(site.world.workloads.pending()).toEqual([]);
 });
 
-test("a machine that jobs with ever new names have woken twelve times in a day stays awake", async () => {
+test("a machine that jobs with a new name each time have woken twelve times in a day stays awake", async () => {
   const site = await startAsleep({ machines: alike(1) });
   for (let job = 0; job < 13; job += 1) {
     site.world.workloads.set(`job-${job}`, { replicas: 1 });

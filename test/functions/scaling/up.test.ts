@@ -40,7 +40,7 @@ test("a Node that is Ready stays cordoned until it offers its GPUs, and no longe
   expect(machine.node.unschedulable).toBe(false);
 });
 
-test("many wakes are staggered, are no storm, and are as many as the pods need, however many planners run", async () => {
+test("wakes are staggered, do not count as a storm, and match what the pods need, however many planners run", async () => {
   const site = await startAsleep({ machines: alike(8) });
   site.world.workloads.set("train", { replicas: 5, gpus: 1 });
   for (let times = 0; times < 8; times += 1) {
