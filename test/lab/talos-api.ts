@@ -210,6 +210,7 @@ export async function createTalosApi(options: {
     fingerprint: throwaway.fingerprint,
     connections: () => sockets.size,
     async close() {
+      os.stop();
       for (const socket of sockets) socket.destroy();
       await new Promise((resolve) => server.close(resolve));
     },

@@ -68,6 +68,8 @@ export interface TalosOs {
   enter(stage: string, ready: boolean): void;
   /** Called whenever the operating system went down. */
   onDown(listener: () => void): void;
+  /** Ends the work of this boot and of later ones. A boot would wait for its cluster for ever, also while later tests run. */
+  stop(): void;
 }
 
 export interface TalosOsOptions {
@@ -107,6 +109,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
   let start: (Found & { readonly how: StartHow }) | undefined;
   let life = new AbortController();
   let closed = false;
+  let stopped = false;
   let actors = 0;
   let read: { readonly text: string; readonly config: LabConfig | undefined } | undefined;
 
@@ -194,6 +197,10 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
     onDown(listener) {
       downs.add(listener);
     },
+    stop() {
+      stopped = true;
+      life.abort(new Error(`${host.name} was taken out of the lab`));
+    },
   };
 
   /** The operations of one boot, which work until it ends. */
@@ -228,7 +235,7 @@ export function createTalosOs(options: TalosOsOptions): TalosOs {
 
   const end = () => {
     life.abort(new Error(`${host.name} went down`));
-    life = new AbortController();
+    if (!stopped) life = new AbortController();
     [config, open, services, begun, closed, os.sequence] = [undefined, false, false, false, false, undefined];
     events.clear();
   };
