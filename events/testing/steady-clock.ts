@@ -3,24 +3,36 @@ import { type Clock, systemClock } from "../clock.ts";
 /** How often a timer checks that the event loop runs, and how much wall time each check may add at most, in milliseconds. */
 const everyMs = 10;
 const mostMs = 20;
+/** The timer stops after so many checks without a sleep or a reading. It costs over 1 % of a core, and tests never stop their clocks. */
+const maxIdleChecks = 100;
 
-let steadyMs: (() => number) | undefined;
+// All clocks share this state and one timer, because tests create many clocks.
+let timer: NodeJS.Timeout | undefined;
+let passedMs = 0;
+let checkedAt = 0;
+let idleChecks = 0;
+let sleeps = 0;
 
-/**
- * Counts the milliseconds of wall time in which this process was able to run. All clocks share one timer, because tests create many clocks
- * and stop none.
- */
-function watchTurns(): () => number {
-  let passed = 0;
-  let seen = performance.now();
-  const read = () => passed + Math.min(performance.now() - seen, mostMs);
-  const tick = () => {
-    const at = performance.now();
-    passed += Math.min(at - seen, mostMs);
-    seen = at;
-  };
-  setInterval(tick, everyMs).unref();
-  return read;
+function check(): void {
+  const at = performance.now();
+  passedMs += Math.min(at - checkedAt, mostMs);
+  checkedAt = at;
+  idleChecks = sleeps > 0 ? 0 : idleChecks + 1;
+  if (idleChecks < maxIdleChecks) return;
+  clearInterval(timer);
+  timer = undefined;
+}
+
+/** The milliseconds of wall time in which this process was able to run. Time in which no clock was used counts in full. */
+function steadyMs(): number {
+  const at = performance.now();
+  idleChecks = 0;
+  if (!timer) {
+    passedMs += at - checkedAt;
+    checkedAt = at;
+    timer = setInterval(check, everyMs).unref();
+  }
+  return passedMs + Math.min(at - checkedAt, mostMs);
 }
 
 /**
@@ -28,18 +40,21 @@ function watchTurns(): () => number {
  * the clock waits: a stall never makes a deadline of the tested code pass. For tests that run entirely in this process and on this clock.
  */
 export function steadyClock(factor: number): Clock {
-  steadyMs ??= watchTurns();
-  const passed = steadyMs;
   const wall = Date.now();
-  const start = passed();
-  const mono = () => (passed() - start) * factor;
+  const start = steadyMs();
+  const mono = () => (steadyMs() - start) * factor;
   return {
     now: () => wall + mono(),
     mono,
     async sleep(ms, signal) {
       const due = mono() + ms;
-      do await systemClock.sleep(Math.max(0, due - mono()) / factor, signal);
-      while (mono() < due);
+      sleeps += 1;
+      try {
+        do await systemClock.sleep(Math.max(0, due - mono()) / factor, signal);
+        while (mono() < due);
+      } finally {
+        sleeps -= 1;
+      }
     },
   };
 }

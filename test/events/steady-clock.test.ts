@@ -1,3 +1,4 @@
+import { setTimeout } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { steadyClock } from "#events/testing/mod.ts";
 
@@ -10,6 +11,16 @@ test("a process that stalls for 300 ms counts at most 20 ms of them", () => {
   stall(300);
   expect(clock.mono() - mono).toBeLessThanOrEqual(200);
   expect(clock.now() - now).toBeLessThanOrEqual(200);
+});
+
+test("a clock that nobody has used for a while goes on, and again does not count a stall", async () => {
+  const clock = steadyClock(1);
+  await setTimeout(1300);
+  const mono = clock.mono();
+  expect(mono).toBeGreaterThan(0);
+  stall(100);
+  expect(clock.mono() - mono).toBeLessThanOrEqual(20);
+  await clock.sleep(50);
 });
 
 test("a wait that is interrupted by a stall lasts as long as requested", async () => {
