@@ -1,15 +1,17 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
-import { createWorker, readJournal } from "#events";
+import { type Clock, createWorker, readJournal } from "#events";
 import { crashEverywhere, createFakeTime } from "#events/testing/mod.ts";
 import { type Box, createBox, cycle, pressed } from "#test/events/runtime/toy.ts";
+import { memoryFolder } from "#test/memory-folder.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "lightsout-crash-"));
+const folder = memoryFolder("lightsout-crash-");
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 let files = 0;
+/** Without the reserve for a full disk, which would be 16 MiB for each history. */
+const open = (clock: Clock) => createEmbeddedStore({ path: join(folder, `${files++}.db`), site: "test", clock, diskSpace: { reserve: 0 } });
 
 for (const how of ["crash", "stop"] as const) {
   test(`on the embedded store: at most once, with a worker that ${how === "crash" ? "dies" : "freezes"} at every point`, async () => {
@@ -19,7 +21,7 @@ for (const how of ["crash", "stop"] as const) {
         world: (clock) => createBox(clock, { losesAnswers: true }),
         ports: (box: Box) => ({ box: box.port }),
         data: { machine: "box" },
-        store: (clock) => createEmbeddedStore({ path: join(folder, `${files++}.db`), site: "test", clock }),
+        store: open,
         time: () => createFakeTime({ turns: 8 }),
       },
       ({ world, status }) => {
@@ -35,7 +37,7 @@ for (const how of ["crash", "stop"] as const) {
 test("on the embedded store: three racing workers make one run of an event, and act once", async () => {
   const time = createFakeTime({ turns: 8 });
   const clock = time.clock();
-  const store = await createEmbeddedStore({ path: join(folder, "race.db"), site: "test", clock });
+  const store = await open(clock);
   const box = createBox(clock);
   const worker = () => createWorker({ site: "test", store, clock, functions: [cycle], ports: { box: box.port }, guards: () => [] });
   const workers = [worker(), worker(), worker()];

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import type { TestContext } from "vitest";
@@ -15,6 +14,7 @@ import { builtinEvents, type Entry, type RunSummary, type RuntimeLog, readJourna
 import { createReferee } from "#test/adapters/http/referee.ts";
 import type { Host } from "#test/lab/host.ts";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
+import { memoryFolder } from "#test/memory-folder.ts";
 
 /** Ten times real time. The gate's five seconds are then half a second, which is enough for workers on a busy host. */
 export const scale = 10;
@@ -88,7 +88,7 @@ export async function startScene(
   } = {},
 ): Promise<Scene> {
   const { machines = smallRack("dell"), store, change, env = {}, watch = true } = options;
-  const folder = mkdtempSync(join(tmpdir(), "lightsout-e2e-"));
+  const folder = memoryFolder("lightsout-e2e-");
   const rack = await createRack({ machines, scale: options.scale ?? scale, lostAfterMs: 25_000 });
   const told: string[] = [];
   const log: RuntimeLog = {
