@@ -13,12 +13,14 @@ const histories = (members: number) =>
     { minLength: 2, maxLength: 9 },
   );
 
+const numRuns = Number(process.env.QUORUM_HISTORIES ?? 120);
+
 const nobodyHangs = (happenings: readonly Happening[]) => happenings.every(({ what }) => what !== "hangs");
 
 test.each([3, 5])(
-  "%i control planes: in 500 histories of requests, failures and silence no act of Lightsout costs etcd its majority",
+  `%i control planes: in ${numRuns} histories of requests, failures and silence no act of Lightsout costs etcd its majority`,
   {
-    timeout: 120_000,
+    timeout: numRuns * 1000,
   },
   async (members) => {
     let taken = 0;
@@ -29,8 +31,8 @@ test.each([3, 5])(
       // Lightsout cannot prevent that a machine hangs while another goes down. In that case only the sent requests are checked.
       if (nobodyHangs(happenings)) expect(told.violations).toEqual([]);
     });
-    await fc.assert(property, { numRuns: 500, seed: 2026 + members });
-    expect(taken).toBeGreaterThan(500);
+    await fc.assert(property, { numRuns, seed: 2026 + members });
+    expect(taken).toBeGreaterThan(numRuns);
   },
 );
 

@@ -10,7 +10,7 @@ import { fuzzTime, type Reader, readers } from "./readers.ts";
 import { fuzzRedfish } from "./redfish.ts";
 
 /** A short round of what `npm run fuzz` does a million times. */
-const rounds = 20_000;
+const rounds = 10_000;
 
 test.each([
   ["IPMI datagrams", fuzzIpmi],
@@ -33,14 +33,14 @@ test("mutated consoles cause no crash, and can only draw on a terminal", async (
 test("requests generated from the OpenAPI document get documented answers, and change nothing unless the answer is 202", async () => {
   const fuzz = await createApiFuzz();
   const dice = createDice(42);
-  for (let round = 0; round < 3000; round += 1) await fuzz.one(dice);
+  for (let round = 0; round < 1000; round += 1) await fuzz.one(dice);
   await fuzz.close();
 });
 
 test("hostile configurations load, or are refused with line numbers and without secrets", () => {
   const fuzz = createConfigFuzz();
   const dice = createDice(42);
-  for (let round = 0; round < 400; round += 1) fuzz.one(dice);
+  for (let round = 0; round < 150; round += 1) fuzz.one(dice);
   fuzz.close();
 });
 

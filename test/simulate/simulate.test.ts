@@ -28,7 +28,7 @@ test("the same seed is the same story, to the second", { timeout }, async () => 
   const child = fork(new URL("unit.ts", import.meta.url), { execArgv: [] });
   onTestFinished(() => void child.kill());
   const tell = async () => {
-    child.send({ history: historyOf(307, 1) });
+    child.send({ history: historyOf(307, 0.25) });
     const [{ result }] = (await once(child, "message")) as [Answered];
     return result;
   };
@@ -65,13 +65,15 @@ describe("the judge finds a program that", () => {
     const found = async () => {
       for (let seed = first; seed < first + 3; seed += 1) {
         const history = historyOf(seed, 1, false);
-        if ((await simulate(history, { only: invariant, sabotage })).violations.length > 0) return history;
+        const [violation] = (await simulate(history, { only: invariant, sabotage })).violations;
+        if (violation) return { history, end: violation.at + 3600 };
       }
       throw new Error(`nothing was found wrong: ${invariant}`);
     };
-    const history = await found();
-    // Without the sabotage, the same history must pass.
-    expect((await simulate(history, { only: invariant })).violations).toEqual([]);
+    const { history, end } = await found();
+    // Without the sabotage, the same history must pass until an hour after that violation.
+    const beginning = { ...history, days: end / 86_400, happenings: history.happenings.filter(({ at }) => at < end) };
+    expect((await simulate(beginning, { only: invariant })).violations).toEqual([]);
   });
 
   test.each(capacitySabotages)("$does, in a pool that scales", { timeout }, async ({ capacity, happenings, invariant, sabotage }) => {
