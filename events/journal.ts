@@ -198,9 +198,12 @@ const texts = ["reason", "error", "seen", "before"];
 const longestText = 2000;
 
 function withShortTexts(fact: Fact): Fact {
-  const short = (key: string, value: unknown) =>
-    texts.includes(key) && typeof value === "string" && value.length > longestText ? `${value.slice(0, longestText)}…` : value;
-  return Object.fromEntries(Object.entries(fact).map(([key, value]) => [key, short(key, value)])) as unknown as Fact;
+  let short = fact;
+  for (const key of texts) {
+    const value: unknown = Reflect.get(fact, key);
+    if (typeof value === "string" && value.length > longestText) short = { ...short, [key]: `${value.slice(0, longestText)}…` };
+  }
+  return short;
 }
 
 /** Creates the owner's view of a journal that already has `entries`. `last` is the sequence of the newest entry. */

@@ -84,10 +84,14 @@ export function createMemoryStore(options: { clock?: Clock } = {}): EventStore {
     },
     async read(stream, filter, { after = 0, limit = Number.POSITIVE_INFINITY } = {}) {
       const state = stateOf(stream);
-      const among = /[*>]/.test(filter) ? state.kept : (state.bySubject.get(filter) ?? []);
+      if (!filter.includes("*") && !filter.includes(">")) {
+        const own = state.bySubject.get(filter) ?? [];
+        const first = indexAfter(own, after);
+        return own.slice(first, first + limit);
+      }
       const found: LogRecord[] = [];
-      for (let at = indexAfter(among, after); at < among.length && found.length < limit; at += 1) {
-        const kept = among[at];
+      for (let at = indexAfter(state.kept, after); at < state.kept.length && found.length < limit; at += 1) {
+        const kept = state.kept[at];
         if (kept && matches(filter, kept.subject)) found.push(kept);
       }
       return found;

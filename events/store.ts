@@ -145,6 +145,7 @@ const escaped = memoize((text: string) => Buffer.from(text, "utf8").toString("he
 /** The inverse of `encodeToken`. */
 export function decodeToken(token: string): string {
   if (token === "=") return "";
+  if (!token.includes("=")) return token;
   const bytes: number[] = [];
   for (let at = 0; at < token.length; at += 1) {
     if (token[at] === "=") {

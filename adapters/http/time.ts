@@ -37,6 +37,6 @@ export async function withDeadline<Result>(
   try {
     return await Promise.race([work, alarm]);
   } finally {
-    over.abort();
+    over.abort("done");
   }
 }

@@ -67,7 +67,7 @@ function probe(
     let tls: TLSSocket | undefined;
     const end = (settle: () => void) => {
       if (done.signal.aborted) return;
-      done.abort();
+      done.abort("done");
       signal?.removeEventListener("abort", stop);
       settle();
       tls?.destroy();

@@ -76,7 +76,7 @@ export async function whenEnded(
 ): Promise<{ status: string; reason: string | undefined; journal: readonly Entry[]; lines: readonly string[] }> {
   const end = clock.mono() + limitMs;
   for (;;) {
-    const { entries } = await readJournal(store, subject);
+    const { entries, last: seen } = await readJournal(store, subject);
     const last = entries.at(-1);
     const parked = isParked(entries);
     if (parked || isFinished(entries) || clock.mono() >= end) {
@@ -84,7 +84,8 @@ export async function whenEnded(
       const reason = last?.is === "finished" ? last.reason : last?.is === "parked" ? last.reason : undefined;
       return { status, reason, journal: entries, lines: entries.map(line) };
     }
-    await clock.sleep(1000);
+    do await clock.sleep(1000);
+    while (clock.mono() < end && ((await store.log.last("journal", subject))?.seq ?? 0) === seen);
   }
 }
 

@@ -27,3 +27,13 @@ test("the store in memory keeps a frozen copy of what JSON would keep", () => {
     }),
   );
 });
+
+test("the store in memory treats dates, gaps, odd keys and circles as JSON does", () => {
+  for (const value of [{ at: new Date(0) }, Array(2), JSON.parse('{"__proto__":{"a":1}}'), { toJSON: () => 1 }, { list: [{}] }]) {
+    expect(JSON.stringify(written(value))).toBe(JSON.stringify(value));
+  }
+  expect(Object.isFrozen((written({ list: [{}] }) as { list: Json[] }).list[0])).toBe(true);
+  const circle: Json[] = [];
+  circle.push(circle);
+  expect(() => written(circle)).toThrow(/circular/);
+});

@@ -112,8 +112,10 @@ export function notTheSameLookAgain(most = 5, always = /append/): (point: Point)
 
 /** A person who agrees to whatever the run asks. */
 export async function agreeing({ runtime: { bus } }: Worker, run: string, clock: Clock): Promise<void> {
-  for (const agreed = new Set<string>(); ; await clock.sleep(10_000)) {
-    for (const { event } of await bus.since(approvalRequested, run, 0)) {
+  const agreed = new Set<string>();
+  for (let after = 0; ; await clock.sleep(10_000)) {
+    for (const { event, position } of await bus.since(approvalRequested, run, after)) {
+      after = position;
       const { step, nonce, digest } = event.data;
       if (agreed.has(nonce)) continue;
       agreed.add(nonce);

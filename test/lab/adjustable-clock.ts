@@ -24,7 +24,7 @@ export function adjustableClock(base: Clock, factor: number): AdjustableClock {
       signal?.throwIfAborted();
       do {
         const interrupted = new AbortController();
-        const interrupt = () => interrupted.abort();
+        const interrupt = () => interrupted.abort("interrupted");
         sleeping.add(interrupt);
         signal?.addEventListener("abort", interrupt);
         await base.sleep(Math.max(0, due - mono()) / since.factor, interrupted.signal).catch(() => undefined);

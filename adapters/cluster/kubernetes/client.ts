@@ -73,7 +73,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
       // The error of an aborted request does not say why it was aborted. The signal's reason does.
       throw bound.aborted && !(error instanceof DeviceError) ? bound.reason : error;
     } finally {
-      done.abort();
+      done.abort("done");
       await timer;
     }
   };

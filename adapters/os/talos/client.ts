@@ -201,10 +201,10 @@ function createCallState(clock: Clock, call: Call, defaultMs: number): CallState
         stop.abort(new Error(`no answer within ${ms} ms`));
       };
       void clock.sleep(ms, timer.signal).then(miss, () => undefined);
-      return () => timer.abort();
+      return () => timer.abort("done");
     },
     inTime() {
-      for (const timer of timers) timer.abort();
+      for (const timer of timers) timer.abort("done");
     },
     end() {
       state.inTime();

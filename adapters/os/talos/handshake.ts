@@ -72,7 +72,7 @@ export async function tlsHandshake(
     socket.destroy();
     throw error;
   } finally {
-    done.abort();
+    done.abort("done");
   }
   // TCP keepalive detects a peer that disappeared without closing. No regular HTTP/2 pings: a Go server treats them as abuse.
   socket.setKeepAlive(true, 15_000);

@@ -187,7 +187,7 @@ async function underGuard<Result>(context: RunContext, step: string, work: (halt
     } catch (error) {
       if (!halt.signal.aborted) throw error;
     } finally {
-      done.abort();
+      done.abort("done");
       await watching;
     }
   }

@@ -119,8 +119,9 @@ export async function withinTime<Result>(
   const stop = () => over.abort(letGo.reason);
   if (letGo.aborted) stop();
   const timer = new AbortController();
-  sleepsOf.set(over.signal, (ms) => context.runtime.clock.sleep(ms, timer.signal));
-  const working = work(over.signal);
+  const signal: StepSignal = over.signal;
+  signal[sleepOnClock] = (ms) => context.runtime.clock.sleep(ms, timer.signal);
+  const working = work(signal);
   // A synchronous result needs no timeout.
   if (typeof (working as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return working;
   letGo.addEventListener("abort", stop);
@@ -172,16 +173,18 @@ export function pauseOf({ runtime }: Pick<RunContext, "runtime">, sinceMs: numbe
   return Math.min(mostPauseMs, Math.max(leastMs, (runtime.clock.now() - sinceMs) / 10));
 }
 
-/** For each signal that `withinTime` has given to some work: how to wait on the run's clock, at most until that work has ended. */
-const sleepsOf = new WeakMap<AbortSignal, (ms: number) => Promise<void>>();
+/** A property and not a WeakMap, because an entry for every step slows down the garbage collector. */
+const sleepOnClock = Symbol("sleepOnClock");
+/** A signal that `withinTime` has given to some work can wait on the run's clock, at most until that work has ended. */
+type StepSignal = AbortSignal & { [sleepOnClock]?: (ms: number) => Promise<void> };
 
 /**
  * A signal that aborts with `signal`, or after `ms`: for a part of a step that must not use up the step's time. With the signal of a step
  * or an observation, that time passes on the run's clock.
  */
 export function withTimeout(signal: AbortSignal | undefined, ms: number): AbortSignal {
-  const sleep = signal && sleepsOf.get(signal);
-  if (!sleep) return AbortSignal.any([...(signal ? [signal] : []), AbortSignal.timeout(ms)]);
+  const sleep = (signal as StepSignal | undefined)?.[sleepOnClock];
+  if (!signal || !sleep) return AbortSignal.any([...(signal ? [signal] : []), AbortSignal.timeout(ms)]);
   const late = new AbortController();
   sleep(ms).then(
     () => late.abort(new DOMException(`no answer in ${ms / 1000} s`, "TimeoutError")),
