@@ -11,9 +11,9 @@ export interface NodeGroups {
   view(): Promise<GroupsView>;
   /** Wakes `count` more machines. */
   increase(group: string, count: number, signal: AbortSignal): Promise<void>;
-  /** Takes back `count` wakes that have failed, or that have no Node yet. */
+  /** Cancels `count` wakes that have failed, or that have no Node yet. */
   decrease(group: string, count: number, signal: AbortSignal): Promise<void>;
-  /** Puts machines to sleep, or takes back their wakes. Idempotent. */
+  /** Puts machines to sleep, or cancels their wakes. Idempotent. */
   remove(group: string, nodes: readonly NodeName[], signal: AbortSignal): Promise<void>;
 }
 
@@ -42,7 +42,7 @@ export interface Group {
   readonly provisionMs: number;
   /** What each machine offers. */
   readonly templates: readonly Template[];
-  /** What the machine offers that would wake next. `undefined` if no machine was ever seen to serve. */
+  /** The template of the machine that would wake next. `undefined` if no machine was ever seen to serve. */
   next(): Template | undefined;
 }
 

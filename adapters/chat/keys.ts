@@ -29,5 +29,5 @@ export const idLike = (grammar: RegExp, form: string) =>
     type: ["string", "integer"],
   });
 
-/** The certificate authority of a server of one's own. */
+/** The certificate authority of a self-hosted server. */
 export const ca = secret.optional().describe("Reference to the certificate authority of the server, as PEM; default those of the system.");

@@ -2,15 +2,15 @@ import { type Clock, explain, type Stop, startPolling } from "#events";
 import type { Inbox } from "./port.ts";
 import { chatError, unreachable } from "./request.ts";
 
-/** One try to listen to a service. */
+/** One attempt to listen to a service. */
 export interface Connection {
-  /** Aborts when the connection is given up. */
+  /** Aborts when the connection is closed. */
   readonly signal: AbortSignal;
   /** Says that listening works. */
   ready(): void;
-  /** Gives the connection up unless this is called again within `ms`. */
+  /** Closes the connection unless this is called again within `ms`. */
   expectWithin(ms: number): void;
-  /** Answers a person, also beyond the end of this connection. A reply that fails is dropped: a stranger could cause that. */
+  /** Replies to a person, even after this connection has ended. A reply that fails is dropped: a stranger could cause that. */
   answer(work: (signal: AbortSignal) => Promise<unknown>): Promise<void>;
 }
 
@@ -79,7 +79,7 @@ function createDeadline(clock: Clock, passed: () => void) {
   };
 }
 
-/** Returns a function that tells whether an id is new to it. It remembers the last 10,000. */
+/** Returns a function that tells whether it sees an id for the first time. It remembers the last 10,000. */
 export function createIsNew(): (id: string) => boolean {
   const seen = new Set<string>();
   return (id) => {

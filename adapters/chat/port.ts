@@ -25,7 +25,7 @@ export interface Chat {
 
 /** All texts are plain, and may come from devices or pods. The service escapes them. */
 export interface Message {
-  /** The same for each try and each edit of a message, and for no other message: 24 letters and digits. */
+  /** The same for each attempt and each edit of a message, and for no other message: 24 letters and digits. */
   readonly id: string;
   /** `urgent` rings at night, `news` makes no sound. */
   readonly severity: AttentionEntry["severity"];
@@ -37,11 +37,11 @@ export interface Message {
   readonly machines: readonly string[];
   /** At most five, the most important first. A service that shows fewer leaves out the last. */
   readonly buttons: readonly Button[];
-  /** Our page about the matter. */
+  /** The dashboard's page about the matter. */
   readonly url?: string | undefined;
 }
 
-/** How many characters a message or a reply has at most. Every service shows so many without cutting. */
+/** How many characters a message or a reply has at most. Every service shows that many without truncating. */
 export const longestText = 1200;
 
 export type Button =

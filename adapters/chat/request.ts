@@ -99,7 +99,7 @@ export function createClient(options: ClientOptions): Client {
       if (answer.status >= 300) throw refused(answer, hint);
       const read = body.safeParse(answer.json);
       if (read.success) return read.data;
-      throw chatError(`The answer is not one of ${name}`, `Check the URL in ${key}, and whether a proxy asks for a login`);
+      throw chatError(`The answer is not from ${name}`, `Check the URL in ${key}, and whether a proxy asks for a login`);
     },
   };
 }

@@ -54,52 +54,18 @@ interface Cli {
   readonly commands: readonly CommandHelp[];
 }
 
-const commands = [
-  serveCommand,
-  demoCommand,
-  initCommand,
-  doctorCommand,
-  loginCommands,
-  attentionCommand,
-  notifyCommand,
-  machinesCommand,
-  identifyCommand,
-  consoleCommands,
-  powerCommand,
-  gpusCommand,
-  capacityCommand,
-  scaleCommands,
-  maintenanceCommands,
-  upgradeCommand,
-  clusterCommands,
-  snapshotCommands,
-  configCommand,
-  armsCommands,
-  dnsmasqCommand,
-  importCommand,
-  emitCommand,
-  runsCommand,
-  showCommand,
-  questionsCommand,
-  approveCommand,
-  cancelCommand,
-  resumeCommand,
-  holdCommand,
-  recoverCommand,
-  releaseCommand,
-  attestCommand,
-  freezeCommands,
-  trustCommand,
-  whyCommand,
-  shadowCommand,
-  deadCommand,
-  auditCommand,
-  tokenCommand,
-  sessionsCommand,
-  nkeyCommand,
-  openapiCommand,
-  completionCommands,
-];
+/** The commands, under their headings in the help. */
+const groups = {
+  "Getting started": [demoCommand, initCommand, importCommand, doctorCommand, serveCommand, loginCommands],
+  Status: [attentionCommand, machinesCommand, whyCommand, shadowCommand, auditCommand],
+  Machines: [powerCommand, recoverCommand, attestCommand, identifyCommand, consoleCommands, gpusCommand],
+  Safety: [holdCommand, releaseCommand, freezeCommands, trustCommand],
+  "Runs and events": [runsCommand, showCommand, questionsCommand, approveCommand, cancelCommand, resumeCommand, emitCommand, deadCommand],
+  Scaling: [capacityCommand, scaleCommands],
+  Maintenance: [maintenanceCommands, upgradeCommand, clusterCommands, snapshotCommands],
+  "Configuration and network boot": [configCommand, armsCommands, dnsmasqCommand],
+  "Access and tools": [tokenCommand, sessionsCommand, notifyCommand, nkeyCommand, openapiCommand, completionCommands],
+};
 
 /** Creates the command line for the HTTP API. `serve`, `demo`, `init` and `doctor` call the hooks instead. */
 export function createCli(hooks: CliHooks): Cli {
@@ -130,7 +96,11 @@ async function runOnce(hooks: CliHooks, argv: readonly string[]): Promise<number
 function assemble(hooks: CliHooks, leave: (code: number) => void): Command {
   const program = createProgram(hooks);
   const shell = createShell(hooks, program, leave);
-  for (const add of commands) add(program, shell);
+  for (const [heading, commands] of Object.entries(groups)) {
+    program.commandsGroup(`${heading}:`);
+    for (const add of commands) add(program, shell);
+  }
+  program.helpCommand(true);
   for (const command of program.commands) nameInErrors(command, command.name());
   program.hook("preAction", (_, command) => checkOptions(command));
   return program;
@@ -146,7 +116,7 @@ function createProgram(hooks: CliHooks): Command {
     .version(readVersion(), "--version", "print the version")
     .option("--url <url>", "the URL of Lightsout (default: LIGHTSOUT_URL, else your login, else http://127.0.0.1:7480)")
     .option("--site <name>", "the login to use; `lightsout sites` lists them")
-    .option("--token <token>", "your token (better: `lightsout login` or LIGHTSOUT_TOKEN, which other users of this machine cannot see)")
+    .option("--token <token>", "your token (better: `lightsout login` or LIGHTSOUT_TOKEN, which other users of this computer cannot see)")
     .option("--json", "print one JSON document")
     .configureHelp({ showGlobalOptions: true })
     .configureOutput({ writeOut: print(hooks.out), writeErr: print(hooks.err), outputError: () => undefined })

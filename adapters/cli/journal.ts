@@ -1,3 +1,4 @@
+import { cut } from "#adapters/cut.ts";
 import type { Trusted } from "#adapters/operator/port.ts";
 import { type Entry, humanDuration, type RunSummary, type Verdict } from "#events";
 import { paint } from "./text.ts";
@@ -9,16 +10,8 @@ export function timeText(at: number, now: number): string {
   return today ? `${text.slice(11, 19)}Z` : `${text.slice(0, 10)} ${text.slice(11, 19)}Z`;
 }
 
-const most = 120;
-const short = (text: string): string =>
-  text.length <= most
-    ? text
-    : `${text
-        .slice(0, most - 1)
-        .toWellFormed()
-        .replace(/\ufffd$/, "")}…`;
 /** A step's result, if it has one. */
-const resultText = (result: unknown): string => (result === undefined || result === null ? "" : `: ${short(JSON.stringify(result))}`);
+const resultText = (result: unknown): string => (result === undefined || result === null ? "" : `: ${cut(JSON.stringify(result), 120)}`);
 /** A step and its message. Many waits repeat the step's name as their reason, so it is printed once. */
 const stepText = (step: string, detail: string): string =>
   detail === step || detail.startsWith(`${step}:`) || detail === "" ? detail || step : `${step}: ${detail}`;

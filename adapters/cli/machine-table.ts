@@ -90,7 +90,7 @@ function some(names: readonly string[]): string {
   return more > 1 ? `${names.slice(0, maxNames).join(", ")} and ${more} more` : names.join(", ");
 }
 
-/** Says once for all machines that are alike what their ways can do and prove. A full BMC gets a line only in the wide table. */
+/** Lists what BMCs and outlets can do and prove, once for all machines that are alike. A full BMC gets a line only in the wide table. */
 function wayLines(machines: readonly MachineRow[], wide: boolean, columns: number): string[] {
   const isShown = ({ key, limits, proves }: Way) => wide || key === "mains" || (limits.length > 0 && proves.length > 0);
   const all = machines.flatMap(({ name, ways }) =>

@@ -15,7 +15,7 @@ export interface SendOptions {
 }
 
 /** Adds the options of `SendOptions` to a command. */
-export const addSendOptions = (command: Command): Command => addPlanAndWait(command.option("--reason <text>", "why"));
+export const addSendOptions = (command: Command): Command => addPlanAndWait(command.option("--reason <text>", "why; it is recorded with your name"));
 
 /** Adds the options of `SendOptions` to a command, except the reason, which some events do not have. */
 export const addPlanAndWait = (command: Command): Command =>
@@ -63,8 +63,8 @@ export const addSelectOptions = (command: Command): Command =>
   command
     .option("--pool <pool>", "every machine of this pool")
     .option("--rack <rack>", "every machine in this rack")
-    .option("--at-once <count>", "for several machines: how many at the same time (default 1); after a failure no other starts", readCount)
-    .option("--yes", "do not ask for confirmation of all machines of a pool or a rack");
+    .option("--at-once <count>", "for several machines: how many at the same time (default 1); none starts after a failure", readCount)
+    .option("--yes", "with --pool or --rack: do not ask for confirmation");
 
 function readCount(text: string): number {
   if (/^[1-9]\d{0,3}$/.test(text)) return Number(text);

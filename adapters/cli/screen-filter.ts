@@ -10,7 +10,7 @@ const unfinished = /\x1b(?:\[[0-?]{0,64}[ -/]{0,4}|[\]PX^_][^\x07\x1b\n]{0,256}\
  */
 const draws = /^(?:[\b\t\n\r]|\x1b\[\d{0,3}(?:;\d{0,3}){0,15}[A-HK-MPSTXdfmrsu@]|\x1b\[0?[0-2]?J|\x1b\[\?(?:7|25)[hl]|\x1b[78DEM])$/;
 
-/** Takes back what the sequences that draw can have set: the scrolling region, colours, wrapping and the hidden cursor. */
+/** Resets what the permitted sequences can have set: the scrolling region, colours, wrapping and the hidden cursor. */
 export const resetScreen = "\x1b7\x1b[r\x1b8\x1b[0m\x1b[?7h\x1b[?25h";
 
 /**

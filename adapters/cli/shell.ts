@@ -99,13 +99,13 @@ export interface InitOptions {
   say(line: string): void;
 }
 
-/** What a device has told about a machine. */
+/** What a device has reported about a machine. */
 export interface InitMachine {
   readonly name: string;
   /** A `bmc.kind`, a `mains.kind`, or `talos`. */
   readonly kind: string;
   readonly address: string;
-  /** The keys that a machine of the file has got. Absent for a new machine. */
+  /** The keys that were added to a machine in the file. Absent for a new machine. */
   readonly completed?: readonly string[];
   /** The outlet that feeds it, and what that reads. */
   readonly mains?: string;

@@ -69,7 +69,7 @@ export async function watch(shell: Shell, run: string, options: { untilPerson: b
 
 const everyMs = 2000;
 
-/** Reads again and again for `--watch`, until the program is ended. Continues after a restart of the server. */
+/** Reads repeatedly for `--watch`, until the program is ended. Continues after a restart of the server. */
 export async function* poll<Answer extends object>(shell: Shell, read: () => Promise<Answer>): AsyncIterable<Answer> {
   let reachable = true;
   for (;;) {

@@ -36,7 +36,7 @@ function file(asset: Asset | undefined, { headers }: RouteRequest, cache: string
   });
 }
 
-/** Returns a function that has the board read while a browser still loads the page. Anybody can cause that, so it happens rarely. */
+/** Returns a function that starts reading the board while a browser still loads the page. It needs no login, so it is rate-limited. */
 function readingAhead(screen: ScreenApi): () => void {
   let next = 0;
   return () => {

@@ -12,7 +12,7 @@ export interface AccessOptions {
   readonly tokens: readonly Token[];
   /** Default: sessions of the tokens, in memory. */
   readonly sessions?: Sessions;
-  /** Where people open the dashboard, if a proxy or a name stands in front of the server. */
+  /** Where people open the dashboard, if the server has a public name or is behind a proxy. */
   readonly url?: string | undefined;
   /** Whether root or the user that runs Lightsout has made this proof for this person. Default: never. */
   readonly isFromHost?: (person: string, proof: string) => Promise<boolean>;
@@ -29,7 +29,7 @@ export interface Access extends Required<Omit<AccessOptions, "tokens">> {
 /** The client's address. Behind a proxy this is the proxy's address, because anybody can forge the headers that name the client. */
 export const addressOf = (socket: Socket | undefined): string => socket?.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
 
-/** Creates the access of one configuration. */
+/** Creates the access checks for one configuration. */
 export function createAccess(options: AccessOptions, clock: Clock, operator: Pick<OperatorApi, "note">): Access {
   const { isFromHost = async () => false, tokens, url } = options;
   const sessions = options.sessions ?? createSessions({ store: createMemoryStore({ clock }), clock, tokens, people: {} });
@@ -48,7 +48,7 @@ export function createAccess(options: AccessOptions, clock: Clock, operator: Pic
     async admit(request, { needs, path }, { secret }, socket) {
       // Finding the user of a connection is slow, and the page's next request on it needs the answer.
       if (path === "/" && tokens.length === 0) void authenticate(null, socket);
-      // Public files are the same for everybody, and must not wait for a store that is away.
+      // Public files are the same for everybody, and must not wait for a store that is down.
       if (needs === "nobody" && request.method === "GET" && path !== "/healthz") return nobody;
       const authorization = request.headers.get("authorization");
       // A proxy's own login can make the browser send another scheme, such as Basic.

@@ -50,7 +50,7 @@ export function requireSameOrigin({ headers, url }: Request, publicUrl: string |
   );
 }
 
-/** The same stream, which ends when `isValid` says no. It goes on while `isValid` fails, so that a page can show that the store is away. */
+/** Ends a stream when `isValid` returns false. It continues while `isValid` throws, so that a page can show that the store is down. */
 export function streamWhile(reply: Response, isValid: () => Promise<boolean>, clock: Clock, everyMs: number): Response {
   const reader = reply.body?.getReader();
   if (!reader) return reply;

@@ -77,7 +77,7 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
   yield ["lightsout_machine_bmc_up", "Whether its BMC answers.", each(({ bmcUp }) => bmcUp)];
   yield ["lightsout_machine_watts", "What it draws.", each(({ watts }) => watts)];
   yield ["lightsout_machine_quarantined", "1 while it is in quarantine.", each(({ quarantined }) => quarantined || undefined)];
-  yield ["lightsout_machine_wake_due_timestamp_seconds", "When its wake has taken two boots.", each(({ wakeDue }) => seconds(wakeDue))];
+  yield ["lightsout_machine_wake_due_timestamp_seconds", "When its wake is overdue: after twice its boot time.", each(({ wakeDue }) => seconds(wakeDue))];
 }
 
 function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {
@@ -116,7 +116,7 @@ export async function* exposition(figures: Figures, { site, version }: Pick<Oper
     const known = samples.filter(([value]) => value !== undefined);
     for (let at = 0; at < known.length; at += perPart) {
       const text = await encode([name, help, known.slice(at, at + perPart)]);
-      // HELP and TYPE may stand only once.
+      // HELP and TYPE may appear only once.
       yield Buffer.from(at === 0 ? text : text.replace(/^(#.*\n)+/, ""));
       await pause();
     }

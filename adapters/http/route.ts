@@ -8,7 +8,7 @@ import type { Cookie } from "./browser.ts";
 import type { ErrorGroup } from "./openapi/errors.ts";
 import type { Streams } from "./stream.ts";
 
-/** A request as a route's handler gets it: authorised, with the query and the body parsed by the route's schemas. */
+/** An authorised request for a route's handler, with the query and the body parsed by the route's schemas. */
 export interface RouteRequest<Query = unknown, Body = unknown> {
   readonly operator: OperatorApi;
   readonly who: Caller;
@@ -16,7 +16,7 @@ export interface RouteRequest<Query = unknown, Body = unknown> {
   readonly from: string;
   readonly cookie: Cookie;
   readonly access: Access;
-  /** Adds to the audit log what sends no event of its own, such as a login. */
+  /** Writes to the audit log an action that sends no event, such as a login. */
   note(note: Note): void;
   readonly method: string;
   readonly headers: Headers;

@@ -36,7 +36,7 @@ export interface Sessions {
   /** Exchanges a code for a session; `undefined` if it is unknown, used or too old. */
   redeem(code: string, client: string): Promise<NewSession | undefined>;
   open(holder: Holder, client: string): Promise<NewSession>;
-  /** Whose session this is, with the role that is configured now. Throws `LO_STORE_AWAY` if the store does not say. */
+  /** Whose session this is, with the role that is configured now. Throws `LO_STORE_AWAY` if the store does not answer. */
   find(secret: string): Promise<Caller | undefined>;
   /** Oldest first. */
   list(): Promise<SessionRow[]>;
@@ -53,7 +53,7 @@ export interface SessionOptions {
   readonly people: Readonly<Record<string, { readonly role: Role }>>;
 }
 
-/** What the store keeps, under the beginning of `digest`. */
+/** A session or link in the store. Its key is the beginning of `digest`. */
 type StoredSession = Pick<SessionRow, "is" | "name" | "since" | "expires" | "client"> & {
   readonly digest: string;
   /** Changes when the holder's token is replaced. */
@@ -63,7 +63,7 @@ type StoredSession = Pick<SessionRow, "is" | "name" | "since" | "expires" | "cli
 
 /** How long each is valid. */
 export const lifetimeMs = { link: 10 * 60_000, session: 90 * 86_400_000 } as const;
-/** A holder's oldest sessions and links end beyond this number, so that nobody can fill the store. */
+/** If a holder has more sessions or links than this, the oldest are revoked, so that nobody can fill the store. */
 const maxPerHolder = 100;
 const timeoutMs = 5000;
 

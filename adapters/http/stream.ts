@@ -21,7 +21,7 @@ export interface Streams {
   end(): void;
 }
 
-/** No further stream opens when so many are open. Viewers leave some to those who can answer a question. */
+/** No further stream opens when so many are open. The limit for viewers is lower, so that operators can still connect. */
 const maxStreams = { viewer: 150, operator: 200, admin: 200 };
 const maxBuffered = 1024 * 1024;
 

@@ -69,7 +69,7 @@ export async function consumeStream(
     inProgress.delete(message);
     freed();
     if (ended()) return;
-    // If the acknowledgement is lost, the message is delivered again. Handlers are made for that.
+    // If the acknowledgement is lost, the message is delivered again. Handlers are idempotent.
     if (settled) message.ack();
     // Without a delay, the server would deliver the message again at once, whatever its backoff setting.
     else message.nak(Math.min(RETRY_MAX, RETRY_FIRST * 2 ** Math.min(message.info.deliveryCount - 1, 10)));

@@ -32,7 +32,7 @@ const PAUSE = 200;
  */
 export const WORKERS_INBOX = "_INBOX.worker";
 
-/** The servers for messages, without credentials. */
+/** The servers without credentials, for error messages. */
 export function describeServers(address: NatsAddress): string {
   return `nats ${[address.servers].flat().map(withoutCredentials).join(", ")}`;
 }

@@ -39,7 +39,7 @@ const isInbox = (reply: string): boolean => /^_(INBOX|R_\.|GR_\.)/.test(reply) &
  * Lets anybody with access to the NATS account publish events on `lightsout.<site>.in.>`: plain JSON on `…in.<type>[.<key>]` (tokens as
  * `encodeToken` writes them), or CloudEvents. Each message goes to one of the workers.
  *
- * The response to a request is a `IngressAnswer`, and "accepted" means stored. A plain publish is accepted too, but it is not stored in a
+ * The response to a request is an `IngressAnswer`, and "accepted" means stored. A plain publish is accepted too, but it is not stored in a
  * stream: **while no worker listens, a plain publish is lost without an error.** Senders that need to know should use a request. If no
  * worker listens, it fails at once with "no responders" and can be sent again. Events with the same CloudEvents source and id count once.
  */

@@ -13,7 +13,7 @@ export interface Link {
   readonly js: JetStreamClient;
   readonly jsm: JetStreamManager;
   readonly clock: Clock;
-  /** For messages: the servers, without credentials. */
+  /** The servers without credentials, for error messages. */
   readonly where: string;
   readonly closing: AbortSignal;
   connected(): boolean;

@@ -1,3 +1,4 @@
+import { jsonOf } from "../json-of.ts";
 import type { JsMsg, NextMsgRequest, SeqMsgRequest } from "@nats-io/jetstream";
 import { JetStreamApiCodes, JetStreamApiError, PubHeaders } from "@nats-io/jetstream";
 import type { Appended, Json, Log, LogRecord, Stream, Subject } from "#events";
@@ -19,7 +20,7 @@ export const FEW = 50;
 export function createLog(link: Link, site: string, ackWait: number): Log {
   /** Returns `undefined` if the message is not JSON: then another program wrote it into the stream. */
   const recordOf = (stream: Stream, message: StoredMessage): LogRecord | undefined => {
-    const data = parse(message.string());
+    const data = jsonOf(message.string()) as Json | undefined;
     if (data === undefined) return undefined;
     return { seq: message.seq, subject: plainSubject(site, stream, message.subject), time: message.time.getTime(), data };
   };
@@ -138,12 +139,4 @@ export function encode(link: Link, what: string, data: Json): Uint8Array {
     code: "LO_STORE_TOO_BIG",
     hint: "Raise max_payload in the server's configuration",
   });
-}
-
-function parse(text: string): Json | undefined {
-  try {
-    return JSON.parse(text) as Json;
-  } catch {
-    return undefined;
-  }
 }

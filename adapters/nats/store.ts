@@ -31,7 +31,7 @@ export interface NatsStoreOptions extends NatsAddress {
 
 /**
  * Opens the event store on NATS JetStream (2.9 or newer). Any number of workers can share it. It uses the streams
- * `LIGHTSOUT_<site>_EVENTS|JOURNAL|DEAD` and the buckets `lightsout_<site>_<bucket>`. Missing ones are created, existing ones are checked.
+ * `LIGHTSOUT_<site>_EVENTS|JOURNAL|DEAD|RUNS` and the buckets `lightsout_<site>_<bucket>`. It creates missing ones, and checks the rest.
  *
  * It never stops trying to reconnect. A call waits up to `timeoutMs` for servers that do not answer, and then rejects with
  * `LO_STORE_UNREACHABLE`. Opening rejects with the same code, with `LO_STORE_AUTH`, with `LO_STORE_SERVER` if the server is too old for

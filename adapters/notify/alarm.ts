@@ -1,7 +1,7 @@
 import { groupingMs, type Item, maxMachines } from "./grouping.ts";
 import { isWithin, type Matter } from "./matter.ts";
 
-/** Something that people must hear of, unless they know it by its name or have expected it. */
+/** Something that people must be told, unless `Matter.known` has its name or one of `follows`. */
 interface Problem {
   readonly name: string;
   readonly isUrgent: boolean;
@@ -15,12 +15,12 @@ const consequences = ["off", "cut", "lost", "hold", "freeze", "behind", "control
 const forgetAfterMs = 15 * 60_000;
 const maxKnown = 4000;
 
-/** What a person knows who has said to leave a machine alone. */
+/** The name in `Matter.known` after a person has said to leave a machine alone. */
 export const leftAlone = (machine: string): string => `left alone ${machine}`;
-/** What a person knows who has approved a run on a machine. */
+/** The name in `Matter.known` after a person has approved a run on a machine. */
 export const approvedFor = (machine: string): string => `approved ${machine}`;
 
-/** The alarm that these items need, and what people know with it. */
+/** Decides whether these items start a new alarm, and updates the problems that people know of. */
 export function alarmFor(matter: Matter, items: readonly Item[], now: number): Pick<Matter, "alarm" | "known"> {
   const before = new Map(Object.entries(matter.known).filter(([, goneAt]) => goneAt === null || isWithin(forgetAfterMs, goneAt, now)));
   const problems = items.flatMap(problemsOf).slice(0, maxKnown);
@@ -34,7 +34,7 @@ export function alarmFor(matter: Matter, items: readonly Item[], now: number): P
   const isUnanswered = alarm.count > 0 && state === "open" && !alarm.answered;
   const isEscalating = isUnanswered && severity === "urgent";
   const isUrgent = fresh.some((problem) => problem.isUrgent);
-  // While the last alarm is unanswered, an edit is enough for what is less urgent, and at first for more of the same.
+  // While the last alarm is unanswered, a less urgent problem only edits the message. For `groupingMs`, so does an equally urgent one.
   const isLessUrgent = isEscalating && !isUrgent && items.some((item) => item.severity === "urgent");
   const isMoreOfTheSame = isUnanswered && isWithin(groupingMs, alarm.at, now) && !beginsToAsk && (isEscalating || !isUrgent);
   if (fresh.length === 0 || isLessUrgent || isMoreOfTheSame) return { alarm, known };

@@ -33,7 +33,7 @@ export function dueAs(matter: Matter, { chat, person }: Recipient, audience: Aud
   const quietUntil = policy.quietUntil(now);
   const dueAt = quietUntil === undefined ? now : Math.min(quietUntil, policy.nextMorning(alarm.at));
   if (now >= dueAt) return "normal";
-  // A question that would end unseen arrives without a sound.
+  // A question that would expire during quiet hours is sent silently.
   return !chat.pages && asked.some(({ until }) => Date.parse(until) <= dueAt) ? "news" : undefined;
 }
 
@@ -48,7 +48,7 @@ function upTo(people: readonly string[], isLast: (person: string) => boolean): r
   return last === -1 ? people : people.slice(0, last + 1);
 }
 
-/** The first people of `urgent`: each one's turn comes when the one before has not answered in time, or cannot be reached. */
+/** The people of `urgent` whose turn has come. The next is added when the last has not answered in time, or cannot be reached. */
 function urgentRecipients({ alarm, sent }: Matter, { isUnreachable, policy, recipients }: Audience, now: number): readonly string[] {
   const waitsFor = (person: string) => {
     const addresses = recipients.filter((one) => one.person === person);

@@ -27,14 +27,14 @@ interface Failure {
   readonly retryAt: number;
 }
 
-/** One request to the service. Returns how the message stands afterwards; `undefined` if it is gone. */
+/** One request to the service. Returns the message's state afterwards; `undefined` if it is gone. */
 type ServiceRequest = (signal: AbortSignal) => Promise<Sent | undefined>;
 
-/** A message is sent first and recorded then. So a crash in between repeats it, under the same id, and never loses it. */
+/** Creates a delivery. It sends a message before it records it, so a crash repeats the message under the same id and never loses it. */
 export function createDelivery(to: Recipient, context: NotifierContext, audience: Audience, matters: Matters, stop: AbortSignal): Delivery {
   const { clock, log } = context.runtime;
   const failures = new Map<string, Failure>();
-  /** What the service has taken, and the store has not. */
+  /** Messages that the service has accepted, but that are not recorded in the store yet. */
   const unrecorded = new Map<string, Sent | undefined>();
   let queue: string[] = [];
   let working: Promise<void> | undefined;

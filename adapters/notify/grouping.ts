@@ -49,7 +49,7 @@ export async function readItems({ operator, placeOf, runtime }: NotifierContext,
   });
 }
 
-/** Gives each item to a matter, and begins new matters as needed. The result has every matter that is not over, also those without items. */
+/** Assigns each item to a matter, and creates matters as needed. The result has every matter that is not over, also those without items. */
 export function group(items: readonly Item[], matters: readonly Matter[], now: number): ReadonlyMap<Matter, readonly Item[]> {
   const current = matters.filter(({ state }) => state !== "over");
   const ended = new Set(matters.flatMap(({ keys, state }) => (state === "over" ? keys : [])));

@@ -8,12 +8,12 @@ import type { Matters } from "./matter.ts";
 import { testNonce } from "./test-messages.ts";
 import { truncateLines } from "./wording.ts";
 
-/** An order that has waited longer at its service is refused: the person gave it for another moment. */
+/** A command that has waited longer than this at its service is refused, because the situation may have changed. */
 const freshMs = 2 * 60_000;
 
-/** Returns what takes the presses and commands of one service. The sender's id decides what they may do. */
+/** Returns a function that creates the inbox of a service. The sender's id decides what they may do. */
 export function createInboxes(context: NotifierContext, matters: Matters, onPress: () => void): (kind: string) => Omit<Inbox, "trouble"> {
-  /** Presses take turns, so that the second of two people learns that the first has decided. */
+  /** Presses are handled one at a time, so that the second of two people learns that the first has decided. */
   let pressing: Promise<unknown> = Promise.resolve();
   return (kind) => {
     const reply = async (work: () => Promise<readonly string[]>) =>

@@ -1,7 +1,7 @@
 import { type AttentionEntry, createRecords, type EventStore, isSameJson } from "#events";
 import type { Question } from "../operator/port.ts";
 
-/** What one message is about: entries of the attention list that belong together, from the first of them until all is over. */
+/** What one message is about: entries of the attention list that belong together, from the first of them until all have ended. */
 export interface Matter {
   readonly id: string;
   readonly openedAt: number;
@@ -22,13 +22,13 @@ export interface Matter {
   readonly asked: readonly AskedQuestion[];
   /** The problems that people know of, each with the time when it went away; `null` while it lasts. Any other may start a new alarm. */
   readonly known: Readonly<Record<string, number | null>>;
-  /** It has begun soon after the end of another matter with the same entry, so its problem may return again. */
+  /** It began soon after another matter with the same entry had ended, so its problem is likely to return. */
   readonly recurs?: boolean;
   readonly alarm: Alarm;
   readonly offers: readonly Offer[];
   /** By `Recipient.name`. */
   readonly sent: Readonly<Record<string, Sent>>;
-  /** Only in the digest: what sleep had saved in all when it was written. */
+  /** Only in the digest: what sleep had saved in total when it was written. */
   readonly savedKWh?: number | undefined;
 }
 
@@ -56,11 +56,11 @@ export interface Offer {
   readonly action: Action;
   readonly shown: boolean;
   readonly usedBy?: string;
-  /** When it took the place of a button that approved something else. */
+  /** When it replaced a button that approved something else. */
   readonly changedAt?: number;
 }
 
-/** A message as it stands at its service. */
+/** A message that was sent, in its last version. */
 export interface Sent {
   readonly id: string;
   readonly reference: string;

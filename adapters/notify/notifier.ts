@@ -8,9 +8,9 @@ import { createMatters, type Matters } from "./matter.ts";
 import { createUpdate, settleMs } from "./update.ts";
 import { startWatchdog, type UpdateStatus } from "./watchdog.ts";
 
-/** How often the notifier looks while no matter is open. A change of the attention list wakes it at once. */
+/** The time between two rounds while no matter is open. A change of the attention list wakes it at once. */
 const idleMs = 60_000;
-/** The least time between two looks, because many changes come at once. */
+/** The minimum time between two rounds, because many changes come at once. */
 const debounceMs = 2000;
 /** After so long without a delivery, the next person is told. */
 const unreachableMs = 60_000;

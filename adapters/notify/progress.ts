@@ -90,7 +90,7 @@ interface Ending extends Pick<Matter, "text" | "lines"> {
   readonly isUnconfirmed: boolean;
 }
 
-/** What a message says in the end. It says "back in service" only of machines that are Ready after a run that has succeeded. */
+/** The final text of a message. It says "back in service" only of machines that are Ready after a run that has succeeded. */
 export async function readEnding(matter: Matter, { operator, placeOf }: NotifierContext): Promise<Ending> {
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;

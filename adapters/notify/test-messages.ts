@@ -6,7 +6,7 @@ import { recipientsOf } from "./audience.ts";
 import { requestMs } from "./delivery.ts";
 import { plainMessage } from "./wording.ts";
 
-/** The nonce of the button that only tests the way back. */
+/** The nonce of the button that only tests whether answers arrive. */
 export const testNonce = "test";
 
 /** Implements `lightsout notify test`. */

@@ -6,7 +6,7 @@ import { type Item, maxMachines } from "./grouping.ts";
 import type { Action, AskedQuestion, Matter, Offer } from "./matter.ts";
 import { describe } from "./wording.ts";
 
-/** What has become of a question, or what a person has done about a matter in any interface. */
+/** The outcome of a question, or a person's response to a matter through any interface. */
 export interface PersonResponse {
   readonly note: string;
   /** It answers the whole matter, so nobody else is woken. A question that has expired does not. */
@@ -19,7 +19,7 @@ const maxKept = 3000;
 /** A Hold button is offered for at most so many machines. For more, there is Freeze. */
 const maxHeld = 50;
 
-/** `before` and `added` without repeats. If there are too many, the oldest go. */
+/** `before` and `added` without repeats. If there are too many, the oldest are dropped. */
 const joined = (before: readonly string[], added: readonly string[], most = maxKept) => [...new Set([...before, ...added])].slice(-most);
 
 /** Records responses. One that is already recorded changes nothing. */
@@ -35,7 +35,7 @@ export function withResponses(matter: Matter, responses: readonly PersonResponse
   };
 }
 
-/** The matter while these items need a person. */
+/** Updates a matter with the items that need a person. */
 export function withItems(matter: Matter, items: readonly Item[], now: number, policy: NotifyPolicy): Matter {
   const severity = items.some((item) => item.severity === "urgent") ? "urgent" : "normal";
   const asked = items.flatMap(({ question }): AskedQuestion[] => {
@@ -61,7 +61,7 @@ export function withItems(matter: Matter, items: readonly Item[], now: number, p
   };
 }
 
-/** The matter when nobody is needed any more. */
+/** Updates a matter that no longer needs a person. */
 export const withoutItems = (matter: Matter, progress: Pick<Matter, "state" | "text" | "lines">, now: number): Matter => ({
   ...inState(matter, progress.state, now),
   ...progress,

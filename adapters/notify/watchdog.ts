@@ -7,7 +7,7 @@ import { plainMessage } from "./wording.ts";
 
 /** Uptime Kuma expects a call each minute by default. */
 const everyMs = 45_000;
-/** A paused process could not ask the store. So time alone is not enough: this many looks must also have found no update. */
+/** A paused process could not ask the store. So time alone is not enough: this many rounds must also have found no update. */
 const minRounds = 4;
 
 /** What the watchdog knows of the notifier. */
@@ -20,7 +20,7 @@ export interface UpdateStatus {
 
 /**
  * Tells people when the notifier itself cannot work. The heartbeat stops if the store does not answer or nobody of `urgent` can be reached.
- * If the store stays away, people are also told directly, because the attention list is in that store.
+ * If the store stays down, people are also told directly, because the attention list is in that store.
  */
 export function startWatchdog(
   context: NotifierContext,

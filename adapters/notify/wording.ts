@@ -78,7 +78,7 @@ function labelOf(action: Action): string {
   return length > 1 ? `${labels[action.does]} all ${length}` : labels[action.does];
 }
 
-/** The machine's state in a word or two, as it follows "is". */
+/** The machine's state in a few words, to follow "is" in a sentence. */
 export function stateOf({ asleep, holds, incident, left, powerState, quarantine, ready }: MachineRow): string {
   if (quarantine !== undefined) return "quarantined";
   if (asleep) return "asleep";
@@ -95,5 +95,5 @@ export const statesOf = (rows: readonly MachineRow[]): string[] =>
 /** Names with the verb "to be", such as `gpu-1, gpu-2 are`. */
 export const subjectOf = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? "is" : "are"}`;
 
-/** As much of these lines as a message holds. */
+/** Truncates lines to the length of a message. */
 export const truncateLines = (lines: readonly string[]): string[] => cut(lines.map(harmless).join("\n"), longestText).split("\n");

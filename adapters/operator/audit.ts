@@ -23,7 +23,7 @@ export interface AuditEntry {
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** Which entries are wanted. `door` is a whole door, or the part before its `@`. `since` and `until` are ISO 8601. */
+/** Selects entries. `door` is a whole door, or the part before its `@`. `since` and `until` are ISO 8601. */
 export type AuditFilter = { readonly [Key in "who" | "door" | "kind" | "what" | "machine" | "since" | "until"]?: string | undefined } & {
   readonly limit: number;
   readonly before?: number | undefined;

@@ -1,6 +1,6 @@
 // Times are ISO 8601. What is unknown is absent, never 0.
 
-/** Who sleeps, why, and what comes next. */
+/** Which machines sleep, why, and what happens next. */
 export interface CapacityView {
   readonly now: string;
   /** Why nothing wakes or sleeps by itself now. */
@@ -11,7 +11,7 @@ export interface CapacityView {
   readonly causes: readonly CauseRow[];
   /** Of the whole site. `now` and `most` leave out the machines for which they are unknown; `unmeasured` of those that are on lack `now`. */
   readonly watts: { readonly [Key in "now" | "most" | "limit" | "perRack"]?: number | undefined } & { readonly unmeasured: number };
-  /** By all sleeps of `machines`. */
+  /** What `machines` have saved by sleeping, in total. */
   readonly saved?: Saving | undefined;
   readonly ups: readonly UpsRow[];
 }
@@ -61,7 +61,7 @@ export interface UpsRow {
   readonly watts?: number | undefined;
 }
 
-/** Why a machine does or does not wake for a pod. */
+/** Why a machine is or is not woken for a pod. */
 export interface WhyPod {
   readonly pod: string;
   /** `blocked`: a machine fits, but may not be woken. `full`: every machine that fits is taken by other pods. */

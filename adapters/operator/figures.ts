@@ -16,7 +16,7 @@ export interface MachineFigures {
   readonly isOn?: boolean | undefined;
   readonly bmcUp?: boolean | undefined;
   readonly watts?: number | undefined;
-  /** While it wakes: when twice its usual boot time is over, in milliseconds since the epoch. */
+  /** While it wakes: when it will have taken twice its usual boot time, in milliseconds since the epoch. */
   readonly wakeDue?: number | undefined;
 }
 
@@ -43,7 +43,7 @@ export interface Counts {
   readonly acts: readonly { readonly verb: string; readonly count: number }[];
 }
 
-/** What monitors measure. */
+/** The values behind the metrics. */
 export interface Figures {
   readonly clusterUp?: boolean | undefined;
   /** Whether the newest `lightsout.yaml` is in force. */

@@ -34,7 +34,7 @@ export interface GpuRow {
   readonly model?: string;
   readonly driver?: string;
   readonly state: (typeof gpuStates)[number];
-  /** Why it is a lemon, or unknown. */
+  /** Why its state is `lemon` or `unknown`. */
   readonly why?: string;
   /** The open ones, and those of the last 90 days. The newest is first. */
   readonly faults: readonly GpuFaultRow[];
@@ -42,7 +42,7 @@ export interface GpuRow {
 
 export interface GpuList {
   readonly now: string;
-  /** Where the verdicts are from, and when that was read. */
+  /** The source of the verdicts, and the date on which it was read. */
   readonly table: { readonly url: string; readonly read: string };
   readonly gpus: readonly GpuRow[];
 }

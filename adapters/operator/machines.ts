@@ -158,18 +158,18 @@ export interface WhyRun {
   readonly ended?: string;
 }
 
-/** One way to switch a machine. */
+/** One way to switch a machine's power: its BMC, or the outlets that feed it. */
 export interface Way {
-  /** Where `lightsout.yaml` has it. */
+  /** Its key in `lightsout.yaml`. */
   readonly key: "bmc" | "mains";
   /** The kind of the `bmc`, or the outlets. */
   readonly name: string;
   readonly can: readonly string[];
   readonly proves: readonly string[];
-  /** What a person must know who expects it to be a full BMC. */
+  /** Where it falls short of a full BMC. */
   readonly limits: readonly string[];
 }
 
-/** What a way can do and prove, in one line. */
+/** What a BMC or outlet can do and prove, in one line. */
 export const wayText = ({ can, limits, proves }: Way): string =>
   [`can ${can.join(", ") || "do nothing"}`, `proves ${proves.join(", ") || "nothing"}`, ...limits].join("; ");

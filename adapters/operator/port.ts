@@ -58,7 +58,7 @@ export interface OperatorApi extends ConsoleApi {
   why(machine: string): Promise<Why>;
   /** The GPUs as last seen, with their faults. Reads only memory. Throws LO_UNKNOWN_MACHINE. */
   gpus(filter: GpuFilter): Promise<GpuList>;
-  /** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
+  /** Which machines sleep, why, and what happens next. Reads only memory. Throws LO_UNKNOWN_POOL. */
   capacity(pool?: string): Promise<CapacityView>;
   /** Why a machine does or does not wake for a pod, `namespace/name`. Throws LO_UNKNOWN_POD. */
   whyPod(pod: string): Promise<WhyPod>;
@@ -93,10 +93,10 @@ export interface OperatorApi extends ConsoleApi {
   audit(filter: AuditFilter): Promise<AuditPage>;
   /** Adds to the audit log. Neither waits nor throws. */
   note(note: Note): void;
-  /** What monitors measure, from the fleet picture. It answers while the store is away, as `summary` does. */
+  /** The values behind the metrics, from the fleet picture. Like `summary`, it works while the store is down. */
   figures(): Promise<Figures>;
   summary(): Promise<Summary>;
-  /** The kept reports about a machine's GPUs, the newest first. With `now`, or if none is kept, one from what is known now. */
+  /** The stored reports about a machine's GPUs, the newest first. With `now`, or if there are none, creates a new one. */
   vendorReports(machine: string, now: boolean): Promise<readonly VendorReport[]>;
   /** Kept etcd snapshots, newest first. */
   snapshots(): Promise<readonly Snapshot[]>;
@@ -165,7 +165,7 @@ export interface DeclaredApi {
   problems(machine?: string): Promise<readonly MachineProblems[]>;
   /** Why the newest `lightsout.yaml` is not in force; `undefined` if it is. */
   refused(): string | undefined;
-  /** The id of a new file with machines that lacks many of those in use, and that a person can accept. */
+  /** The id of a new machine list that lacks many known machines, and waits for a person to accept it. */
   unaccepted(): string | undefined;
   /** The differences between what a machine runs and what is declared, one per line. Asks the machine. */
   diff(machine: string): Promise<readonly string[]>;

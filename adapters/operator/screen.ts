@@ -34,13 +34,13 @@ export interface Board {
   readonly attention: readonly AttentionEntry[];
   readonly holds: readonly Hold[];
   readonly next: readonly Upcoming[];
-  /** Its lists are cut, with what changes soonest first. */
+  /** Its lists are truncated; what changes soonest comes first. */
   readonly capacity: Omit<CapacityView, "now">;
   readonly pending: readonly PendingWork[];
   readonly history: SiteHistory;
 }
 
-/** `off`: no, and that is fine. `bad`: no, and it should be. `work`: on its way. */
+/** `off`: no, and that is fine. `bad`: no, and it should be. `work`: changing. */
 export type Lamp = "on" | "off" | "bad" | "work" | "unknown";
 
 /** A machine as it was last seen. `id` is its name. */
@@ -80,7 +80,7 @@ export interface RunLine {
   readonly startedAt: number;
   readonly updatedAt: number;
   readonly nextWake?: number | undefined;
-  /** A guard lets it wait. */
+  /** A guard makes it wait. */
   readonly heldBack?: boolean;
   /** It has ended without its act, because that was no longer needed. */
   readonly needless?: boolean;
@@ -118,7 +118,7 @@ export interface Upcoming {
   readonly at: number;
   readonly what: string;
   readonly machine?: string | undefined;
-  /** The order that puts it off. */
+  /** The order that postpones it. */
   readonly delay?: "hold" | "keep" | undefined;
 }
 

@@ -9,7 +9,7 @@ import { noteUnusable } from "./unusable.ts";
 /** How many alerts of a group are handled at the same time. */
 const atOnce = 32;
 
-/** Whether it is of no use to send the alert again. */
+/** Whether sending the alert again would fail in the same way. */
 const isRefusal = (error: unknown) => error instanceof LightsoutError && /^LO_(EVENT_|UNKNOWN_MACHINE|STORE_TOO_BIG)/.test(error.code);
 
 const fingerprintOf = (labels: Labels) => stableId(canonical(labels));
@@ -26,7 +26,7 @@ export function createAlertReceiver(
 ): (group: AlertGroup) => Promise<readonly Handled[]> {
   const rules = Object.entries(config.alerts).map(([name, rule]) => {
     const event = runtime.bus.known.get(rule.event);
-    if (!event) throw new TypeError(`the rule ${name} was not checked: ${rule.event} is no event`);
+    if (!event) throw new TypeError(`the rule ${name} was not checked: ${rule.event} is not an event`);
     return { type: event.type, match: { alertname: [name], ...rule.match }, dataOf: createDataOf(rule, event, machines) };
   });
 

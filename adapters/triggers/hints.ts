@@ -23,7 +23,7 @@ export function createHintSender(options: { worker: Worker; inventory: Inventory
   const { ingress, inventory, readinessOf, worker } = options;
   const { claims, clock, incidents, ledger, settings } = worker.runtime;
 
-  /** A needless recovery would not act, but it would hold its machine, and use up the patience for a real loss. */
+  /** A needless recovery would not act, but it would claim its machine, and use up the waiting time of a real loss. */
   const explainLoss = async (machine: string, since = Number.POSITIVE_INFINITY): Promise<Handled | undefined> => {
     const [incident, holder] = await Promise.all([incidents.of(machine), claims.holder(machine)]);
     if (incident?.state === "open") return { result: "joined", why: `${machine} is known to be lost: incident ${incident.id}` };

@@ -10,7 +10,7 @@ export const labelOf = (labels: Labels, name: string): string => (Object.hasOwn(
 export const isMatch = (match: Match, labels: Labels): boolean =>
   Object.entries(match).every(([name, values]) => values.includes(labelOf(labels, name)));
 
-/** Which alerts are about which machine. Both directions follow the same rules, so a silence never covers another machine's alert. */
+/** Maps alerts to machines, and machines to silences. Both follow the same rules, so a silence never covers another machine's alert. */
 export interface MachineLabels {
   /** The machine that an alert is about, or why it names none. */
   machineOf(labels: Labels): { readonly machine: string } | { readonly why: string };
@@ -18,7 +18,7 @@ export interface MachineLabels {
   silencesOf(machine: string): readonly (readonly Matcher[])[];
 }
 
-/** These jobs report on other things than the machine on which they run, which is what their `instance` names. */
+/** The `instance` of these jobs names the machine on which they run, not the one that they report on. */
 const reporters = ".*(kube-state-metrics|pushgateway).*";
 const isReporter = new RegExp(`^${reporters}$`);
 

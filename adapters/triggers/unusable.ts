@@ -10,7 +10,7 @@ const maxShown = 3;
 /** A sender may never say that an alert is resolved. It repeats one that still fires, by default every four hours. */
 const keptMs = 24 * 3_600_000;
 
-/** Stores what is wrong with alerts, by fingerprint. `undefined` ends what was stored about an alert. */
+/** Stores what is wrong with alerts, by fingerprint. `undefined` removes an alert's record. */
 export async function noteUnusable(
   { clock, store }: Pick<RuntimeContext, "clock" | "store">,
   problems: ReadonlyMap<string, string | undefined>,

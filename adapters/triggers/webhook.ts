@@ -30,7 +30,7 @@ export function createWebhookReceiver(
     const verified = verifyWebhook(secret, { ...request, now: clock.now() });
     if ("refused" in verified) throw forbidden(verified.refused, "Check the sender's name, secret and clock: docs/alerts.md");
     const { data: event } = message.safeParse(jsonOf(request.body));
-    if (!event) throw new LightsoutError("LO_EVENT_INVALID", "The body is no event", { hint: 'Send {"type": "…", "data": {…}}' });
+    if (!event) throw new LightsoutError("LO_EVENT_INVALID", "The body is not an event", { hint: 'Send {"type": "…", "data": {…}}' });
     if (!events.includes(event.type))
       throw forbidden(`${name} may not send ${shown(event.type)}`, `webhooks.${name}.events allows: ${events.join(", ")}`);
     return send({ ...event, source: `webhook/${name}`, id: verified.id });

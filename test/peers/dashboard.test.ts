@@ -172,7 +172,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
       await page.locator("dialog").waitFor({ state: "detached" });
     };
     await keyboard.type("gm");
-    await sees(page, "What is the matter");
+    await sees(page, "Status");
     await keyboard.type("/h200");
     await sees(page, "Nothing matches “h200”");
     for (const key of ["Escape", "Escape"]) await keyboard.press(key);
@@ -205,8 +205,8 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     await sees(page, "b, 2 of 3");
     expect(lab.rack.host("a").count).toMatchObject({ off: 1, on: 1 });
     await page.getByText("Show its run").click();
-    await button(page, "Give the run up").click();
-    await page.locator("dialog").getByRole("button", { name: "Give the run up" }).click();
+    await button(page, "Abandon the run").click();
+    await page.locator("dialog").getByRole("button", { name: "Abandon the run" }).click();
     await sees(page, /ended at b: .*Not started: gpu/);
     expect([count.off, lab.rack.host("gpu").count]).toEqual([1, before]);
   });

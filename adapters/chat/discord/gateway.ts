@@ -26,7 +26,7 @@ export function gateway(
   let session: Session | undefined;
   let sequence: number | null = null;
   return async ({ answer, expectWithin, ready, signal }) => {
-    // A session gets one try, because its server may be gone.
+    // A session is resumed only once, because its server may be gone.
     const resumed = session;
     session = undefined;
     if (!resumed) sequence = null;
@@ -77,7 +77,7 @@ export async function readApplication(api: DiscordApi, signal: AbortSignal): Pro
 /** Checks the application, registers the slash command, and returns the URL for a new session. */
 async function prepare(api: DiscordApi, signal: AbortSignal): Promise<string> {
   const id = await readApplication(api, signal);
-  // Buttons work without the command, so a refusal does not end the try.
+  // Buttons work without the command, so a refusal is ignored.
   await api.call("POST", `/applications/${id}/commands`, slashCommand, signal);
   const { session_start_limit: logins, url } = api.read(await api.call("GET", "/gateway/bot", undefined, signal), gatewayInfo);
   if (logins.remaining < 1) throw chatError("Discord allows this bot no more logins today", "Check that no other program uses it");

@@ -2,12 +2,12 @@ import { randomUUID } from "node:crypto";
 import { chatService } from "../service.ts";
 import { address, topicsOf } from "./address.ts";
 
-/** Push messages through ntfy.sh or a server of one's own. */
+/** Push messages through ntfy.sh or a self-hosted server. */
 export const ntfy = chatService({
   address,
   identify(given) {
     const topics = topicsOf(given);
-    // A file can be checked without its secrets. Their stand-ins are all alike, but are not the same topic.
+    // A file can be checked without its secrets. Their placeholders are all alike, but are not the same topic.
     return topics ? `${topics.base}/${topics.answers}` : randomUUID();
   },
   open: async (options) => (await import("./chat.ts")).createNtfy(options),

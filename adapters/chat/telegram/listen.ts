@@ -43,7 +43,7 @@ export function longPoll(context: Context): (connection: Connection) => Promise<
       const wanted = { offset, timeout, allowed_updates: ["message", "callback_query"] };
       const batch = api.read(await api.call("getUpdates", wanted, signal, silenceMs), updates);
       if (timeout === 0) ready();
-      // After a week without updates, their numbers start anew at random. So a confirmed offset is not kept.
+      // After a week without updates, their numbers restart at a random value. So a confirmed offset is not kept.
       offset = undefined;
       for (const { callback_query: press, message, update_id: id } of batch) {
         signal.throwIfAborted();

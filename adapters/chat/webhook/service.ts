@@ -2,7 +2,7 @@ import { secret, section } from "../../values.ts";
 import { ca } from "../keys.ts";
 import { chatService } from "../service.ts";
 
-/** Signed requests to a program of one's own. */
+/** Signed requests to the user's own program. */
 export const webhook = chatService({
   address: section({
     url: secret.describe("Reference to the URL that gets the messages."),

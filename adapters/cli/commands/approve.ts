@@ -18,8 +18,8 @@ export function approveCommand(program: Command, shell: Shell): void {
     .command("approve")
     .description("answer a run's question; shows the exact plan first")
     .argument("<run>", "its id, or the first characters of it")
-    .option("--refuse", "say no")
-    .option("--note <text>", "kept with the decision")
+    .option("--refuse", "refuse instead of approving")
+    .option("--note <text>", "a note that is recorded with the decision")
     .option("--yes", "approve without a prompt; needed if there is no terminal")
     .action(
       shell.action(async (given: string, { refuse = false, note, yes = false }: Options) => {

@@ -15,7 +15,7 @@ interface Options {
 export function attestCommand(program: Command, shell: Shell): void {
   program
     .command("attest")
-    .description("state that a machine is off because you have checked it and its BMC cannot report it; or withdraw that")
+    .description("state that you have seen a machine off, when its BMC cannot report that; or withdraw the statement")
     .argument("<machine>")
     .addArgument(new Argument("<what>", "off, or withdraw").choices(["off", "withdraw"]))
     .option("--reason <text>", "what you saw (required); kept with your name")

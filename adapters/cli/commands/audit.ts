@@ -13,17 +13,17 @@ export function auditCommand(program: Command, shell: Shell): void {
   program
     .command("audit")
     .description("show who did what in the last 30 days, and what Lightsout did by itself; the newest last")
-    .option("--who <name>", "only of this person or token")
-    .option("--door <door>", "only through this interface, such as http or nats")
-    .addOption(new Option("--kind <kind>", "only of this kind").choices(auditKinds))
+    .option("--who <name>", "only entries of this person or token")
+    .option("--door <door>", "only entries from this interface, such as http or nats")
+    .addOption(new Option("--kind <kind>", "only entries of this kind").choices(auditKinds))
     .option("--what <what>", "only this event or function, such as power-cycle or login")
     .option("--machine <machine>", "only about this machine")
-    .option("--since <time>", "from this time on: 2027-06-30, 2027-06-30T18:00Z, or 12h ago as 12h", time)
+    .option("--since <time>", "from this time on: 2027-06-30, 2027-06-30T18:00Z, or 12h for 12 hours ago", time)
     .option("--until <time>", "only before this time", time)
     .option("--after <seq>", "only those with a higher number", wholeNumber)
     .option("--before <seq>", "only those with a lower number", wholeNumber)
-    .option("--limit <count>", "only the newest so many (default: 50; with --format all)", wholeNumber)
-    .addOption(new Option("--format <format>", "export them").choices(["jsonl", "csv"]))
+    .option("--limit <count>", "how many of the newest entries (default: 50, or all with --format)", wholeNumber)
+    .addOption(new Option("--format <format>", "export the entries in this format").choices(["jsonl", "csv"]))
     .action(
       shell.action(async ({ format, limit, ...filter }: Record<string, string>) => {
         if (format && shell.json) throw new Failure("usage", "--format and --json exclude each other", { hint: "Leave one out" });

@@ -11,13 +11,13 @@ type Options = { readonly pool?: string; readonly all?: boolean; readonly watch?
 /** More machines than this are grouped, and longer tables are cut. */
 const maxRows = 30;
 
-/** `capacity`: shows who sleeps, why, and what comes next. */
+/** `capacity`: shows which machines sleep, why, and what happens next. */
 export function capacityCommand(program: Command, shell: Shell): void {
   program
     .command("capacity")
-    .description("show who sleeps, why, and what comes next; with watts, savings and batteries")
+    .description("show which machines sleep, why, and what happens next; with watts, savings and batteries")
     .option("--pool <pool>", "only this pool")
-    .option("--all", `a line for each machine and cause, also if there are more than ${maxRows}`)
+    .option("--all", `print a line for each machine and cause, even if there are more than ${maxRows}`)
     .option("--watch", "keep running, and print it again when a machine, a cause or a UPS changes its state")
     .action(
       shell.action(async ({ all, pool, watch }: Options) => {
@@ -84,7 +84,7 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
   ];
 }
 
-/** One row for the machines of a pool with the same state and future. The largest groups come first. */
+/** One row for the machines of a pool with the same state and next step. The largest groups come first. */
 function grouped(machines: readonly CapacityRow[]): CapacityRow[] {
   const nextOf = ({ name, next, sleepsAt }: CapacityRow) => (sleepsAt ? "idle, so they will sleep" : next?.replaceAll(name, "<machine>"));
   const groups = [...Map.groupBy(machines, (one) => `${one.pool} ${one.state} ${nextOf(one)}`).values()];

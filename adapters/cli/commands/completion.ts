@@ -17,7 +17,7 @@ export function completionCommands(program: Command, shell: Shell): void {
   program
     .command("completion")
     .description("print a script with which your shell completes commands and the names of machines: source <(lightsout completion bash)")
-    .addArgument(new Argument("<shell>").choices(Object.keys(scripts)))
+    .addArgument(new Argument("<shell>", "your shell").choices(Object.keys(scripts)))
     .action(
       shell.action(async (name: keyof typeof scripts) => {
         shell.show({ script: scripts[name] }, () => scripts[name].split("\n"));

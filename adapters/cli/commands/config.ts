@@ -47,7 +47,7 @@ export function configCommand(program: Command, shell: Shell): void {
     );
   config
     .command("accept")
-    .description("use a new file of machines although many known machines are missing from it; `config check` shows which, and the id")
+    .description("use a new machine list even though many known machines are missing from it; `config check` shows which, and the id")
     .argument("<id>", "the id of the file, as `config check` shows it")
     .action(
       shell.action(async (id: string) => {

@@ -14,11 +14,11 @@ export function consoleCommands(program: Command, shell: Shell): void {
     .command("log")
     .description("show the event log of a machine's BMC; the newest last")
     .argument("<machine>")
-    .option("--limit <count>", "only the newest so many, at most 1000", "32")
+    .option("--limit <count>", "how many of the newest entries, at most 1000", "32")
     .action(shell.action((machine: string, { limit }: { limit: string }) => showLog(shell, readMachine(machine), limit)));
   program
     .command("console")
-    .description("watch a machine's serial console; Ctrl+] leaves")
+    .description("watch a machine's serial console; Ctrl+] exits")
     .argument("<machine>")
     .option("--write", "also type on it; needs an admin, and a hold on the machine")
     .option("--take-over", "disconnect whoever has it open; needs an admin")
@@ -47,7 +47,7 @@ const [maxKeys, longestLine] = [256, 4096];
 
 async function attach(shell: Shell, machine: string, { takeOver = false, write = false }: Options): Promise<"ok"> {
   const { client, hooks, terminal } = shell;
-  if (shell.json) throw new Failure("usage", "A console is no JSON document", { hint: "Leave out --json" });
+  if (shell.json) throw new Failure("usage", "A console cannot be printed as JSON", { hint: "Leave out --json" });
   if (write && !terminal?.raw) throw new Failure("usage", "--write needs a terminal", { hint: "Run it without a pipe, or only watch" });
   const path = `/v1/machines/${segment(machine)}/console`;
   const over = new AbortController();

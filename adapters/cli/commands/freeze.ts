@@ -30,7 +30,7 @@ export function freezeCommands(program: Command, shell: Shell): void {
     .command("freeze")
     .description("stop every act on every machine, now; runs wait")
     // A freeze is urgent, so the reason is optional.
-    .option("--reason <text>", "why", "no reason given")
+    .option("--reason <text>", "why; it is recorded with your name", "no reason given")
     .action(
       shell.action(async ({ reason }: { reason: string }) => {
         const answer = await shell.client.post<Answer>("/v1/freeze", { reason }).catch(suggestStopFile);
@@ -44,7 +44,7 @@ export function freezeCommands(program: Command, shell: Shell): void {
   program
     .command("unfreeze")
     .description("allow acts again")
-    .option("--reason <text>", "why")
+    .option("--reason <text>", "why; it is recorded with your name")
     .action(
       shell.action(async (body: { reason?: string }) => {
         const answer = await shell.client.remove<Answer>("/v1/freeze", body);

@@ -10,8 +10,8 @@ import type { Shell } from "../shell.ts";
 export function gpuRepairCommands(gpus: Command, shell: Shell): void {
   const repair = gpus
     .command("repair")
-    .description("repair faulty GPUs as far as gpuFaults allows, although a storm or a budget prevents it")
-    .argument("[machines...]", "several are done one at a time, until one fails")
+    .description("repair faulty GPUs as far as gpuFaults allows, even during a storm or with the budget used up")
+    .argument("[machines...]", "several are handled one at a time, until one fails")
     .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
   addSelectOptions(addSendOptions(repair)).action(
     shell.action((names: readonly string[], { confirm, ...given }: SendOptions & SelectOptions & { readonly confirm?: string }) =>
@@ -23,8 +23,8 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
     .command("report")
     .description("print the report for the vendor: serials, Xids with times, what was tried, and the BMC's event log")
     .argument("<machine>")
-    .option("--now", "write one from what is known now, instead of the last that was kept")
-    .option("--all", "print all reports that are kept, the newest first")
+    .option("--now", "create a new report instead of printing the last stored one")
+    .option("--all", "print all stored reports, the newest first")
     .action(
       shell.action(async (machine: string, { all = false, now = false }: { readonly all?: boolean; readonly now?: boolean }) => {
         const path = `/v1/machines/${segment(readMachine(machine))}/gpu-reports?now=${now}`;
@@ -41,8 +41,8 @@ export function gpuRepairCommands(gpus: Command, shell: Shell): void {
 
   const release = gpus
     .command("release")
-    .description("let GPU pods go to a machine again whose GPU was set aside; nothing is restarted or checked")
-    .argument("[machines...]", "several are done one at a time, until one fails");
+    .description("allow GPU pods again on a machine whose GPU was set aside; nothing is restarted or checked")
+    .argument("[machines...]", "several are handled one at a time, until one fails");
   addSelectOptions(addSendOptions(release)).action(
     shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
       sendToEach(shell, names, { what: "release the GPUs of", type: gpuReleaseRequested.type }, given),

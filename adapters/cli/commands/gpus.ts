@@ -13,14 +13,14 @@ type Options = GroupOptions & { readonly faults?: boolean; readonly watch?: bool
 
 const columnsHelp = `
 Columns:
-  SERIAL   the driver tells it with the GPU's first Xid; some BMCs know it before
+  SERIAL   the driver reports it with the GPU's first Xid; some BMCs report it earlier
   STATE    healthy; reported: a fault that needs no repair; faulty; missing: not on the PCI bus; lemon: set aside; unknown
   FAULTS   how many in the last 90 days
   VERDICT  the cause of its worst open fault, and what that needs`;
 
 /** `gpus`: lists the GPUs with their faults. Its subcommands are orders about them. */
 export function gpusCommand(program: Command, shell: Shell): void {
-  const gpus = program.command("gpus").description("list the GPUs with their faults, and decide about these");
+  const gpus = program.command("gpus").description("list the GPUs with their faults; repair, dismiss or report faults");
   gpus
     .command("list", { isDefault: true })
     .description("list every GPU as last seen, with its serial, its faults and their verdict")
@@ -49,8 +49,8 @@ export function gpusCommand(program: Command, shell: Shell): void {
     );
   const dismiss = gpus
     .command("dismiss")
-    .description("end the open faults of a machine's GPUs; a new sign opens a new one")
-    .argument("[machines...]", "several are done one at a time, until one fails");
+    .description("close the open faults of a machine's GPUs; a new error opens a new fault")
+    .argument("[machines...]", "several are handled one at a time, until one fails");
   addSelectOptions(addSendOptions(dismiss)).action(
     shell.action((names: readonly string[], given: SendOptions & SelectOptions) =>
       sendToEach(shell, names, { what: "gpus dismiss", type: gpuFaultsDismissed.type }, given),

@@ -15,12 +15,12 @@ export function initCommand(program: Command, shell: Shell): void {
     .command("init")
     .description("find BMCs, VMs and plugs, read their machines' identities and write a first lightsout.yaml; asks for missing values")
     .argument("[address...]", "the addresses of BMCs, Proxmox hosts, plugs and PDUs")
-    .option("--scan <subnet>", "look through a private subnet, such as 10.0.10.0/24, and ask about each device that answers")
+    .option("--scan <subnet>", "scan a private subnet, such as 10.0.10.0/24, and ask about each device that answers")
     .option("--yes", "scan without asking first; this accepts no device")
     .option("--accept <address...>", "add these devices without asking, if they are found")
     .option("--user <name>", "the account on the device")
     .option("--password-env <variable>", "the environment variable with its password or token; the file refers to it")
-    .option("--name <machine>", "the machine's name; one that is in the file is completed")
+    .option("--name <machine>", "the machine's name; if it is already in the file, its missing values are added")
     .option("--pin <sha256>", "the fingerprint that the certificate must have; without it you are shown the fingerprint and asked")
     .option("--kind <kind>", "a bmc.kind or mains.kind of lightsout.yaml; for a device that speaks several protocols, and for a PDU")
     .option("--port <number>", "the device's port, if it is not the usual one")
@@ -29,9 +29,9 @@ export function initCommand(program: Command, shell: Shell): void {
     .option("--vm <vm...>", "the VMs to add from Proxmox, by number or name")
     .option("--system <id>", "the machine's port on a PiKVM Switch, such as SwitchPort0")
     .option("--outlet <outlet>", "the number of the outlet, or its entity in Home Assistant")
-    .option("--feeds <machine>", "the machine of the file that the outlet feeds; --name adds a new one")
+    .option("--feeds <machine>", "the machine in the file that the outlet feeds; --name adds a new one")
     .option("--out <file>", "the file to write", "lightsout.yaml")
-    .option("--add", "add to the existing file, and complete its machines; its content is kept")
+    .option("--add", "add to the existing file, and fill in the missing values of its machines; the rest is kept")
     .action(
       shell.action(async (addresses: readonly string[], flags: Flags) => {
         checkFlags(addresses, flags);

@@ -35,7 +35,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
   program
     .command("machines")
     .description("list the machines as last seen, and the reasons not to act on them")
-    .argument("[machines...]", "only these")
+    .argument("[machines...]", "only these machines")
     .option("--pool <pool>", "only the machines of this pool")
     .option("--rack <rack>", "only the machines in this rack")
     .option("--live", "ask their BMCs now")

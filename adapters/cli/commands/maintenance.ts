@@ -12,7 +12,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
         program
           .command(name)
           .description(description)
-          .argument("[machines...]", "several are done one at a time, until one fails")
+          .argument("[machines...]", "several are handled one at a time, until one fails")
           .option("--confirm <machine>", `the machine's name again; needed if it ${needsConfirm}`),
       ),
     );
@@ -47,7 +47,7 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
       ),
     );
 
-  command("revive", "revive a silent BMC: cut the machine's mains once; one that runs is shut down first; asks first", "runs Lightsout")
+  command("revive", "revive an unresponsive BMC by cutting the machine's mains once; shuts a running machine down; asks first", "runs Lightsout")
     .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
     .action(
       shell.action(async (names: readonly string[], { confirm, hard, ...given }: Options & { readonly hard?: boolean }) =>

@@ -7,11 +7,11 @@ import { table } from "../text.ts";
 export function notifyCommand(program: Command, shell: Shell): void {
   program
     .command("notify")
-    .description("messages to people")
+    .description("test the messages to people")
     .command("test")
-    .description("send a test message to each address in people; its button tests the way back")
+    .description("send a test message to each address in people; its button tests whether answers arrive")
     .argument("[person]", "only to this person")
-    .option("--urgent", "ring as an urgent message does")
+    .option("--urgent", "send it as an urgent message")
     .action(
       shell.action(async (person: string | undefined, { urgent = false }: { readonly urgent?: boolean }) => {
         const answer = await shell.client.post<{ sent: TestMessage[] }>("/v1/notify/test", { person, urgent });

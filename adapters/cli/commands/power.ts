@@ -13,12 +13,12 @@ export function powerCommand(program: Command, shell: Shell): void {
   const command = program
     .command("power")
     .description("switch machines on or off, or power-cycle them; all guards apply")
-    .addArgument(new Argument("<action>").choices(Object.keys(types)))
-    .argument("[machines...]", "several are done one at a time, until one fails")
+    .addArgument(new Argument("<action>", "cycle switches off and on again").choices(Object.keys(types)))
+    .argument("[machines...]", "several are handled one at a time, until one fails")
     .option("--hard", "cut the power, even while the cluster is down; without --hard the operating system shuts down")
     .option(
       "--confirm <machine>",
-      "the machine's name again; needed if it runs Lightsout, would be left half installed, etcd may need it, or it has old etcd data",
+      "the machine's name again; needed if it runs Lightsout, would be left half installed, may be needed by etcd, or has old etcd data",
     );
   addSelectOptions(addSendOptions(command)).action(
     shell.action(async (action: keyof typeof types, names: readonly string[], { confirm, hard, ...given }: Options) => {

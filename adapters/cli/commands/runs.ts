@@ -15,9 +15,9 @@ export function runsCommand(program: Command, shell: Shell): void {
   program
     .command("runs")
     .description("list runs, the newest first")
-    .addOption(new Option("--status <status>", "only these").choices(states))
-    .option("--machine <name>", "only this machine's")
-    .option("--function <name>", "only this function's")
+    .addOption(new Option("--status <status>", "only runs with this status").choices(states))
+    .option("--machine <name>", "only runs on this machine")
+    .option("--function <name>", "only runs of this function")
     .addOption(new Option("--limit <count>", "how many, at most (1 to 1000)").default("50").argParser(readLimit))
     .option("--watch", "keep running, and print the list again when it changes")
     .action(
@@ -86,7 +86,7 @@ export function cancelCommand(program: Command, shell: Shell): void {
     .command("cancel")
     .description("end a run at its next step; an act that has begun is finished first")
     .argument("<run>", "its id, or the first characters of it")
-    .option("--reason <text>", "why")
+    .option("--reason <text>", "why; it is recorded with your name")
     .option("--confirm <machine>", "the machine's name; needed if the run would leave it half installed")
     .action(
       shell.action(async (given: string, body: { reason?: string; confirm?: string }) => {
@@ -110,7 +110,7 @@ export function resumeCommand(program: Command, shell: Shell): void {
     .command("resume")
     .description("tell a parked run whether its act happened; look at the machine first")
     .argument("<run>", "its id, or the first characters of it")
-    .addArgument(new Argument("<word>").choices(["happened", "did-not-happen", "abandon"]))
+    .addArgument(new Argument("<outcome>", "what you saw; abandon ends the run").choices(["happened", "did-not-happen", "abandon"]))
     .option("--step <name>", "the step that you mean; refused if the run is parked at another")
     .option("--confirm <machine>", "the machine's name; needed where `abandon` would leave it half installed")
     .action(

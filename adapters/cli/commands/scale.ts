@@ -10,7 +10,7 @@ type Options = SendOptions & SelectOptions & { readonly for?: string; readonly d
 export function scaleCommands(program: Command, shell: Shell): void {
   const order = (what: string, type: string, description: string) =>
     addSelectOptions(addSendOptions(program.command(what).description(description)))
-      .argument("[machines...]", "several are done one at a time, until one fails")
+      .argument("[machines...]", "several are handled one at a time, until one fails")
       .action(
         shell.action((names: readonly string[], { drain, for: lasts, ...given }: Options) =>
           sendToEach(shell, names, { what, type, data: { drain, for: lasts } }, given),
@@ -22,7 +22,7 @@ export function scaleCommands(program: Command, shell: Shell): void {
   sleep.option("--drain", "evict their pods first");
 
   const { type } = scaleUpRequested;
-  const scale = program.command("scale").description("ask for awake machines, and let Lightsout choose them");
+  const scale = program.command("scale").description("request a number of awake machines, and let Lightsout choose them");
   addSendOptions(scale.command("pool").description("keep machines of a pool awake; it replaces your earlier request for that pool"))
     .argument("<pool>", "a pool with scale: in lightsout.yaml")
     .argument("<count>", "+2: two more than now; 3: at least three, or all if it has fewer; 0: end your request")
@@ -32,7 +32,7 @@ export function scaleCommands(program: Command, shell: Shell): void {
         send(shell, `scale pool ${pool} ${count}`, { type, data: { pool, ...readCount(count, pool), for: lasts } }, given),
       ),
     );
-  addSendOptions(scale.command("retry").description("let a cause that was stopped wake machines again"))
+  addSendOptions(scale.command("retry").description("let a stopped cause, such as a workload with pending pods, wake machines again"))
     .argument("<cause>", "as `lightsout capacity` lists it")
     .action(shell.action((cause: string, given: SendOptions) => send(shell, `scale retry ${cause}`, { type, data: { cause } }, given)));
 }

@@ -10,7 +10,7 @@ export function serveCommand(program: Command, shell: Shell): void {
     .option("--config <file>", "the configuration", "lightsout.yaml")
     .option(
       "--accept <id>",
-      "use a file of machines although many known machines are missing from it; Lightsout shows the id when it refuses to start",
+      "use a machine list even though many known machines are missing from it; Lightsout shows the id when it refuses to start",
     )
     .action(
       shell.action(async (asked: { config: string; accept?: string }) => {
@@ -30,7 +30,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .command("demo")
     .description("start the lab: simulated machines, one of which is lost and recovered; it keeps running so that you can look around")
     .addArgument(
-      new Argument("[story]", "show this instead, then exit; scale keeps running").choices([
+      new Argument("[story]", "show this story instead, then exit; the story scale keeps running").choices([
         "closet",
         "upgrade",
         "rebuild",
@@ -45,7 +45,7 @@ export function demoCommand(program: Command, shell: Shell): void {
     .addOption(
       new Option(
         "--fault <fault>",
-        "rollback: the upgrade does not start; boot: the first machine to wake does not; lemon: a GPU keeps failing; deaf: an AMT hangs",
+        "inject a fault; rollback: the new Talos does not boot; boot: the first machine fails to wake; lemon: a GPU keeps failing; deaf: an AMT hangs",
       ).choices(Object.keys(storyOf)),
     )
     .action(

@@ -33,7 +33,7 @@ export async function printLink(shell: Shell, { code, expires, name, role, url }
 
 /** `sessions`: lists the browsers that are logged in, or logs them out. */
 export function sessionsCommand(program: Command, shell: Shell): void {
-  const sessions = program.command("sessions").description("browsers that are logged in");
+  const sessions = program.command("sessions").description("list the browsers that are logged in, or log them out");
   sessions
     .command("list", { isDefault: true })
     .description("list your browsers and unopened links; for an admin, everybody's")
@@ -49,7 +49,7 @@ export function sessionsCommand(program: Command, shell: Shell): void {
     );
   sessions
     .command("revoke")
-    .description("log one browser out, or all of a person")
+    .description("log out one browser, or all browsers of a person")
     .argument("<which>", "the id of a session, or a name")
     .action(
       shell.action(async (which: string) => {

@@ -6,10 +6,10 @@ import { table } from "../text.ts";
 
 /** `token`: creates a token and says where its digest goes, or lists the existing tokens. */
 export function tokenCommand(program: Command, shell: Shell): void {
-  const token = program.command("token").description("tokens for the API");
+  const token = program.command("token").description("create or list tokens for the API");
   token
     .command("create", { isDefault: true })
-    .description("make a token for the API; it is shown once and kept nowhere")
+    .description("create a token for the API; it is shown once and is not stored")
     .action(
       shell.action(async () => {
         const made = createToken();

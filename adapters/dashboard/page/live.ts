@@ -41,7 +41,7 @@ export async function loadInitialState(): Promise<void> {
 /** Follows the server's stream, and connects again whenever it ends. Returns a function that stops this. */
 export function follow(): () => void {
   const stop = new AbortController();
-  // A phone that is taken up again must not show the board of last night as current.
+  // A phone that wakes up must not show last night's board as current.
   if (board.peek() && Date.now() - receivedAt > timeoutMs) silentMs.value = Date.now() - receivedAt;
   const keepFollowing = async () => {
     for (let failures = 0; !stop.signal.aborted; ) {

@@ -35,7 +35,7 @@ function App(): View {
 }
 
 const visible = signal(!document.hidden);
-// A browser opens only six connections to one server, so a hidden tab gives its stream up.
+// A browser opens only six connections to one server, so a hidden tab closes its stream.
 const follows = computed(() => visible.value && me.value !== null);
 
 document.addEventListener("visibilitychange", () => {
@@ -46,7 +46,7 @@ addEventListener("hashchange", logInByLink);
 // An order for one machine must not stay open above the page of another.
 addEventListener("hashchange", closeDialog);
 
-// The first look was asked for before a login by link, so it is not that person's. A slow one must not leave the page empty.
+// The initial state was requested before a login by link, so it is not that person's. A slow response must not leave the page empty.
 if (location.hash.startsWith("#login=")) await logInByLink();
 else await Promise.race([loadInitialState(), new Promise((resolve) => setTimeout(resolve, 500))]);
 effect(() => {

@@ -34,7 +34,7 @@ export interface Order {
 
 const reason: Field = { name: "reason", label: "Reason", hint: "Others will read this" };
 const mustSayWhy: Field = { ...reason, required: true };
-const confirm: Field = { name: "confirm", label: "The machine’s name again", hint: "Only if a guard demands it" };
+const confirm: Field = { name: "confirm", label: "The machine’s name again", hint: "Only if a guard requires it" };
 const lasts = (otherwise: string): Field => ({ name: "for", label: "For how long", hint: `Such as 30m or 2h. Empty: ${otherwise}` });
 const flag = (name: string, label: string): Field => ({ name, label, type: "checkbox" });
 const hard = flag("hard", "Cut the power, without a shutdown");
@@ -197,6 +197,6 @@ export function resumptions(id: string, step: string): Order[] {
   return [
     answer("happened", "It happened", `You have seen that “${step}” took effect. The run goes on.`),
     answer("did-not-happen", "It did not happen", `You have seen that “${step}” had no effect. The run may try it again.`),
-    answer("abandon", "Give the run up", "The run ends, and leaves the machine as it is.", halfInstalled),
+    answer("abandon", "Abandon the run", "The run ends, and leaves the machine as it is.", halfInstalled),
   ];
 }

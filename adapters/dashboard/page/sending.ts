@@ -66,7 +66,7 @@ async function untilOk(id: string, began: number, signal: AbortSignal): Promise<
     signal.throwIfAborted();
     const run = await call<RunDetails>(["GET", path`screen/runs/${id}`]).catch(() => undefined);
     // A laptop that is opened the next day must not go on switching machines.
-    if (Date.now() - receivedAt > 3 * 60_000) throw new Error("this page had no word of its run for 3 minutes");
+    if (Date.now() - receivedAt > 3 * 60_000) throw new Error("this page could not read its run for 3 minutes");
     if (run?.status === "ok") return;
     if (run && !run.open) throw new Error(progress(run));
     if (run) receivedAt = Date.now();

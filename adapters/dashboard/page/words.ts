@@ -45,7 +45,7 @@ export const when = (at: number): string =>
   Math.abs(at - now.value) < 16 * 3_600_000 ? clock(at) : `${new Date(at).toDateString().slice(4, 10)} ${clock(at)}`;
 
 const recovery = ["is being recovered", "was lost, and is back in service", "was not recovered"] as const;
-const gpuRepair = ["has its GPUs repaired", "had its GPUs seen to", "was not repaired"] as const;
+const gpuRepair = ["has its GPUs repaired", "had its GPU faults handled", "was not repaired"] as const;
 const passive = (done: string) => [`is being ${done}`, `was ${done}`, `was not ${done}`] as const;
 
 /** What a function does to its subject: while it runs, after it has succeeded, and after any other end. */

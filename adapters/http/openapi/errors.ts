@@ -30,7 +30,7 @@ export const errorGroups = {
   signed: { 400: ["LO_HTTP_JSON", "LO_HTTP_BODY"], 403: ["LO_WEBHOOK_FORBIDDEN"], 413: ["LO_HTTP_TOO_LARGE"] },
   /** It sends a dead letter's event again. */
   letter: { 404: ["LO_DEAD_UNKNOWN"], 409: ["LO_DEAD_UNUSABLE"] },
-  /** It accepts a file with machines. */
+  /** It accepts a changed machine list. */
   inventory: { 404: ["LO_INVENTORY_UNKNOWN"] },
   /** It needs a part of the configuration that may be missing. */
   declared: { 409: ["LO_NOT_CONFIGURED", "LO_NOT_DECLARED", "LO_MACHINE_CONFIG", "LO_CONFIG_PATCH", "LO_DNSMASQ"] },

@@ -44,7 +44,7 @@ export const attestationRoutes: readonly Route[] = [
     ...sendsEvent("withdrawAttestation", "machines"),
     method: "DELETE",
     path: "/v1/machines/:name/attestation",
-    summary: "withdraws that statement",
+    summary: "withdraws the statement that the machine is off",
     body: withdraw,
     responses: { 202: acceptedSchema },
     handle: async (request) =>

@@ -32,7 +32,7 @@ const gpuList = component<GpuList>()(
   z
     .strictObject({
       now: timestamp,
-      table: z.strictObject({ url: z.string(), read: z.string() }).describe("where the verdicts are from, and when that was read"),
+      table: z.strictObject({ url: z.string(), read: z.string() }).describe("the source of the verdicts, and the date on which it was read"),
       gpus: rows({
         machine: z.string(),
         pool: z.string(),
@@ -42,7 +42,7 @@ const gpuList = component<GpuList>()(
         model: text,
         driver: text,
         state: z.enum(gpuStates),
-        why: text.describe("why it is a lemon, or unknown"),
+        why: text.describe("why its state is lemon or unknown"),
         faults,
       }),
     })
@@ -59,7 +59,7 @@ export const gpuRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "the GPUs as last seen, with their serials, faults and verdicts",
     query: z.strictObject({
-      name: z.string().optional().describe("only of these machines; separated by commas"),
+      name: z.string().optional().describe("only those of these machines; separated by commas"),
       pool: z.string().optional(),
       rack: z.string().optional(),
       faults: z.boolean().optional().describe("only those that are not healthy"),

@@ -23,12 +23,12 @@ const power = z
 const types = { on: powerOnRequested.type, off: powerOffRequested.type, cycle: powerCycle.type } as const;
 
 const filter = z.strictObject({
-  name: z.string().optional().describe("only these; separated by commas"),
+  name: z.string().optional().describe("only these machines; separated by commas"),
   pool: z.string().optional(),
   rack: z.string().optional(),
   live: z.boolean().optional().describe("asks their BMCs now"),
   limit: z.int().min(1).max(10_000).optional().describe("how many, at most"),
-  after: z.string().optional().describe("the last machine of the page before"),
+  after: z.string().optional().describe("the last machine of the previous page"),
 });
 
 /** Machines: list, explain, power. */
@@ -82,8 +82,8 @@ export const machineRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/machines/:name/gpu-reports",
     needs: "viewer",
-    summary: "its reports for the vendor of a GPU, the newest first; if none is kept, one from what is known now",
-    query: z.strictObject({ now: z.boolean().default(false).describe("write one from what is known now") }),
+    summary: "its reports for the GPU vendor, the newest first; if none is stored, a new one",
+    query: z.strictObject({ now: z.boolean().default(false).describe("creates a new one") }),
     responses: {
       200: z.strictObject({ reports: z.array(z.strictObject({ at: timestamp, run: z.string().exactOptional(), text: z.string() })) }),
     },

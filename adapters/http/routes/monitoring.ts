@@ -33,7 +33,7 @@ export const monitoringRoutes: readonly Route[] = [
     method: "GET",
     path: "/metrics",
     needs: "viewer",
-    summary: "metrics for Prometheus; it answers while the store is away",
+    summary: "metrics for Prometheus; it works while the store is down",
     media,
     responses: { 200: z.string() },
     async handle({ operator }) {

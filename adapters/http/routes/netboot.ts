@@ -20,7 +20,7 @@ export const netbootRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/arms/:name",
     needs: "operator",
-    summary: "revokes that permission",
+    summary: "revokes a machine's permission to boot from the network",
     notes: "The machine then boots from disk.",
     body: z.strictObject({ reason: z.string().optional() }),
     responses: { 200: z.strictObject({ arm: armRow.nullable() }) },

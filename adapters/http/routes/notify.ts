@@ -7,7 +7,7 @@ const result = z.strictObject({
   error: z.string().optional().describe("absent if the service has taken the message"),
 });
 
-/** Tests the way to people's phones. */
+/** Tests whether messages reach people. */
 export const notifyRoutes: readonly Route[] = [
   route({
     id: "testMessages",

@@ -65,7 +65,7 @@ export const sessionRoutes: readonly Route[] = [
     summary: "ends the session of this browser, if it has one",
     responses: { 200: z.strictObject({}) },
     async handle({ access: { sessions }, cookie, note }) {
-      // Read again: while the store is away, the logout must fail.
+      // Read again: while the store is down, the logout must fail.
       const who = cookie.secret === undefined ? undefined : await sessions.find(cookie.secret);
       if (who?.session !== undefined) {
         await sessions.revoke(who.session);
@@ -80,7 +80,7 @@ export const sessionRoutes: readonly Route[] = [
     method: "POST",
     path: "/v1/links",
     needs: "viewer",
-    summary: "makes a one-time link that logs a browser in as the caller's token",
+    summary: "creates a one-time link that logs a browser in with the name and role of the caller's token",
     responses: { 200: link },
     errors: ["link"],
     async handle(request) {
@@ -128,7 +128,7 @@ export const sessionRoutes: readonly Route[] = [
     method: "DELETE",
     path: "/v1/sessions/:which",
     needs: "viewer",
-    summary: "ends one of those by its id, or all of a name, and returns what has ended",
+    summary: "ends one session or link by its id, or all of one name, and returns those that were ended",
     responses: { 200: sessionList },
     async handle(request) {
       const ended = (await visible(request)).filter(({ id, name }) => [id, name].includes(request.param("which")));

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { json, type Route, route } from "../route.ts";
 import { snapshot } from "../schema/fleet.ts";
 
-/** Lists the kept snapshots of etcd. Events take and restore them. */
+/** Lists the stored snapshots of etcd. Taking and restoring one is requested with an event. */
 export const snapshotRoutes: readonly Route[] = [
   route({
     id: "listSnapshots",

@@ -57,7 +57,7 @@ export const capacityView = component<CapacityView>()(
         watts: number,
       }),
     })
-    .describe("who sleeps, why, and what comes next; what is unknown is absent"),
+    .describe("which machines sleep, why, and what happens next; what is unknown is absent"),
 );
 
 export const whyPod = component<WhyPod>()(

@@ -71,7 +71,7 @@ export const machineRow = component<MachineRow>()(
       ready: z.string().describe("the Node's Ready as last seen"),
       bmc: z.string(),
       powerState: z.enum(["on", "off", "unknown"]),
-      power: z.string().describe("the BMC's answer now, or what is wrong with it"),
+      power: z.string().describe("the power state as the BMC last reported it, or why it is not known"),
       identity: z.enum(["agrees", "contradicts", "cannot-tell"]).describe("whether BMC, Node and inventory agree on which machine it is"),
       agree: z.array(z.enum(["inventory", "BMC", "Node"])).describe("which of the three name the same machine"),
       identityDetail: z.string(),
@@ -91,10 +91,10 @@ export const machineRow = component<MachineRow>()(
       quarantine: z.string().exactOptional(),
       incident: z.string().exactOptional(),
       left: z.array(z.string()).describe("what runs have set on it and no run will undo"),
-      run: z.string().exactOptional().describe("the run that holds it"),
+      run: z.string().exactOptional().describe("the run that has claimed it"),
       objections: z.array(objection).describe("the current objections of guards to acts on it"),
     })
-    .describe("a machine as it is now"),
+    .describe("a machine as last seen"),
 );
 
 const want = z.enum(["on", "off"]);
@@ -109,7 +109,7 @@ const desiredPower = component<DesiredPower>()(
       shed: z
         .lazy((): z.ZodType<DesiredPower> => desiredPower)
         .exactOptional()
-        .describe("it is off because of a battery; this counts again when it is back"),
+        .describe("set while it is off because of a battery: the desired power to restore afterwards"),
       why: text,
       by: text,
       since: text,
@@ -118,7 +118,7 @@ const desiredPower = component<DesiredPower>()(
       emitted: z.literal(true).exactOptional().describe("a run has set it, not a person"),
       before: z.lazy((): z.ZodType<DesiredPower> => desiredPower).exactOptional(),
     })
-    .describe("the power state that a machine should have; before counts again if the run of event does nothing"),
+    .describe("the power state that a machine should have; `before` is restored if the run for `event` does nothing"),
 );
 
 const ledgerEntry = component<LedgerEntry>()(

@@ -3,10 +3,10 @@ import type { Clock, Stop } from "#events";
 
 /** The least time between two reads of one BMC. */
 const apartMs = 10_000;
-/** The least time between two reads of any BMCs: all of a hall send an event when a feed fails. */
+/** The least time between two reads of any BMCs, because all BMCs of a hall send an event when a feed fails. */
 const stepMs = 10;
 
-/** Reads a machine when it is hinted at, and once more afterwards, because a BMC can send its event before the power has changed. */
+/** Reads a machine's power when its BMC sends an event, and once more later, because the event can come before the power changes. */
 export function createRereads(
   clock: Clock,
   read: (machine: string, signal: AbortSignal) => Promise<void>,

@@ -99,7 +99,7 @@ async function check(machine: string, events: BmcEvents, options: KeeperOptions,
     await (kept ? record.set({ unlisted: undefined, trouble: undeliverable(machine, kept, options.selfSigned) }) : record.remove());
     return true;
   } catch (error) {
-    // A BMC without events is no trouble: it is read every minute like all others.
+    // A BMC without events is not a problem: it is read every minute like all others.
     if (error instanceof UnsupportedError) await record.remove();
     else if (!stopped.aborted) await record.set({ trouble: withoutTokens(explain(error)) });
     return error instanceof UnsupportedError;

@@ -20,7 +20,7 @@ export interface BridgeOptions extends Pick<RuntimeContext, "attention" | "log">
   readonly offlineAfterMs: number;
 }
 
-/** The pause between two looks at the fleet, and before a new connection. */
+/** The pause between two reads of the fleet, and before a new connection. */
 const everyMs = 5000;
 /** A person is told when nothing was published for this long. */
 const reportAfterMs = 2 * 60_000;
@@ -100,7 +100,7 @@ async function openPublisher(connection: Connection, presses: Presses, options: 
 }
 
 /**
- * The retained topics of machines that the broker's list names, but that are no devices any more. A wildcard could not find them: Mosquitto
+ * The retained topics of machines that the broker's list names, but that are no longer devices. A wildcard could not find them: Mosquitto
  * drops packets when thousands of retained messages match.
  */
 async function findRemoved(connection: Connection, { machines, topics }: BridgeOptions): Promise<Set<string>> {

@@ -33,7 +33,7 @@ describe("ntfy", () => {
     await eventually(() => expect(got).toMatchObject([{ nonce: "no.1" }, { text: "status", ageMs: 90_000 }]));
   });
 
-  test("edits make no sound, and leave half of the day's messages for what matters", async () => {
+  test("edits make no sound, and leave half of the daily limit for new messages", async () => {
     const { open, web } = await ntfyRig(handClock(), 6);
     const [chat, message] = [await open(), question()];
     const reference = await chat.send("sam", message, signal);
@@ -102,7 +102,7 @@ describe("Discord", () => {
     expect(web.gateway.logins).toEqual(["identify", "resume"]);
   });
 
-  test("a session that Discord has forgotten is replaced without troubling anybody", async () => {
+  test("a session that Discord has forgotten is replaced without reporting a failure", async () => {
     const clock = handClock();
     const { open, web } = await discordRig(clock);
     const { troubles } = await listening(await open());

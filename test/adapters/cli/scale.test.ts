@@ -48,7 +48,7 @@ test("why pod and capacity follow a pod from pending until its machine is idle a
   expect(await cli("capacity --pool gpu")).toContain("These scale: workers");
 });
 
-test("why pod says what keeps the sleepers off", async () => {
+test("why pod says why the sleeping machines are not woken", async () => {
   const { cli, pend } = await start({ machines: alike(3), policy: { watts: { limit: 500 } } });
   expect(await pend(8)).toMatch(/fits on no machine.*\n.*gpu-1, gpu-2.* gpu-3: does not fit/);
   expect(await pend(1, 2)).toMatch(/No machine may be woken.*watts.limit is 500 W/);

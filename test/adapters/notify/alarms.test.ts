@@ -103,7 +103,7 @@ describe("nobody is woken", () => {
     expect(phones.all).toHaveLength(1);
   });
 
-  test("while a hall of a thousand comes back", async () => {
+  test("while a thousand machines come back", async () => {
     const { phones, raise } = await startPeople();
     const storm = (length: number) => raise("storm/all", { machines: Array.from({ length }, (_, index) => `node-${1000 - index}`) });
     await storm(1000);
@@ -157,7 +157,7 @@ describe("nobody is woken", () => {
     expect(phones.all).toHaveLength(1);
   });
 
-  test("because the process has stood still", async () => {
+  test("because the process was paused", async () => {
     const { pass, phones, process } = await startPeople();
     for (const length of [6, 6.3, 6.6]) {
       process.freeze();
@@ -169,7 +169,7 @@ describe("nobody is woken", () => {
   });
 });
 
-test("what can wait goes to the next person if nobody of normal can be reached", async () => {
+test("a matter that is not urgent goes to the next person if nobody in notify.normal can be reached", async () => {
   const { pass, phones, raise } = await startPeople();
   phones.unreachable.add("sam");
   await raise("dust", { severity: "normal" });
@@ -196,7 +196,7 @@ test("the question before a rollout names its pool and its version", async () =>
   expect(phones.of("sam")[0]?.text).toContain("7 machines of the pool general to Talos v1.14.0");
 });
 
-test("every page ends, also one that was replaced twice while edits failed", async () => {
+test("every alert of a pager is resolved, also one that was replaced twice while edits failed", async () => {
   const { attention, pager, pass, phones, raise } = await startPeople({ notify: { urgent: ["oncall"], normal: ["oncall", "sam"] } });
   const { edit } = pager.chat;
   pager.chat.edit = () => Promise.reject(new Error("too many requests"));

@@ -251,7 +251,7 @@ describe("buttons", () => {
     expect(message?.buttons[0]).toMatchObject({ url: `https://lightsout.example/#/runs/${runs[0]}` });
   });
 
-  test("a member of a channel cannot be the second person, and the audit log shows refused presses", async () => {
+  test("a member of a channel cannot give the second approval, and the audit log shows refused presses", async () => {
     const { pass, phones, process } = await startPeople({ config: { approvals: { fleet: "somebody-else", wipes: "anybody" } } });
     await process.submit("rollout-requested", { pool: "general", version: "v1.14.0" }, "1");
     await pass(2);

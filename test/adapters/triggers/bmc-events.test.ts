@@ -112,7 +112,7 @@ test("a flood of warnings makes five events an hour, hides no critical one, and 
   expect(await find()).toMatchObject([{ id: "bmc-subscriptions", machines: ["w2"], why: "no room" }]);
 });
 
-test("a flood reads one BMC every ten seconds, and a hall a hundred BMCs in a second", async () => {
+test("a flood reads one BMC every ten seconds, and at most a hundred BMCs in a second", async () => {
   const { clock } = inFakeTime();
   const reads: number[] = [];
   const { hint, stop } = createRereads(clock, async () => void reads.push(clock.mono()));

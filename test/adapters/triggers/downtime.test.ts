@@ -96,7 +96,7 @@ test.each(["by hand", "on an order"])("an old power-off silences no outage of a 
   expect(await silencedLater()).toBe(false);
 });
 
-test("a sleeper is silenced until it has woken, or has failed to", async () => {
+test("a sleeping machine is silenced until it has woken, or has failed to", async () => {
   const site = await startAsleep({ machines: alike(2) });
   const { during } = await watch(site);
   site.world.machine("gpu-2").host.neverBoots = true;

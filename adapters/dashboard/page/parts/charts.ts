@@ -27,7 +27,7 @@ export function axisOver(times: readonly number[]): Axis {
 /** When each series begins. */
 export const timesOf = (...all: Series[]): number[] => all.flatMap((series) => series[0]?.[0] ?? []);
 
-/** The known stretches of a series. */
+/** The intervals of a series in which its value is known. */
 const stretches = (series: Series, { x }: Axis) =>
   series.flatMap(([at, value], index) => {
     const [left, right] = [x(at), x(series[index + 1]?.[0] ?? now.value)];

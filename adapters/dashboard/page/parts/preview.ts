@@ -71,7 +71,7 @@ export function usePlans(targets: readonly string[], requestOf: (target: string)
   return known?.version === version ? known.plans : new Map();
 }
 
-/** What the guards say, with the machines grouped that get the same answer. */
+/** What the guards say, with machines grouped by verdict. */
 export function preview(targets: readonly string[], plans: ReadonlyMap<string, Preview>): View {
   if (plans.size < targets.length)
     return html`<p class="quiet">Asking the guards${targets.length > 1 && `: ${plans.size} of ${targets.length}`}…</p>`;

@@ -84,7 +84,7 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
     return () => clearTimeout(timer);
   }, []);
   if (!mayAct.value)
-    return html`<div class="answer"><p class="quiet">You may only look. Who can answer: ${from}, until ${when(until)}.</p></div>`;
+    return html`<div class="answer"><p class="quiet">You have read-only access. Who can answer: ${from}, until ${when(until)}.</p></div>`;
 
   const isOwn = except === me.value?.name;
   const mayRefuse = isLive.value && !state.waits;
@@ -97,7 +97,7 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
       (error) => setState({ error: messageOf(error) }),
     );
   };
-  // On a phone the buttons stay while the page scrolls, so they can stand below a line about another machine.
+  // On a phone the buttons stay while the page scrolls, so they can appear below a line about another machine.
   const terms = isOwn
     ? "You ordered this, so another person must approve it."
     : html`For <b>${machine ?? "the plan above"}</b> only, until ${when(until)}. No answer means no.`;
@@ -109,9 +109,9 @@ function Answer({ digest, except, from, id, machine, mustType, run, step, until 
     <button class="btn-lamp btn-big" data-answer aria-disabled=${!mayApprove} onClick=${() => mayApprove && decide(true)}>Approve</button>
     <button class="btn-big" aria-disabled=${!mayRefuse} onClick=${() => mayRefuse && decide(false)}>Refuse</button>
     <p class="small quiet">${state.accepted ? "Your answer is stored. The run reads it next." : isLive.value ? terms : offline}</p>
-    <span class="hands">
+    <span class="extras">
       ${note === undefined && html`<button class="btn-text" onClick=${() => setNote("")}>Add a note</button>`}
-      ${machine && orderButton(orders.hold, [machine], "btn-text", "I look after it myself")}
+      ${machine && orderButton(orders.hold, [machine], "btn-text", "I will handle it myself")}
     </span>
   </div>`;
 }

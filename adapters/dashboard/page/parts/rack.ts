@@ -34,7 +34,7 @@ const block = (tile: Tile) =>
 
 /** A block for each machine, and a row for each rack or pool. */
 export const rack = (machines: readonly Tile[]): View =>
-  [...Map.groupBy(machines, placeOf).values()].map((tiles) => html`<div class="shelf">${tiles.map(block)}</div>`);
+  [...Map.groupBy(machines, placeOf).values()].map((tiles) => html`<div class="rack-row">${tiles.map(block)}</div>`);
 
 const pitch = 12;
 const maxInBlock = 60;

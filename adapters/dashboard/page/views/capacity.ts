@@ -12,7 +12,7 @@ import { toMachine } from "../route.ts";
 import { age, count, energy, figure, joined, some, span, watts, when } from "../words.ts";
 import { power } from "./now.ts";
 
-/** Who waits, who wakes and why, who sleeps next, and what that saves. */
+/** Pending pods, which machines wake and why, which sleep next, and what that saves. */
 export function Capacity({ board }: { board: Board }): View {
   const { capacity, history, pending } = board;
   const { causes, machines, pools, ups } = capacity;

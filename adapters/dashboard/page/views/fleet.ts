@@ -86,7 +86,7 @@ function Table({ rows, text }: { rows: readonly Tile[]; text: string }): View {
   const table = html`<table>
     <thead><tr>
       <td>${checkbox(`Select all ${figure(rows.length)}`, isAll, () => set(names, !isAll))}</td>
-      ${["Machine", "What is the matter", "Lamps", "GPUs", "Pool", "Rack", "System", "Power"].map((head) => html`<th>${head}</th>`)}
+      ${["Machine", "Status", "Lamps", "GPUs", "Pool", "Rack", "System", "Power"].map((head) => html`<th>${head}</th>`)}
     </tr></thead>
     <tbody>${rows.slice(0, limit).map((tile) => row(tile, picked.has(tile.id), (event) => toggle(tile.id, event)))}</tbody>
   </table>
@@ -107,7 +107,7 @@ const row = (tile: Tile, isPicked: boolean, toggle: (event: MouseEvent) => void)
   html`<tr key=${tile.id} class=${isPicked ? "on" : ""}>
     <td>${checkbox(`Select ${tile.id}`, isPicked, toggle)}</td>
     <td><a class="row" data-row href=${toMachine(tile.id)}>${mark(tile.state)}<b>${tile.id}</b></a></td>
-    <td class="matter" title=${tile.why}>${joined([stateText(tile), tile.why], ": ")}</td>
+    <td class="summary" title=${tile.why}>${joined([stateText(tile), tile.why], ": ")}</td>
     <td>${lamps(tile.lamps)}</td><td>${gpus(tile)}</td>
     <td>${placeLink("pool", tile.pool)}</td><td>${placeLink("rack", tile.rack)}</td>
     <td>${tile.system}</td><td>${watts(tile.watts) || "–"}</td>

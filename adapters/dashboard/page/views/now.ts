@@ -18,7 +18,7 @@ export const noMachines = say("look", "No machines yet.", html`Add the first: <c
 
 const isOld = () => (silentMs.value ?? stale.value) !== undefined;
 
-/** How things stand, in one sentence. It says "All well" only about a fleet that was just seen to be so. */
+/** The state of the site in one sentence. It says "All well" only about a fleet that was just seen to be so. */
 export function headline({ attention, capacity, frozen, machines, questions, runs, troubles }: Board): [Mark, string] {
   if (isOld()) return ["unknown", `Nothing is known since ${clock(now.value)}.`];
   const are = (test: (tile: Tile) => unknown, one: string, many: string) => {
@@ -92,7 +92,7 @@ export function Now({ board }: { board: Board }): View {
         ${lines("What comes next", next.map(nextLine))}
         ${lines("What was done", done.map(runLine), allRuns) || section("What was done", html`<p class="empty">No run has ended yet.</p>`)}
         ${firstLines("Held", holds, holdLine, "#/machines?state=held")}
-        ${lines("For a quiet hour", [...news.map(attentionLine), ...(is === "check" ? drillLines(machines) : [])])}
+        ${lines("Not urgent", [...news.map(attentionLine), ...(is === "check" ? drillLines(machines) : [])])}
       </div>
       <div>
         ${fleet(machines)}
@@ -123,7 +123,7 @@ const faultLine = (tile: Tile): Line => ({
   to: toMachine(tile.id),
 });
 
-/** Something that will happen, with the button that puts it off. */
+/** Something that will happen, with the button that postpones it. */
 export const nextLine = ({ at, delay, machine, what }: Upcoming): Line => ({
   ...{ key: `${machine} ${what}`, at, is: "wait", subject: machine, what, to: machine && toMachine(machine) },
   action: delay && machine && orderButton(orders[delay], [machine]),

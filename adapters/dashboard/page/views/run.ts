@@ -14,7 +14,7 @@ import { capital, clock, count, joined, predicate, progress, span, when } from "
 
 const allRuns = html`<a class="to" href="#/runs">Runs</a>`;
 
-/** One run: where it is, every step, and what it has still to take back. */
+/** One run: where it is, every step, and what it still has to undo. */
 export function Run({ board, id }: { board: Board; id: string }): View {
   const line = board.runs.find((one) => one.id.startsWith(id));
   const { data: run, error } = useRead<RunDetails>(path`screen/runs/${id}`, JSON.stringify([line, refreshCount.value]));
@@ -25,7 +25,7 @@ export function Run({ board, id }: { board: Board; id: string }): View {
   const step =
     steps[chosen ?? steps.findLastIndex(({ is, notes }) => is === "fault" || notes.some((note) => note.verdicts))] ?? steps.at(-1);
   const stopping = open && orderButton(stop(run), [key], "");
-  const byHand = obligations.map(({ kind, undo }) => html`<p class="owed">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`);
+  const byHand = obligations.map(({ kind, undo }) => html`<p class="obligation">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`);
   const top = shown
     ? [sayQuestion(shown, "", stopping), questionBox(shown)]
     : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping);
@@ -36,7 +36,7 @@ export function Run({ board, id }: { board: Board; id: string }): View {
       ${h(Journal, { run, choose, current: step, isChosen: chosen !== undefined })}
       <div>
         ${step && html`<div class="wide-only">${section(capital(step.name), notes(step))}</div>`}
-        ${byHand.length > 0 && section(open ? "Still to be taken back" : "Left on it when it ended", byHand, "to do it by hand")}
+        ${byHand.length > 0 && section(open ? "Still to be undone" : "Left on it when it ended", byHand, "to do it by hand")}
         ${!shown && evidence.length > 0 && section("What Lightsout knew", evidenceList(evidence))}
       </div>
     </div>`;
@@ -59,7 +59,7 @@ function status(run: RunDetails): string {
 function parkedBox({ id, key }: RunDetails, { step, undo }: NonNullable<RunDetails["parked"]>): View {
   const answers = mayAct.value ? resumptions(id, step).map((order) => orderButton(order, [key], "btn-big")) : "An operator can answer.";
   const body = html`<p>Lightsout cannot tell, and does not guess. Look at ${key}, then say what you saw.</p>
-    ${undo.length > 0 && html`<p class="owed">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
+    ${undo.length > 0 && html`<p class="obligation">To undo it by hand ${undo.map((command) => html`<code>${command}</code>`)}</p>`}
     <p class="btns">${answers}</p>`;
   return html`<div class="ask parked"><div>${section(`Did “${step}” happen?`, body)}</div></div>`;
 }
@@ -107,7 +107,7 @@ function Journal({ choose, current, isChosen, run: { earlier, id, steps, toCome 
   const label = `${all ? "Hide" : "Show"} ${count(small.size, "small step")}`;
   const body = html`${earlier > 0 && html`<p class="empty">${count(earlier, "earlier step")}: <code>lightsout show ${id}</code></p>`}
     ${steps.length === 0 && html`<p class="empty">Its journal has no step.</p>`}
-    <ol class="fall">${steps.map(row)}${toCome.map(coming)}</ol>`;
+    <ol class="timeline">${steps.map(row)}${toCome.map(coming)}</ol>`;
   return section("Steps", body, small.size > 0 && html`<button class="btn-text" onClick=${() => setAll(!all)}>${label}</button>`);
 }
 
