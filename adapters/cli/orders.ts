@@ -15,7 +15,8 @@ export interface SendOptions {
 }
 
 /** Adds the options of `SendOptions` to a command. */
-export const addSendOptions = (command: Command): Command => addPlanAndWait(command.option("--reason <text>", "why; it is recorded with your name"));
+export const addSendOptions = (command: Command): Command =>
+  addPlanAndWait(command.option("--reason <text>", "why; it is recorded with your name"));
 
 /** Adds the options of `SendOptions` to a command, except the reason, which some events do not have. */
 export const addPlanAndWait = (command: Command): Command =>

@@ -11,7 +11,7 @@ export interface CliHooks {
   schema(): Promise<object>;
   /** Runs the demonstration and returns the exit code. */
   demo(options: DemoOptions): Promise<number>;
-  /** Checks everything that a configuration names, and changes nothing. With `machines`, `pool` or `rack`, the other machines are left out. */
+  /** Checks everything that a configuration names, and changes nothing. `machines`, `pool` and `rack` limit it to those machines. */
   doctor(options: {
     readonly config: string;
     readonly machines: readonly string[];

@@ -77,7 +77,11 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
   yield ["lightsout_machine_bmc_up", "Whether its BMC answers.", each(({ bmcUp }) => bmcUp)];
   yield ["lightsout_machine_watts", "What it draws.", each(({ watts }) => watts)];
   yield ["lightsout_machine_quarantined", "1 while it is in quarantine.", each(({ quarantined }) => quarantined || undefined)];
-  yield ["lightsout_machine_wake_due_timestamp_seconds", "When its wake is overdue: after twice its boot time.", each(({ wakeDue }) => seconds(wakeDue))];
+  yield [
+    "lightsout_machine_wake_due_timestamp_seconds",
+    "When its wake is overdue: after twice its boot time.",
+    each(({ wakeDue }) => seconds(wakeDue)),
+  ];
 }
 
 function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {

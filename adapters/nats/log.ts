@@ -1,8 +1,8 @@
-import { jsonOf } from "../json-of.ts";
 import type { JsMsg, NextMsgRequest, SeqMsgRequest } from "@nats-io/jetstream";
 import { JetStreamApiCodes, JetStreamApiError, PubHeaders } from "@nats-io/jetstream";
 import type { Appended, Json, Log, LogRecord, Stream, Subject } from "#events";
 import { checkName, RefusedError } from "#events";
+import { jsonOf } from "../json-of.ts";
 import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { consumeStream } from "./consume.ts";

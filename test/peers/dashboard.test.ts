@@ -107,7 +107,7 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     for (const path of ["first", "events", "runs", `runs/${question.run}`, "machines/a"])
       expect((await fetch(`${lab.lightsout.url}/screen/${path}`)).status).toBe(401);
     await page.goto(await linkFor("viewer"));
-    await sees(page, "You may only look");
+    await sees(page, "You have read-only access");
     expect(page.url()).toBe(wanted);
     expect(await page.getByRole("button", { name: /^(Approve|Refuse|Freeze|Stop)/ }).count()).toBe(0);
     const sent = `fetch("v1/runs/${question.run}/cancel", { method: "POST", headers: { "content-type": "application/json" }, body: "{}" })`;

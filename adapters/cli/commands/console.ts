@@ -18,7 +18,7 @@ export function consoleCommands(program: Command, shell: Shell): void {
     .action(shell.action((machine: string, { limit }: { limit: string }) => showLog(shell, readMachine(machine), limit)));
   program
     .command("console")
-    .description("watch a machine's serial console; Ctrl+] exits")
+    .description("watch a machine's serial console; Ctrl+] leaves")
     .argument("<machine>")
     .option("--write", "also type on it; needs an admin, and a hold on the machine")
     .option("--take-over", "disconnect whoever has it open; needs an admin")

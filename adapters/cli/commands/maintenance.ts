@@ -47,7 +47,11 @@ export function maintenanceCommands(program: Command, shell: Shell): void {
       ),
     );
 
-  command("revive", "revive an unresponsive BMC by cutting the machine's mains once; shuts a running machine down; asks first", "runs Lightsout")
+  command(
+    "revive",
+    "revive an unresponsive BMC by cutting the machine's mains once; shuts a running machine down; asks first",
+    "runs Lightsout",
+  )
     .option("--hard", "for a machine that hangs: do not wait for a cluster that does not answer")
     .action(
       shell.action(async (names: readonly string[], { confirm, hard, ...given }: Options & { readonly hard?: boolean }) =>

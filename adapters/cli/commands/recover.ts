@@ -17,7 +17,9 @@ interface Options extends SendOptions, GroupOptions {
 export function recoverCommand(program: Command, shell: Shell): void {
   const command = program
     .command("recover")
-    .description("show which machines are lost and what they have in common; or recover machines, even during a storm or with the budget used up")
+    .description(
+      "show which machines are lost and what they have in common; or recover machines, even during a storm or with the budget used up",
+    )
     .argument("[machines...]", "one at a time, in this order, until one fails")
     .option("--all", "all machines that are lost now")
     .option("--pool <pool>", "the machines of this pool that are lost now")

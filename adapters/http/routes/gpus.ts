@@ -32,7 +32,9 @@ const gpuList = component<GpuList>()(
   z
     .strictObject({
       now: timestamp,
-      table: z.strictObject({ url: z.string(), read: z.string() }).describe("the source of the verdicts, and the date on which it was read"),
+      table: z
+        .strictObject({ url: z.string(), read: z.string() })
+        .describe("the source of the verdicts, and the date on which it was read"),
       gpus: rows({
         machine: z.string(),
         pool: z.string(),

@@ -38,7 +38,7 @@ test("only a machine's own BMC reaches functions and people, makes Lightsout rea
 
   const fan = { MessageId: "IDRAC.2.8.FAN0001", MessageSeverity: "Critical", Message: "Fan 1\nhas failed" };
   expect(await bmc.events.send(fan, fan, { Severity: "OK", Message: "A user logged in" })).toEqual([200]);
-  await post(url, JSON.stringify({ BmcAlerts: [{ MessageId: "Drive.Worn", MessageArgs: ["2"], Severity: "Warning" }] }));
+  await post(url, JSON.stringify({ Alerts: [{ MessageId: "Drive.Worn", MessageArgs: ["2"], Severity: "Warning" }] }));
   const told = async () => (await site.attention()).map(({ severity, what }) => `${severity}: ${what}`);
   await eventually(async () => expect(await told()).toContain("normal: The BMC of w1 reports (critical): Fan 1 has failed"));
 

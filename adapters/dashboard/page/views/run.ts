@@ -25,7 +25,9 @@ export function Run({ board, id }: { board: Board; id: string }): View {
   const step =
     steps[chosen ?? steps.findLastIndex(({ is, notes }) => is === "fault" || notes.some((note) => note.verdicts))] ?? steps.at(-1);
   const stopping = open && orderButton(stop(run), [key], "");
-  const byHand = obligations.map(({ kind, undo }) => html`<p class="obligation">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`);
+  const byHand = obligations.map(
+    ({ kind, undo }) => html`<p class="obligation">${capital(kind.replaceAll("-", " "))}<code>${undo}</code></p>`,
+  );
   const top = shown
     ? [sayQuestion(shown, "", stopping), questionBox(shown)]
     : say(markOfRun(run), `${key} ${predicate(run)}`, status(run), stopping);
