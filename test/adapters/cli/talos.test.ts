@@ -47,7 +47,7 @@ describe("what is sent", () => {
   });
 
   it.each([
-    ["upgrade", "Give one of these: a machine, --pool <pool> or --all"],
+    ["upgrade", "Give one of these: a machine, --rack <rack>, --pool <pool> or --all"],
     ["upgrade r740-01 --all", "Give one of these"],
     ["upgrade --pool gpu --all", "Give one of these"],
     ["upgrade --all --cold", "--cold is for one machine"],
