@@ -70,7 +70,7 @@ export const sabotages: readonly Sabotaged[] = [
   {
     does: "recovers without a budget",
     invariant: "recoveries keep to their budgets",
-    first: 9,
+    first: 11,
     sabotage: without("budget", "storm", "burst"),
   },
   {

@@ -66,7 +66,7 @@ describe("the judge finds a program that", () => {
       for (let seed = first; seed < first + 3; seed += 1) {
         const history = historyOf(seed, 1, false);
         const [violation] = (await simulate(history, { only: invariant, sabotage })).violations;
-        if (violation) return { history, end: violation.at + 3600 };
+        if (violation) return { history, end: Math.min(86_400, violation.at + 3600) };
       }
       throw new Error(`nothing was found wrong: ${invariant}`);
     };
