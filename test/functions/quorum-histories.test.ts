@@ -13,14 +13,12 @@ const histories = (members: number) =>
     { minLength: 2, maxLength: 9 },
   );
 
-const numRuns = Number(process.env.QUORUM_HISTORIES ?? 120);
-
 const nobodyHangs = (happenings: readonly Happening[]) => happenings.every(({ what }) => what !== "hangs");
 
 test.each([3, 5])(
-  `%i control planes: in ${numRuns} histories of requests, failures and silence no act of Lightsout costs etcd its majority`,
+  "%i control planes: in 500 histories of requests, failures and silence no act of Lightsout costs etcd its majority",
   {
-    timeout: numRuns * 1000,
+    timeout: 120_000,
   },
   async (members) => {
     let taken = 0;
@@ -31,12 +29,12 @@ test.each([3, 5])(
       // Lightsout cannot prevent that a machine hangs while another goes down. In that case only the sent requests are checked.
       if (nobodyHangs(happenings)) expect(told.violations).toEqual([]);
     });
-    await fc.assert(property, { numRuns, seed: 2026 + members });
-    expect(taken).toBeGreaterThan(numRuns);
+    await fc.assert(property, { numRuns: 500, seed: 2026 + members });
+    expect(taken).toBeGreaterThan(500);
   },
 );
 
-test("without the quorum guard the same histories lose etcd's majority", async () => {
+test("without the quorum guard the same histories cost etcd its majority", async () => {
   const told = await Promise.all(fc.sample(histories(3), { numRuns: 20, seed: 2029 }).map((happenings) => live(3, happenings, false)));
   expect(told.filter(({ wrong }) => wrong.length > 0).length).toBeGreaterThan(5);
   expect(told.some(({ violations }) => violations.some((one) => one.includes("etcd lost its majority")))).toBe(true);

@@ -61,7 +61,10 @@ export const inGpus = {
   "a GPU keeps failing": {
     weight: 2,
     happen(scene, { machine }) {
-      for (const hours of [0, 1, 7]) scene.later(hours * 3600, () => fail(scene, scene.world.machine(machine), {}));
+      const failAgain = () => {
+        if (!scene.isRepaired) fail(scene, scene.world.machine(machine), {});
+      };
+      for (const hours of [0, 1, 7]) scene.later(hours * 3600, failAgain);
     },
     tell: ({ machine }) => `a GPU of ${machine} falls off the bus now, in one hour and in seven`,
   },

@@ -21,6 +21,8 @@ export interface Scene {
   later(seconds: number, work: () => void): void;
   /** While true, every request is sent three times, as if its responses were lost. */
   retriesRequests: boolean;
+  /** True once everything was repaired at the end of the history. No fault may follow. */
+  isRepaired: boolean;
   /** Sends an event through the operator API of a running process. */
   send(type: string, data: object, how?: { readonly id?: string; readonly external?: boolean }): void;
   /** Unfinished runs, the oldest first. */

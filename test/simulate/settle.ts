@@ -36,6 +36,7 @@ const hourMs = 60 * minuteMs;
 export async function settle(scene: Scene, story: Story, pass: (ms: number) => Promise<boolean>): Promise<string | undefined> {
   const { send, world } = scene;
   repair(scene);
+  scene.isRepaired = true;
   story.tell("!", "everything that was broken is repaired, and somebody goes through what is left");
   if (!scene.processes.some(({ state }) => state === "up")) scene.start();
   if (!(await pass(minuteMs))) return undefined;

@@ -203,6 +203,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   };
   const scene: Scene = {
     retriesRequests: false,
+    isRepaired: false,
     ...{ world, store, clock, observed, onCall, processes },
     start: () => void start(`lightsout-${++started}`),
     reload(process) {
