@@ -121,14 +121,14 @@ interface Passed {
 }
 
 /** Linux follows at most 40 links (path_resolution(7)). Beyond that, opening the file fails by itself. */
-const mostLinks = 40;
+const maxLinks = 40;
 
 /** Lists everything that is visited on the way to a file: each folder from the root, each link and its target, and the file itself. */
 function entriesOnPath(path: string, host: Host | undefined): readonly Passed[] {
   const passed: Passed[] = [];
   const ahead = ["/", ...path.split("/").filter(Boolean)];
   let folder: { entry: string; found?: Stats; writers?: Writers | undefined } = { entry: "/" };
-  for (let links = 0; links <= mostLinks; ) {
+  for (let links = 0; links <= maxLinks; ) {
     const name = ahead.shift();
     if (name === undefined) break;
     const entry = name === "/" ? name : join(folder.entry, name);

@@ -97,7 +97,7 @@ export interface MachineGpus {
 /** How long an ended fault is kept. */
 const gpuHistoryMs = 90 * 86_400_000;
 /** How many faults of one machine are kept at most. */
-export const mostGpuFaults = 48;
+export const maxGpuFaults = 48;
 
 /** The key of a machine's record in the bucket `seen`. */
 export const gpusKey = (machine: string): string => `gpus.${encodeToken(machine)}`;
@@ -115,7 +115,7 @@ export const faultsOfGpu = ({ faults }: Pick<MachineGpus, "faults">, { address, 
 function trimFaults(record: MachineGpus, now: number): MachineGpus {
   const recent = record.faults.filter(({ ended }) => !ended || now - ended.at < gpuHistoryMs);
   const ended = recent.filter((fault) => fault.ended).sort((a, b) => Math.sign(a.repairs.length) - Math.sign(b.repairs.length));
-  const dropped = new Set(ended.slice(0, Math.max(0, recent.length - mostGpuFaults)));
+  const dropped = new Set(ended.slice(0, Math.max(0, recent.length - maxGpuFaults)));
   return { ...record, faults: recent.filter((fault) => !dropped.has(fault)) };
 }
 

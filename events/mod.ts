@@ -37,7 +37,7 @@ export {
 } from "./errors.ts";
 export { recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
-export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, mostGpuFaults, openFaults } from "./gpus.ts";
+export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
 export { harmless, harmlessJson } from "./harmless.ts";
 export {
   compareIdentity,

@@ -73,7 +73,7 @@ export const completeKey = "complete";
 /** How many finished runs are read at a time. */
 const page = 100;
 /** How many runs an error names. */
-const mostNamed = 5;
+const maxNamed = 5;
 
 const finishedSubject = ({ key, run }: Pick<RunSummary, "key" | "run">) => `${encodeToken(key)}.${run}`;
 const summaryOf = ({ data }: LogRecord) => data as unknown as RunSummary;
@@ -119,8 +119,8 @@ export function createRuns(store: EventStore): Runs {
       const finished = (await log.subjects("runs", "*.*")).map((subject) => subject.split(".")[1] ?? "");
       const [found, ...others] = new Set([...unfinished, ...finished].filter((run) => run.startsWith(prefix)));
       if (found === undefined || others.length === 0) return found === undefined ? undefined : get(found);
-      const some = [found, ...others].slice(0, mostNamed).join(", ");
-      const all = `${some}${others.length < mostNamed ? "" : ", …"}`;
+      const some = [found, ...others].slice(0, maxNamed).join(", ");
+      const all = `${some}${others.length < maxNamed ? "" : ", …"}`;
       throw new LightsoutError("LO_RUN_AMBIGUOUS", `The ids of ${others.length + 1} runs begin with "${prefix}": ${all}`, {
         hint: "Give more of the id",
       });

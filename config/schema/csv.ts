@@ -15,7 +15,7 @@ export interface Csv {
   readonly broken?: { readonly at: number; readonly message: string; readonly fix: string };
 }
 
-const mostRows = 100_000;
+const maxRows = 100_000;
 const quoted = 'In a cell with quotes around it, write "" for a quote';
 
 /**
@@ -58,8 +58,8 @@ export function readCsv(text: string): Csv {
       if (text[at] !== separator) break;
       at += 1;
     }
-    if (rows.length === mostRows) {
-      const message = `The file has more than ${mostRows} lines`;
+    if (rows.length === maxRows) {
+      const message = `The file has more than ${maxRows} lines`;
       return { separator, rows: [], broken: { at, message, fix: "Name a file with one line for each machine" } };
     }
     if (cells.some((cell) => cell !== "")) rows.push({ cells, starts, end: at });

@@ -8,8 +8,8 @@ import { writtenMachine } from "./machine.ts";
 import type { Problem } from "./problem.ts";
 
 /** Limits the reported problems. A file in the wrong format could have millions. */
-const mostProblems = 200;
-const mostColumns = 1000;
+const maxProblems = 200;
+const maxColumns = 1000;
 /** Enough for fifty thousand machines. */
 const limit = { most: 16 * 1_048_576, example: "Name a file with one line for each machine" };
 const firstLine = "The first line names the columns: name, and other keys of a machine such as serial or bmc.address";
@@ -31,7 +31,7 @@ export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
     return { file, line: Math.max(1, line), column: Math.max(1, col), path, message, fix };
   };
   const refuse: Refuse = (...problem) => {
-    if (problems.length < mostProblems) problems.push(at(...problem));
+    if (problems.length < maxProblems) problems.push(at(...problem));
     return undefined;
   };
 
@@ -114,7 +114,7 @@ interface Column {
 }
 
 /** How many outlets a line can have. The columns of the first are `mains.kind` and so on, those of the second `mains.2.kind`. */
-const mostOutlets = 8;
+const maxOutlets = 8;
 const outletColumn = (index: number) => (index === 0 ? "mains" : `mains.${index + 1}`);
 
 function nameOf({ kind, path }: Column): string {
@@ -129,7 +129,7 @@ type Columns = readonly (Column | undefined | null)[];
 function readHeader({ cells, starts }: Row, refuse: Refuse): Columns | undefined {
   const names = cells.map((cell) => cell.toLowerCase());
   if (!names.includes("name")) return refuse(starts[0] ?? 0, "", "There is no column with the name `name`", firstLine);
-  if (names.length > mostColumns) return refuse(starts[0] ?? 0, "", `The first line has ${names.length} columns`, firstLine);
+  if (names.length > maxColumns) return refuse(starts[0] ?? 0, "", `The first line has ${names.length} columns`, firstLine);
   const all = columnsOf(z.toJSONSchema(writtenMachine, { io: "input" }));
   const known = new Map(all.map((column) => [nameOf(column).toLowerCase(), column]));
   const maps = all.filter(({ kind }) => kind === "map").map(({ path }) => path);
@@ -188,7 +188,7 @@ function columnsOf(
   path: readonly string[] = [],
 ): readonly Column[] {
   if (path.join() === "mains")
-    return Array.from({ length: mostOutlets }, (_, index) => columnsOf(anyOf?.[0] ?? {}, ["mains", String(index)])).flat();
+    return Array.from({ length: maxOutlets }, (_, index) => columnsOf(anyOf?.[0] ?? {}, ["mains", String(index)])).flat();
   if (properties && inOneWord === undefined)
     return Object.entries(properties).flatMap(([key, part]) => (typeof part === "object" ? columnsOf(part, [...path, key]) : []));
   if (type === "array") return typeof items === "object" && "properties" in items ? [] : [{ path, kind: "list" }];

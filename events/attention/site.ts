@@ -79,16 +79,16 @@ function isHeld(machine: string, { holds, placeOf }: SiteRecords): boolean {
   return place !== undefined && holdsCovering(holds, { name: machine, ...place }).length > 0;
 }
 
-const mostNamed = 5;
+const maxNamed = 5;
 /** The first names in alphabetical order, and how many more there are. */
 export function listed(names: readonly string[]): string {
-  const more = names.length - mostNamed;
+  const more = names.length - maxNamed;
   const sorted = names.toSorted();
-  return more <= 1 ? sorted.join(", ") : `${sorted.slice(0, mostNamed).join(", ")} and ${more} more`;
+  return more <= 1 ? sorted.join(", ") : `${sorted.slice(0, maxNamed).join(", ")} and ${more} more`;
 }
 
 /** A problem in more places than this is listed as one problem of the whole site. */
-const mostPlaces = 3;
+const maxPlaces = 3;
 
 /** A machine that has a problem. */
 interface Affected {
@@ -121,7 +121,7 @@ export function byPlace<Of extends Affected>(
     found.toSorted((one, other) => (one.machine < other.machine ? -1 : 1)),
     where,
   );
-  const everywhere = places.size > mostPlaces ? new Map([["many places", [...places.values()].flat()]]) : places;
+  const everywhere = places.size > maxPlaces ? new Map([["many places", [...places.values()].flat()]]) : places;
   return [...everywhere].flatMap(([place, [first, ...more]]) => {
     if (!first) return [];
     const all = [first, ...more];

@@ -49,7 +49,7 @@ interface Timer {
 const epoch = Date.parse("2026-01-01T00:00:00Z");
 
 /** With `turns: 0`, the event loop still gets one turn after this many timers, so that this process stays responsive. */
-const mostWithoutTurn = 2000;
+const maxWithoutTurn = 2000;
 
 const resolved = Promise.resolve();
 
@@ -89,7 +89,7 @@ export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime
   const settle = () => {
     fired += 1;
     // Called from a microtask, `nextTick` calls back when no microtask is left.
-    if (turns === 0 && fired % mostWithoutTurn !== 0) process.nextTick(fireNext);
+    if (turns === 0 && fired % maxWithoutTurn !== 0) process.nextTick(fireNext);
     else afterTurns(turns, fireNext);
   };
   const fireNext = () => {

@@ -2,7 +2,7 @@ import { type Clock, systemClock } from "../clock.ts";
 
 /** How often a timer checks that the event loop runs, and how much wall time each check may add at most, in milliseconds. */
 const everyMs = 10;
-const mostMs = 20;
+const maxMs = 20;
 /** The timer stops after so many checks without a sleep or a reading. It costs over 1 % of a core, and tests never stop their clocks. */
 const maxIdleChecks = 100;
 
@@ -15,7 +15,7 @@ let sleeps = 0;
 
 function check(): void {
   const at = performance.now();
-  passedMs += Math.min(at - checkedAt, mostMs);
+  passedMs += Math.min(at - checkedAt, maxMs);
   checkedAt = at;
   idleChecks = sleeps > 0 ? 0 : idleChecks + 1;
   if (idleChecks < maxIdleChecks) return;
@@ -32,7 +32,7 @@ function steadyMs(): number {
     checkedAt = at;
     timer = setInterval(check, everyMs).unref();
   }
-  return passedMs + Math.min(at - checkedAt, mostMs);
+  return passedMs + Math.min(at - checkedAt, maxMs);
 }
 
 /**

@@ -1,4 +1,4 @@
-import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, mostGpuFaults, openFaults, stableId } from "#events";
+import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, maxGpuFaults, openFaults, stableId } from "#events";
 import { causeOf, isRecoveryAction, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
 import type { Reports } from "./reports.ts";
@@ -74,9 +74,9 @@ export function addSign(record: MachineGpus, given: Dated): MachineGpus {
   const { gpu: _, ...rest } = given;
   const sign: Dated = { ...rest, ...(gpu && { gpu }) };
   const open = openFaults(record);
-  const full = open.length >= mostGpuFaults ? open.findLast((fault) => fault.gpu === gpu) : undefined;
+  const full = open.length >= maxGpuFaults ? open.findLast((fault) => fault.gpu === gpu) : undefined;
   const joined = faultFor(open, sign) ?? full;
-  if (!joined && (sign.asks === "nothing" || open.length >= 2 * mostGpuFaults)) return record;
+  if (!joined && (sign.asks === "nothing" || open.length >= 2 * maxGpuFaults)) return record;
   const { driver, faults, machine } = record;
   const before: GpuFault = joined ?? {
     ...{ id: stableId(machine, sign.bootId, sign.at, faults.at(-1)?.id ?? "").slice(0, 12), openedAt: sign.at, bootId: sign.bootId },

@@ -30,7 +30,7 @@ const strange = [
   "x".repeat(5000),
 ];
 /** No answer may make a reading go on for ever. */
-const mostRequests = 60;
+const maxRequests = 60;
 
 const readings: readonly ((reader: Reader) => Promise<unknown>)[] = [
   readBootReason,
@@ -59,7 +59,7 @@ export async function fuzzAmt(dice: Dice): Promise<void> {
     if (!messages.read(message) && !message.includes("<Body></Body>")) throw new Error(`the request ${message} is not XML`);
     const { body, status } = service(readRequest(message));
     const text = dice(2) === 0 ? body : mutateXml(body, dice);
-    if (answers.push(text) > mostRequests) throw new Error("it does not end");
+    if (answers.push(text) > maxRequests) throw new Error("it does not end");
     return bodyOf({ status, reason: "", text, header: () => undefined }, messages, { target: "m1", operation }, "none");
   };
   const power = async (reader: Reader) => {

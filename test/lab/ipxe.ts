@@ -14,7 +14,7 @@ export interface IpxeOptions {
 }
 
 /** More than any of our scripts needs. This ends a script that loops. */
-const mostLines = 1000;
+const maxLines = 1000;
 
 /**
  * Runs an iPXE script: the commands that our boot server writes and no others, with iPXE's own rules of when a line fails and what that ends
@@ -103,7 +103,7 @@ export async function runIpxe(url: string, options: IpxeOptions): Promise<IpxeEn
     if (line === undefined) return { is: "leave", how: "the script has ended" };
     at += 1;
     count += 1;
-    if (count > mostLines) return { is: "leave", how: "the script goes round in circles" };
+    if (count > maxLines) return { is: "leave", how: "the script goes round in circles" };
     if (line.startsWith("#") || line.startsWith(":")) continue;
     if (!(await runLine(line))) return { is: "leave", how: `failed: ${line.split(" ", 2).join(" ")}` };
   }

@@ -18,7 +18,7 @@ export const promised = {
 const minuteMs = 60_000;
 /** A ring or an answer counts for a problem that begins or returns within this time. It allows for a clock that jumps by ten minutes. */
 const countsMs = 30 * minuteMs;
-const mostRingsPerHour = 15;
+const maxRingsPerHour = 15;
 const answers = ["approval-decided", "hold-requested", "freeze-requested"];
 
 /** An event as the store has it. */
@@ -119,7 +119,7 @@ function falselyBack({ at, message }: Version, { world }: Site): string | undefi
 
 function tooMany({ at, of: { person } }: Version, { versions }: OnCall): string | undefined {
   const { length } = versions.filter((one) => one.isFirst && one.of.person === person && at - one.at < 60 * minuteMs);
-  return length > mostRingsPerHour ? `${person} has got ${length} messages within an hour` : undefined;
+  return length > maxRingsPerHour ? `${person} has got ${length} messages within an hour` : undefined;
 }
 
 /** An entry without machines, and a run that asks for many, may belong to any message. */

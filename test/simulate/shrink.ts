@@ -2,7 +2,7 @@ import type { Happening } from "./happenings.ts";
 import { type History, type Result, simulate, type Violation } from "./simulation.ts";
 
 /** The maximum number of shorter histories to try. Each can take several seconds. */
-const mostTries = 80;
+const maxTries = 80;
 const shortPause = 600;
 
 /**
@@ -14,7 +14,7 @@ export async function shrink(history: History, { invariant, at }: Violation): Pr
   let best = history;
   let result = await simulate(history, { only: invariant });
   const attempt = async (next: History): Promise<boolean> => {
-    if (tries >= mostTries) return false;
+    if (tries >= maxTries) return false;
     tries += 1;
     const now = await simulate(next, { only: invariant });
     if (now.violations.length === 0) return false;

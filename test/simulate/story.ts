@@ -25,7 +25,7 @@ const shownFacts = new Set<Fact["is"]>([
   "judged",
 ]);
 
-const mostRepeats = 3;
+const maxRepeats = 3;
 
 export function createStory(now: () => number): Story {
   const lines: string[] = [];
@@ -35,7 +35,7 @@ export function createStory(now: () => number): Story {
     const alike = what.replace(/[0-9a-f]{6,}|\d{4}-\S+Z/g, "");
     const times = (before.get(alike) ?? 0) + 1;
     before.set(alike, times);
-    if (times <= mostRepeats) lines.push(`${when(now())}  ${who.padEnd(12)} ${what}${times === mostRepeats ? "  (and so on)" : ""}`);
+    if (times <= maxRepeats) lines.push(`${when(now())}  ${who.padEnd(12)} ${what}${times === maxRepeats ? "  (and so on)" : ""}`);
   };
   return {
     tell,

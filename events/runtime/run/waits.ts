@@ -160,7 +160,7 @@ export async function retryStore<Result>(context: RunContext, ask: () => Promise
   }
 }
 
-const mostPauseMs = 120_000;
+const maxPauseMs = 120_000;
 
 /**
  * How long a wait pauses before it checks again if nothing wakes it: a tenth of the time it has lasted, at most two minutes. So a change
@@ -170,7 +170,7 @@ const mostPauseMs = 120_000;
  * @param leastMs the shortest pause
  */
 export function pauseOf({ runtime }: Pick<RunContext, "runtime">, sinceMs: number, leastMs: number): number {
-  return Math.min(mostPauseMs, Math.max(leastMs, (runtime.clock.now() - sinceMs) / 10));
+  return Math.min(maxPauseMs, Math.max(leastMs, (runtime.clock.now() - sinceMs) / 10));
 }
 
 /** A property and not a WeakMap, because an entry for every step slows down the garbage collector. */
