@@ -66,9 +66,7 @@ export async function startKubernetes(
   let ended: string | undefined;
   const start = (program: string, flags: Record<string, string | number | boolean>) => {
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    // These programs live for a minute or two. They may use more memory, and so spend less time collecting garbage.
-    const env = { ETCD_UNSUPPORTED_ARCH: process.arch, GOGC: "400" };
-    const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"], env });
+    const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe"], env: { ETCD_UNSUPPORTED_ARCH: process.arch } });
     let log = "";
     child.stderr.on("data", (chunk) => {
       log = `${log}${chunk}`.slice(-2000);
