@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
 import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
@@ -25,6 +24,7 @@ import { createHost, type Host } from "#test/lab/host.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";
 import { createRedfishBmc } from "#test/lab/redfish-bmc.ts";
 import type { PersonalityName } from "#test/lab/redfish-personalities.ts";
+import { memoryFolder } from "#test/memory-folder.ts";
 import { account, type Figures } from "./judge.ts";
 
 const scale = 10;
@@ -85,7 +85,7 @@ export async function fleetStorm(options: { rounds: number; seed: number; say: (
   const { rounds, seed, say } = options;
   const dice = createDice(seed);
   const clock = scaledClock(scale);
-  const folder = mkdtempSync(join(tmpdir(), "lightsout-fleet-"));
+  const folder = memoryFolder("lightsout-fleet-");
   const store = await createEmbeddedStore({ path: join(folder, "fleet.db"), site: "fleet", clock });
   const fleet = await startFleet(dice, clock);
   const worker = createWorker({ site: "fleet", store, clock, functions, ports: { power: fleet.powers }, guards: () => [] });

@@ -5,13 +5,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, type TestContext, test } from "vitest";
+import type { DemoOptions } from "#adapters/cli/mod.ts";
+import { demo } from "#config/demo/demo.ts";
 
-const script = (name: string) => fileURLToPath(new URL(`../../config/${name}`, import.meta.url));
+const main = fileURLToPath(new URL("../../config/main.ts", import.meta.url));
 
-/** Starts a program in an empty folder, and collects its output. */
-function start(test: Pick<TestContext, "onTestFinished">, name: string, args: readonly string[] = [], env: Record<string, string> = {}) {
+/** Starts `lightsout` in an empty folder, and collects its output. */
+function start(test: Pick<TestContext, "onTestFinished">, args: readonly string[], env: Record<string, string> = {}) {
   const folder = mkdtempSync(join(tmpdir(), "lightsout-demo-"));
-  const child = spawn(process.execPath, [script(name), ...args], { cwd: folder, env: { ...process.env, ...env } });
+  const child = spawn(process.execPath, [main, ...args], { cwd: folder, env: { ...process.env, ...env } });
   const said = { out: "", err: "" };
   child.stdout.on("data", (chunk: Buffer) => {
     said.out += chunk.toString();
@@ -35,10 +37,18 @@ function start(test: Pick<TestContext, "onTestFinished">, name: string, args: re
   return { child, ended, folder, hears, said };
 }
 
+/** Plays a story in this process as `lightsout demo --json` does. Returns what it prints, with its exit code. */
+async function play(asked: Pick<DemoOptions, "story" | "fault">): Promise<object> {
+  const said: string[] = [];
+  const log = { fact: () => undefined, note: () => undefined };
+  const exit = await demo({ ...asked, json: true, once: true, log, out: (line) => said.push(line) });
+  return { exit, ...JSON.parse(said.join("\n")) };
+}
+
 // The first story, a worker that hangs, runs in test/docs/pages.test.ts as `npm start`, and in test/deploy/package.test.ts with `--json`.
 describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
   test("a pod wakes the machine that fits, which sleeps again; the lab keeps running, and ends cleanly on SIGTERM", async (context) => {
-    const { child, said, ended, hears } = start(context, "main.ts", ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
+    const { child, said, ended, hears } = start(context, ["demo", "scale"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     const [, url] = await hears(/serves at (http:\S+)[\s\S]*lightsout capacity/);
     context.expect(said.out).toContain("gpu-02 wakes: the pods use 2 of its 2 devices");
     context.expect(said.out).toContain("scale: done. gpu-02 woke, ran the pod and sleeps again: 24 W instead of 1380 W");
@@ -49,9 +59,8 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
   });
 
   test("if the first choice never boots, the second runs the pod", async (context) => {
-    const { said, ended } = start(context, "main.ts", ["demo", "scale", "--fault", "boot", "--json"]);
-    context.expect([await ended, said.err]).toEqual([[0, null], ""]);
-    context.expect(JSON.parse(said.out)).toMatchObject({
+    context.expect(await play({ story: "scale", fault: "boot" })).toMatchObject({
+      exit: 0,
       ok: true,
       machine: "gpu-01",
       proof: { switchedOn: ["gpu-01", "gpu-02"], quarantined: ["gpu-02"], bootIdChanged: true, asleep: ["gpu-01", "gpu-03"] },
@@ -60,9 +69,8 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
   });
 
   test("a GPU that falls off the bus is repaired twice and then set aside, with a report and exit code 1", async (context) => {
-    const { said, ended } = start(context, "main.ts", ["demo", "gpu", "--fault", "lemon", "--json"]);
-    context.expect([await ended, said.err]).toEqual([[1, null], ""]);
-    context.expect(JSON.parse(said.out)).toMatchObject({
+    context.expect(await play({ story: "gpu", fault: "lemon" })).toMatchObject({
+      exit: 1,
       powerActions: { off: 2, on: 2 },
       proof: { waitedForJob: true, bootIdChanged: true, gpus: { length: 3 }, setAside: { length: 1 } },
       report: context.expect.stringMatching(/SET ASIDE[\s\S]*tried: a cold cycle[\s\S]*repaired: 4 GPUs as before/),
@@ -70,9 +78,8 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
   });
 
   test("a machine that somebody switched off asks on the phone, and the message ends as back in service", async (context) => {
-    const { said, ended } = start(context, "main.ts", ["demo", "people", "--json"]);
-    context.expect([await ended, said.err]).toEqual([[0, null], ""]);
-    context.expect(JSON.parse(said.out)).toMatchObject({
+    context.expect(await play({ story: "people" })).toMatchObject({
+      exit: 0,
       ok: true,
       asked: { text: context.expect.stringContaining("Bring it back?"), buttons: ["Approve", "Refuse", "Hold"] },
       ended: context.expect.stringMatching(/gpu-02 is back in service.\nsam approved/),
@@ -81,7 +88,7 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
   });
 
   test("SIGTERM also ends the lab cleanly before the recovery is complete", async (context) => {
-    const { child, said, ended, hears } = start(context, "main.ts", ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
+    const { child, said, ended, hears } = start(context, ["demo"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
     await hears(/gpu-02 hangs now/);
     child.kill("SIGTERM");
     context.expect(await ended).toEqual([0, null]);
@@ -89,7 +96,7 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
   });
 
   test("without a configuration, Lightsout does not start, and says where it looked and how to create one", async (context) => {
-    const { folder, said, ended } = start(context, "main.ts", ["serve"]);
+    const { folder, said, ended } = start(context, ["serve"]);
     context.expect(await ended).toEqual([1, null]);
     context.expect(said.out).toBe("");
     context.expect(said.err).toContain(`${join(folder, "lightsout.yaml")} does not exist`);

@@ -1,13 +1,13 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { TestContext } from "vitest";
 import { type Entry, type RunSummary, scaledClock } from "#events";
 import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
+import { memoryFolder } from "#test/memory-folder.ts";
 import { scale, smallRack, type Written, written } from "./lab.ts";
 import type { Outside, Usage } from "./worker.ts";
 
@@ -62,7 +62,7 @@ export async function createSite(
   } = {},
 ): Promise<Site> {
   const { store, machines = smallRack("dell"), change, token } = options;
-  const folder = mkdtempSync(join(tmpdir(), "lightsout-outside-"));
+  const folder = memoryFolder("lightsout-outside-");
   const rack = await createRack({ machines, scale, lostAfterMs: 25_000, clock: scaledClock(scale) });
   const children = new Set<ChildProcess>();
   test.onTestFinished(async () => {
