@@ -141,10 +141,15 @@ const atOnce = 16;
  * died. Skips machines that are meant to be off, machines in quarantine, and machines whose recovery a person has ended.
  */
 export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Selection = {}): Promise<void> {
-  const known = which.machine === undefined ? await runtime.incidents.all() : [await runtime.incidents.of(which.machine)];
-  const open = known.flatMap((incident) => (incident?.state === "open" && !incident.ended ? [incident] : []));
-  const begin = async (incident: Incident) => {
-    const { machine } = incident;
+  // The fleet picture only says where to look. What it does not show yet is a new loss, and its watcher starts the first round.
+  const seenOpen = async () =>
+    [...(await runtime.picture.records<Incident>("incidents")).values()].flatMap(({ value }) =>
+      value.state === "open" ? value.machine : [],
+    );
+  const machines = which.machine === undefined ? await seenOpen() : [which.machine];
+  const begin = async (machine: string) => {
+    const incident = await runtime.incidents.of(machine);
+    if (incident?.state !== "open" || incident.ended) return;
     const { oldEtcd, quarantine, want } = await runtime.ledger.of(machine);
     if (want === "off" || oldEtcd || quarantine) return;
     const hasRun = await begun(runtime, incident);
@@ -156,7 +161,7 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Sel
     const next = hasRun ? await runtime.incidents.nextRound(machine, incident.round) : incident;
     if (next) await emitRound(runtime, next);
   };
-  await forEachConcurrently(open, atOnce, begin);
+  await forEachConcurrently(machines, atOnce, begin);
 }
 
 /** Whether a person has ordered a reinstallation since the machine was lost. That run may be waiting for an approval. */

@@ -84,8 +84,11 @@ export interface Settings {
   migrateHolds(): Promise<void>;
   freeze(): Promise<{ readonly reason: string; readonly by: string; readonly since: string } | undefined>;
   setFreeze(freeze: { reason: string; by: string; since: string } | undefined): Promise<void>;
-  /** Holds in force at `now` (milliseconds); expired ones are left out. */
-  holds(now: number): Promise<Hold[]>;
+  /**
+   * Holds in force at `now` (milliseconds); expired ones are left out. With `places`, reads only the keys of holds that could cover them, and
+   * may leave out the others.
+   */
+  holds(now: number, places?: readonly Place[]): Promise<Hold[]>;
   /** The hold in force at `now` that covers a machine. Reads four keys, however many machines there are. */
   holdOn(place: Place, now: number): Promise<Hold | undefined>;
   setHold(hold: Hold): Promise<void>;
@@ -138,6 +141,13 @@ export function settingsOf(
 export function createSettings(store: EventStore): Settings {
   const records = createRecords<unknown>(store.kv, "settings");
   const holdKey = (scope: HoldScope, name: string) => `hold.${scope}.${encodeToken(name)}`;
+  const keysOf = ({ name, pool, rack }: Place) => [
+    holdKey("machine", name),
+    holdKey("pool", pool),
+    ...(rack === undefined ? [] : [holdKey("rack", rack)]),
+  ];
+  const holdsAt = async (keys: readonly string[]) =>
+    (await Promise.all(keys.map((key) => records.get(key)))).flatMap((record) => (record ? [record.value as Hold] : []));
   const inForce = (hold: Hold, now: number) => hold.until === undefined || Date.parse(hold.until) > now;
   /** Earlier versions stored each hold on everything under its own key. */
   const olderOnAll = async () => (await records.all()).filter(({ key }) => key.startsWith("hold.all."));
@@ -162,17 +172,18 @@ export function createSettings(store: EventStore): Settings {
     async setFreeze(freeze) {
       await records.change("freeze", () => freeze ?? null);
     },
-    async holds(now) {
+    async holds(now, places) {
       const onEverything = await onAll();
-      const others = (await records.all())
-        .filter(({ key }) => key.startsWith("hold.") && !key.startsWith("hold.all."))
-        .map(({ value }) => value as Hold);
+      const others = places
+        ? await holdsAt([...new Set(places.flatMap(keysOf))])
+        : (await records.all())
+            .filter(({ key }) => key.startsWith("hold.") && !key.startsWith("hold.all."))
+            .map(({ value }) => value as Hold);
       return [...onEverything, ...others].filter((hold) => inForce(hold, now));
     },
-    async holdOn({ name, pool, rack }, now) {
-      const keys = [holdKey("machine", name), holdKey("pool", pool), ...(rack === undefined ? [] : [holdKey("rack", rack)])];
-      const [onEverything, ...found] = await Promise.all([onAll(), ...keys.map((key) => records.get(key))]);
-      return [...found.map((record) => record?.value as Hold | undefined), ...onEverything].find((hold) => hold && inForce(hold, now));
+    async holdOn(place, now) {
+      const [onEverything, found] = await Promise.all([onAll(), holdsAt(keysOf(place))]);
+      return [...found, ...onEverything].find((hold) => inForce(hold, now));
     },
     async setHold(hold) {
       if (hold.scope === "all") return changeOnAll((now) => [...now.filter(({ name }) => name !== hold.name), hold]);

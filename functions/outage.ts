@@ -1,53 +1,69 @@
-import type { NodeView } from "#adapters/cluster/port.ts";
+import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { filterAsync, holdsCovering, isAsleep, type LedgerEntry, type RuntimeContext, readsOff } from "#events";
+import { filterAsync, holdsCovering, type Incident, isAsleep, type LedgerEntry, type RuntimeContext, readsOff, recordsIn } from "#events";
 import { leftAlone } from "./restrictions.ts";
 import { disrupts, recovers } from "./rules/acts.ts";
 import { annotationText } from "./rules/holds.ts";
-import type { Outage } from "./rules/storms.ts";
+import { fleet, type Outage, type StormLimits, stormsIn } from "./rules/storms.ts";
 
-/** What `readOutage` reads from. */
-export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "ledger" | "settings" | "specs"> & { readonly inventory: Inventory };
+/** What an outage is read from. */
+export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "incidents" | "ledger" | "settings" | "specs" | "store"> & {
+  readonly inventory: Inventory;
+};
+
+/** The same sources, read from the fleet picture. */
+export async function fromPicture({ clock, picture, specs }: RuntimeContext, inventory: Inventory): Promise<OutageSources> {
+  const store = await picture.read();
+  return { ...recordsIn(store, clock, 0), clock, specs, store, inventory };
+}
+
+/** Whether one request for a whole bucket is cheaper than a request for each of this many machines. */
+const areMany = (count: number, inventory: Inventory) => count > Math.max(200, inventory.machines().length / 5);
+
+const isUnknown = ({ machine, ready }: NodeView) => ready === "unknown" && machine !== undefined;
+
+/** Whether a storm is possible at all. This is asked every few seconds, and usually no machine is lost. */
+export const areSeveralUnknown = (nodes: readonly NodeView[]): boolean => nodes.filter(isUnknown).length > 1;
+
+/** Whether to count a quarantined machine whose Node is Unknown. */
+type Counts = (entry: LedgerEntry) => Promise<boolean>;
+
+/** The machines of these Nodes that should be on. Reads only their records, unless they are many. */
+async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Machine[]> {
+  const { clock, inventory, ledger, settings } = sources;
+  const nodeOf = new Map<Machine, NodeView>();
+  for (const node of nodes)
+    if (node.machine !== undefined && inventory.has(node.machine)) nodeOf.set(inventory.machine(node.machine), node);
+  const machines = [...nodeOf.keys()];
+  const now = clock.now();
+  const [entries, holds] = await Promise.all(
+    areMany(machines.length, inventory)
+      ? [ledger.all(), settings.holds(now)]
+      : [Promise.all(machines.map(({ name }) => ledger.of(name))), settings.holds(now, machines)],
+  );
+  const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
+  const meant: Machine[] = [];
+  for (const [machine, node] of nodeOf) {
+    let entry = entryOf.get(machine.name);
+    if (entry?.quarantine && isUnknown(node) && (await counts?.(entry))) {
+      const { quarantine: _, ...rest } = entry;
+      entry = rest;
+    }
+    const [hold] = holdsCovering(holds, machine);
+    if (!isAsleep(entry) && leftAlone({ hold, annotated: annotationText(node.hold, now), entry }) === undefined) meant.push(machine);
+  }
+  return meant;
+}
 
 /**
- * Judges the cluster as it is now: a machine is lost when its Node is Unknown and no run, other than a recovery, has taken it down. If
- * fewer than `atLeast` Nodes are Unknown, nothing more is read. If fewer are lost, `meant` is empty.
- *
- * @param atLeast how many Nodes must be Unknown
- * @param counts whether to count a quarantined machine whose Node is Unknown; by default none is counted
+ * Judges the whole cluster: a machine is lost when its Node is Unknown and no run, other than a recovery, has taken it down. It reads the
+ * records of every machine, so give it the sources of `fromPicture`.
  */
-export async function readOutage(
-  nodes: readonly NodeView[],
-  sources: OutageSources,
-  atLeast: number,
-  counts: (entry: LedgerEntry) => Promise<boolean> = async () => false,
-): Promise<Outage> {
-  const { clock, inventory, ledger, settings } = sources;
-  // This runs every few seconds, and usually no machine is lost.
-  const unknown = nodes.filter(({ machine, ready }) => ready === "unknown" && machine !== undefined);
-  if (unknown.length < atLeast) return { meant: [], lost: [] };
-  const [entries, holds] = await Promise.all([ledger.all(), settings.holds(clock.now())]);
-  const entryOf = new Map<string, LedgerEntry>();
-  for (const entry of entries) entryOf.set(entry.machine, entry);
-  const quarantined = unknown
-    .map(({ machine = "" }) => entryOf.get(machine))
-    .filter((entry): entry is LedgerEntry => entry?.quarantine !== undefined);
-  for (const { quarantine: _, ...rest } of await filterAsync(quarantined, counts)) entryOf.set(rest.machine, rest);
-  const now = clock.now();
-  const meantAmong = (some: readonly NodeView[]): Machine[] => {
-    const found: Machine[] = [];
-    for (const node of some) {
-      if (node.machine === undefined || !inventory.has(node.machine)) continue;
-      const machine = inventory.machine(node.machine);
-      const [hold] = holdsCovering(holds, machine);
-      const entry = entryOf.get(machine.name);
-      if (!isAsleep(entry) && leftAlone({ hold, annotated: annotationText(node.hold, now), entry }) === undefined) found.push(machine);
-    }
-    return found;
-  };
-  const gone = await filterAsync(meantAmong(unknown), async ({ name }) => !(await isTakenAway(name, sources)));
-  const lost = inOrderOf(inventory, gone);
-  return { meant: lost.length < atLeast ? [] : meantAmong(nodes), lost };
+export async function readOutage(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Outage> {
+  const meant = await meantAmong(nodes, sources, counts);
+  const unknown = new Set(nodes.filter(isUnknown).map(({ machine }) => machine));
+  const gone = meant.filter(({ name }) => unknown.has(name));
+  return { meant, lost: inOrderOf(sources.inventory, await filterAsync(gone, async ({ name }) => !(await isTakenAway(name, sources)))) };
 }
 
 function inOrderOf(inventory: Inventory, machines: readonly Machine[]): readonly Machine[] {
@@ -68,19 +84,64 @@ const failedMs = 3_600_000;
  * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
  * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
  */
-export async function readCutOff(
-  nodes: readonly NodeView[],
-  sources: OutageSources & Pick<RuntimeContext, "incidents" | "store">,
-): Promise<Outage> {
+export async function readCutOff(nodes: readonly NodeView[], sources: OutageSources): Promise<Outage> {
   const { clock, incidents } = sources;
-  const outage = await readOutage(nodes, sources, 2, async ({ machine, quarantine }) => {
+  const outage = await readOutage(nodes, sources, async ({ machine, quarantine }) => {
     const since = Date.parse(quarantine?.since ?? "");
     if (clock.now() - since < failedMs) return true;
     const incident = await incidents.of(machine);
     return incident?.state === "open" && incident.openedAt > since;
   });
-  if (outage.lost.length === 0) return outage;
   return { ...outage, lost: await filterAsync(outage.lost, async ({ name }) => !(await readsOff(sources.store, name))) };
+}
+
+/**
+ * The groups that are in a storm now, as `stormsIn` judges `readCutOff`, but without reading the whole fleet. It reads the machines whose
+ * Nodes are Unknown, and then only as many others as prove that a group is large enough for its losses. If the fleet is in a storm, other
+ * groups may be missing.
+ */
+export async function readStorms(nodes: readonly NodeView[], sources: OutageSources, limits: StormLimits): Promise<readonly string[]> {
+  if (!areSeveralUnknown(nodes)) return [];
+  const { inventory } = sources;
+  const { lost, meant: first } = await readCutOff(nodes.filter(isUnknown), sources);
+  const meant = [...first];
+  const unread = new Map<Machine, NodeView>();
+  for (const node of nodes)
+    if (node.machine !== undefined && !isUnknown(node) && inventory.has(node.machine)) unread.set(inventory.machine(node.machine), node);
+  for (let each = 8; ; each *= 2) {
+    // A larger group may lose more machines. A storm is certain if all unread machines cannot end it, and possible if some could.
+    const certain = stormsIn({ lost, meant: [...meant, ...unread.keys()] }, limits);
+    const possible = stormsIn({ lost, meant }, limits).filter((group) => !certain.includes(group));
+    if (certain.includes(fleet) || possible.length === 0) return certain;
+    const wanted = new Map(possible.map((group) => [group, each]));
+    const next: NodeView[] = [];
+    for (const [machine, node] of unread) {
+      const group = [...machine.domains, fleet].find((one) => wanted.get(one));
+      if (group === undefined) continue;
+      wanted.set(group, (wanted.get(group) ?? 0) - 1);
+      unread.delete(machine);
+      next.push(node);
+    }
+    meant.push(...(await meantAmong(next, sources)));
+  }
+}
+
+/**
+ * The incidents that were opened after `since`, and maybe older ones, each read from the store. The fleet picture says which machines to
+ * read. It may lag, so the machines that are not Ready are read too. Without watched Nodes, all incidents are read.
+ */
+export async function readIncidentsSince(
+  since: number,
+  watched: Picture | undefined,
+  { incidents, inventory, picture }: Pick<RuntimeContext, "incidents" | "picture"> & { readonly inventory: Inventory },
+): Promise<readonly Incident[]> {
+  if (!watched?.reachable) return incidents.all();
+  const machines = new Set<string>();
+  for (const { machine, ready } of watched.nodes) if (machine !== undefined && ready !== "true") machines.add(machine);
+  for (const { value } of (await picture.records<Incident>("incidents")).values()) if (value.openedAt > since) machines.add(value.machine);
+  if (areMany(machines.size, inventory)) return incidents.all();
+  const found = await Promise.all([...machines].toSorted().map((machine) => incidents.of(machine)));
+  return found.filter((incident) => incident !== undefined);
 }
 
 /** Whether the machine is claimed by a run, other than a recovery, that may have switched it off. */

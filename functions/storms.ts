@@ -1,7 +1,7 @@
 import type { Picture } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { createStorms, explain, type RuntimeContext, type Storm } from "#events";
-import { readCutOff } from "./outage.ts";
+import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
 import { fleet, inCommon, nextStorms, type Outage, type StormLimits, stormsIn } from "./rules/storms.ts";
 
 /** Minimum time between two checks of the cluster. */
@@ -25,11 +25,14 @@ export function createStormKeeper(options: {
   let mayHoldStorms = true;
 
   const look = async ({ nodes }: Picture) => {
-    const outage = await readCutOff(nodes, sources);
-    const groups = stormsIn(outage, limits);
-    if (groups.length === 0 && !mayHoldStorms) return;
-    const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), limits.cooldownMs);
+    const outage = areSeveralUnknown(nodes) ? await readCutOff(nodes, await fromPicture(runtime, inventory)) : { meant: [], lost: [] };
+    const seen = stormsIn(outage, limits);
+    if (seen.length === 0 && !mayHoldStorms) return;
     const before = await storms.all();
+    // The fleet picture may lag, so the store itself must confirm that a storm is over.
+    const ends = before.some(({ calm, group }) => calm === undefined && !seen.includes(group));
+    const groups = ends ? [...new Set([...seen, ...(await readStorms(nodes, sources, limits))])] : seen;
+    const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), limits.cooldownMs);
     const after = next(before);
     // Report to people before writing the storms: if this worker dies in between, another one reports them again.
     const reported = reportedOf(after);

@@ -4,6 +4,7 @@ import {
   type Found,
   filterAsync,
   forgetMarks,
+  type LedgerEntry,
   type Place,
   patienceMs,
   type RuntimeContext,
@@ -19,10 +20,10 @@ const missingMs = 60_000;
  * uncordon`.
  */
 function createMarkCleanup(
-  runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "site">,
+  runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture" | "site">,
   placeOf: (machine: string) => Place | undefined,
 ): (nodes: readonly NodeView[]) => Promise<void> {
-  const { clock, ledger, site } = runtime;
+  const { clock, picture, site } = runtime;
   let checkedAt = Number.NEGATIVE_INFINITY;
   let missingSince: ReadonlyMap<string, number> = new Map();
   return async (nodes) => {
@@ -31,7 +32,8 @@ function createMarkCleanup(
     checkedAt = now;
     const missing = new Map<string, number>();
     let nodeOf: ReadonlyMap<string | undefined, NodeView> | undefined;
-    for (const { left, machine, want } of await ledger.all()) {
+    for (const { value } of [...(await picture.records<LedgerEntry>("ledger")).values()]) {
+      const { left, machine, want } = value;
       // The Node of a machine that is not in the inventory is unknown.
       if (!left || !placeOf(machine)) continue;
       nodeOf ??= new Map(nodes.map((node) => [node.machine, node]));

@@ -1,6 +1,7 @@
 import { type Clock, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
 import type { Ports } from "../define.ts";
 import { drillLapsed } from "../drills.ts";
+import { readIncidentsSince } from "../outage.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";
@@ -22,7 +23,7 @@ import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
 import { trustGuard } from "./trust.ts";
 import { wattsGuard } from "./watts.ts";
-import { petGuard, repeatGuard, selfProtectionGuard } from "./workloads.ts";
+import { petGuard, repeatGuard, repeatMs, selfProtectionGuard } from "./workloads.ts";
 
 export { drillLapsed } from "../drills.ts";
 export { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
@@ -112,7 +113,11 @@ export function createGuards(
     }),
     ...(repairsGpus(ports) ? [gpuStormGuard(ports, clock)] : []),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
-    repeatGuard({ incidents: cached(clock, () => incidents.all()), replicas: (workloads) => ports.cluster.replicas(workloads), now }),
+    repeatGuard({
+      incidents: cached(clock, () => readIncidentsSince(now() - repeatMs, ports.cluster.seen(), sources)),
+      replicas: (workloads) => ports.cluster.replicas(workloads),
+      now,
+    }),
     ...(hasQuiet ? [quietGuard(ports.policy, now)] : []),
     oldEtcdGuard({ inventory: ports.inventory, power: ports.power, ledger: runtime.ledger, reservations, runs, now }),
     budgetGuard({ reservations, now }),

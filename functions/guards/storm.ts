@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { ActIntent, Clock, Guard, Storm } from "#events";
-import { readCutOff } from "../outage.ts";
+import { type OutageSources, readStorms } from "../outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
-import { fleet, nextStorms, stormsIn } from "../rules/storms.ts";
+import { fleet, nextStorms } from "../rules/storms.ts";
 import { cached } from "./cached.ts";
 import { allow, wait } from "./verdict.ts";
 
@@ -15,12 +15,12 @@ import { allow, wait } from "./verdict.ts";
 export function stormGuard(options: {
   nodes: () => Promise<readonly NodeView[]>;
   storms: () => Promise<readonly Storm[]>;
-  sources: Parameters<typeof readCutOff>[1];
+  sources: OutageSources;
   clock: Clock;
   limits: StormLimits;
 }): Guard {
   const { clock, limits, nodes, sources, storms } = options;
-  const groupsNow = cached(clock, async () => stormsIn(await readCutOff(await nodes(), sources), limits));
+  const groupsNow = cached(clock, async () => readStorms(await nodes(), sources, limits));
   const concerns = (intent: ActIntent) => intent.function.recovery && mayStopWork(intent);
   return {
     name: "storm",

@@ -6,6 +6,9 @@ import { allow, ask, refuse } from "./verdict.ts";
 
 type Loss = Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">;
 
+/** Two losses within this time may have the same cause. */
+export const repeatMs = 86_400_000;
+
 /** Never interrupts a machine that runs Lightsout or its event store, unless a person confirms the machine's name in the request. */
 export function selfProtectionGuard(inventory: Inventory): Guard {
   const concerns = (intent: ActIntent) => inventory.machine(intent.machine).carriesLightsout && disrupts(intent);
@@ -53,7 +56,6 @@ export function repeatGuard(options: {
   replicas: (workloads: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   now: () => number;
 }): Guard {
-  const dayMs = 86_400_000;
   const nothingShared = allow("no workload in common with another lost machine");
   const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isGpuRepair(intent.event.type);
   /** A list asks about every machine with the same incidents, so they are indexed once. */
@@ -68,7 +70,7 @@ export function repeatGuard(options: {
     async check(intent) {
       if (!concerns(intent)) return allow("not a first act of recovery");
       const all = await options.incidents();
-      const since = options.now() - dayMs;
+      const since = options.now() - repeatMs;
       const mine = incidentOf(intent.machine, all);
       if (!mine || mine.openedAt <= since) return nothingShared;
       const recent = all.filter(({ openedAt }) => openedAt > since);

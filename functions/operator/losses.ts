@@ -1,19 +1,24 @@
 import type { LostMachine, Outage } from "#adapters/operator/port.ts";
-import { createStorms } from "#events";
-import { readCutOff, readOutage } from "../outage.ts";
+import { createRuns, createStorms } from "#events";
+import { fromPicture, readCutOff, readOutage } from "../outage.ts";
 import { inCommon, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { FleetSources } from "./fleet-view.ts";
 
 const clusterMs = 10_000;
 
-/** Which machines are lost now, what they have in common, and what is being done about each. */
-export async function readLosses({ limits, runtime, ports, runs }: FleetSources & { readonly limits: StormLimits }): Promise<Outage> {
-  const nodes = await ports.cluster.nodes(AbortSignal.timeout(clusterMs));
-  const sources = { ...runtime, inventory: ports.inventory };
-  const [outage, cutOff] = await Promise.all([readOutage(nodes, sources, 0), readCutOff(nodes, sources)]);
-  const storms = nextStorms(await createStorms(runtime.store).all(), stormsIn(cutOff, limits), runtime.clock.now(), limits.cooldownMs);
+/**
+ * Which machines are lost now, what they have in common, and what is being done about each. Reads the watched Nodes and the fleet picture.
+ * It asks the cluster only while no watch is connected.
+ */
+export async function readLosses({ limits, runtime, ports }: FleetSources & { readonly limits: StormLimits }): Promise<Outage> {
+  const seen = ports.cluster.seen();
+  const nodes = seen?.reachable ? seen.nodes : await ports.cluster.nodes(AbortSignal.timeout(clusterMs));
+  const sources = await fromPicture(runtime, ports.inventory);
+  const runs = createRuns(sources.store);
+  const [outage, cutOff] = await Promise.all([readOutage(nodes, sources), readCutOff(nodes, sources)]);
+  const storms = nextStorms(await createStorms(sources.store).all(), stormsIn(cutOff, limits), runtime.clock.now(), limits.cooldownMs);
   const lost = outage.lost.map(async ({ name }): Promise<LostMachine> => {
-    const [incident, holder] = await Promise.all([runtime.incidents.of(name), runtime.claims.holder(name)]);
+    const [incident, holder] = await Promise.all([sources.incidents.of(name), sources.claims.holder(name)]);
     const run = holder && (await runs.get(holder.run, name));
     return {
       machine: name,

@@ -1,6 +1,6 @@
 import type { Entry } from "../../journal.ts";
 import { hasActed, lastAct } from "../../journal-queries.ts";
-import { confirmDesired, isRevocable, revertDesired } from "../../ledger.ts";
+import { confirmDesired, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
 import { createRuns } from "../../runs.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
@@ -64,8 +64,9 @@ export async function revertUnstored(
 const storedWithinMs = 60_000;
 
 /** Reverts orders whose worker died before it could store the event. */
-export async function sweepOrders(runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "store">): Promise<void> {
-  for (const { before, event, machine, since = "" } of await runtime.ledger.all()) {
+export async function sweepOrders(runtime: Pick<RuntimeContext, "bus" | "clock" | "ledger" | "picture" | "store">): Promise<void> {
+  for (const { value } of [...(await runtime.picture.records<LedgerEntry>("ledger")).values()]) {
+    const { before, event, machine, since = "" } = value;
     if (before === undefined || event === undefined || runtime.clock.now() - Date.parse(since) < storedWithinMs) continue;
     await revertUnstored(runtime, machine, event);
   }

@@ -1,0 +1,128 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { createMemoryStore, createStorms, type EventStore, recordsIn } from "#events";
+import { createFleetPicture } from "#events/fleet-picture.ts";
+import { readLosses } from "#functions/operator/losses.ts";
+import { readCutOff, readIncidentsSince, readStorms } from "#functions/outage.ts";
+import { fleet, stormsIn } from "#functions/rules/storms.ts";
+import { createStormKeeper } from "#functions/storms.ts";
+import { createFakeTime } from "#functions/testing/mod.ts";
+import { rack, startRig } from "./rig.ts";
+
+const limits = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
+const hold = { reason: "fans", by: "alice", since: "2026-01-01T00:00:00Z" };
+
+/** Machines `m0`, `m1`, … with 20 in each rack and on each switch, over a store that counts the records that are read. */
+async function hall(size: number, isLost: (index: number) => boolean) {
+  const clock = createFakeTime({ turns: 0 }).clock();
+  const real = createMemoryStore({ clock });
+  const read = { records: 0, lists: 0 };
+  const kv: EventStore["kv"] = {
+    ...real.kv,
+    get: (bucket, key) => {
+      read.records += 1;
+      return real.kv.get(bucket, key);
+    },
+    list: (bucket) => {
+      read.lists += 1;
+      return real.kv.list(bucket);
+    },
+  };
+  const store = { ...real, kv };
+  const place = (index: number) => ({ name: `m${index}`, pool: "gpu", rack: `r${Math.floor(index / 20)}` });
+  const machines = Array.from({ length: size }, (_, index) => ({ ...place(index), domains: [`switch:${place(index).rack}`] }));
+  const byName = new Map(machines.map((machine) => [machine.name, machine]));
+  const inventory = { machines: () => machines, has: (name: string) => byName.has(name), machine: (name: string) => byName.get(name) };
+  const nodes = machines.map(({ name }, index) => ({ machine: name, ready: isLost(index) ? "unknown" : "true" }) as NodeView);
+  const sources = { ...recordsIn(store, clock, 0), clock, specs: [], store, inventory: inventory as unknown as Inventory };
+  await sources.settings.migrateHolds();
+  Object.assign(read, { records: 0, lists: 0 });
+  return { nodes, read, sources, picture: createFleetPicture(real, clock) };
+}
+
+test.each([
+  ["two are lost, which is no storm", (index: number) => index % 5000 === 0, [], 50],
+  ["five on one switch are lost", (index: number) => index < 5, ["switch:r0"], 100],
+  ["2 % are lost", (index: number) => index % 50 === 0, [fleet], 1100],
+])("of 10,000 machines, the storm guard reads few when %s", async (_, isLost, groups, most) => {
+  const { nodes, read, sources } = await hall(10_000, isLost);
+  expect(await readStorms(nodes, sources, limits)).toEqual(groups);
+  expect(read.lists).toBe(0);
+  expect(read.records).toBeLessThan(most);
+});
+
+test("the storm guard judges as if it had read every machine", async () => {
+  const kind = fc.constantFrom("on", "on", "on", "on", "on", "on", "held", "off", "quarantined");
+  const fleets = fc.record({
+    kinds: fc.array(kind, { minLength: 60, maxLength: 60 }),
+    lost: fc.uniqueArray(fc.nat(59), { maxLength: 12, size: "max" }),
+    heldRack: fc.nat(5),
+  });
+  const judge = fc.asyncProperty(fleets, async ({ heldRack, kinds, lost }) => {
+    const { nodes, sources } = await hall(60, (index) => lost.includes(index));
+    const { clock, ledger, settings } = sources;
+    await settings.setHold({ scope: "rack", name: `r${heldRack}`, ...hold });
+    const quarantine = { reason: "failed", run: "run", since: new Date(clock.now()).toISOString() };
+    for (const [index, is] of kinds.entries()) {
+      if (is === "held") await settings.setHold({ scope: "machine", name: `m${index}`, ...hold });
+      else if (is !== "on") await ledger.change(`m${index}`, (entry) => ({ ...entry, ...(is === "off" ? { want: is } : { quarantine }) }));
+    }
+    const everything = { ...sources, settings: { ...settings, holds: (now: number) => settings.holds(now) } };
+    const whole = stormsIn(await readCutOff(nodes, everything), limits);
+    const found = await readStorms(nodes, sources, limits);
+    // A storm of the fleet holds every machine back.
+    if (whole.includes(fleet)) expect(found).toContain(fleet);
+    else expect(found).toEqual(whole);
+  });
+  await fc.assert(judge, { numRuns: 100 });
+});
+
+test("the repeat guard reads the incidents of the last day, also one that the fleet picture does not show yet", async () => {
+  const { nodes, picture, read, sources } = await hall(1000, (index) => index === 7);
+  const { incidents } = sources;
+  for (let index = 100; index < 400; index += 1) await incidents.open(`m${index}`, "long ago", 0);
+  await incidents.open("m5", "today", 2000);
+  const seen = new Map(await picture.records("incidents"));
+  await picture.stop();
+  await incidents.open("m7", "just now", 3000);
+  const lagging = { ...sources, picture: { ...picture, records: async () => seen as never } };
+  read.records = 0;
+  const found = await readIncidentsSince(1000, { reachable: true, nodes, changed: [] }, lagging);
+  expect([found.map(({ machine }) => machine), read]).toEqual([["m5", "m7"], { records: 2, lists: 0 }]);
+  expect(await readIncidentsSince(1000, undefined, lagging)).toHaveLength(302);
+});
+
+/** A rack of which three machines are cut off, which is a storm. */
+async function partitioned(watch: boolean) {
+  const rig = await startRig({ machines: rack, watch });
+  await rig.clock.sleep(120_000);
+  for (const name of rack.slice(0, 3)) rig.world.machine(name).isolate();
+  await rig.clock.sleep(120_000);
+  return rig;
+}
+
+test("a storm does not end because the fleet picture lags", async () => {
+  const { clock, ports, runtime } = await partitioned(false);
+  const storms = createStorms(runtime.store);
+  const storm = { group: fleet, since: "2026-01-01T00:03:00.000Z" };
+  await storms.change(() => [storm]);
+  const before = createMemoryStore({ clock });
+  await recordsIn(before, clock, 0).settings.setHold({ scope: "pool", name: "workers", ...hold });
+  const picture = { ...runtime.picture, read: async () => before };
+  const keep = createStormKeeper({ runtime: { ...runtime, picture }, inventory: ports.inventory, limits });
+  keep({ reachable: true, nodes: await ports.cluster.nodes(), changed: [] });
+  await clock.sleep(1000);
+  expect(await storms.all()).toEqual([storm]);
+});
+
+test("the list of lost machines does not ask the cluster while its Nodes are watched", async () => {
+  const { ports, runtime, worker } = await partitioned(true);
+  const cluster = { ...ports.cluster, nodes: () => Promise.reject(new Error("the cluster was asked")) };
+  const read = (more: object) => readLosses({ limits, runtime, runs: worker.runs, ports: { ...ports, cluster: { ...cluster, ...more } } });
+  const { lost, of, storms } = await read({});
+  expect([lost.map(({ machine }) => machine), of, storms]).toEqual([rack.slice(0, 3), 10, [fleet]]);
+  expect(lost[0]?.state).toContain("suspect the network");
+  await expect(read({ seen: () => ({ reachable: false, nodes: [], changed: [] }) })).rejects.toThrow("the cluster was asked");
+});
