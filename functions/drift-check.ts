@@ -2,7 +2,11 @@ import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, Te
 import { defineFunction } from "./define.ts";
 import { compare } from "./fragments/drift.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
+import { readAhead } from "./fragments/steps.ts";
 import type { Drift } from "./history.ts";
+
+/** How many machines are asked at the same time. */
+const atOnce = 16;
 
 /**
  * Compare what is declared with what runs, and report new differences. Known differences are reported again only if the policy allows
@@ -16,16 +20,20 @@ export default defineFunction(
     timeout: "12h",
   },
   async ({ event, step, ports }) => {
-    const { machine: only } = event.data;
-    const names = ports.inventory.machines().map(({ name }) => name);
-    const machines = only === undefined ? names.filter((name) => ports.configs.has(name)) : [only];
+    const { machine: only, machines: named, pool, rack } = event.data;
+    const chosen = (named ? [...new Set(named)].map((name) => ports.inventory.machine(name)) : ports.inventory.machines())
+      .filter((one) => (pool ?? one.pool) === one.pool && (rack ?? one.rack) === one.rack)
+      .map(({ name }) => name);
+    const machines = only === undefined ? chosen.filter((name) => ports.configs.has(name)) : [only];
+    if (machines.length === 0 && (named ?? pool ?? rack)) throw new RefusedError("none of these machines has a declared configuration");
     const mayRepair = ({ of }: Drift) => ports.policy.drift.repair.some((may) => may === of);
     // Another wrong value needs the same repair, so it is not reported again.
     const newsIn = (drift: readonly Drift[]) => canonical(drift.map((one) => (mayRepair(one) ? { ...one, running: "" } : one)));
     const unread: Record<string, string> = {};
-    for (const machine of machines) {
-      const ifAwake = async (signal: AbortSignal) => ((await sleepNow(machine, ports)) ? null : compare(machine, ports, signal));
-      const found = await step.read(`compare ${machine}`, ifAwake, { timeout: "2m" });
+    const ifAwake = async (machine: string, signal: AbortSignal) =>
+      (await sleepNow(machine, ports)) ? null : compare(machine, ports, signal);
+    for (const [machine, read] of readAhead(machines, atOnce, ifAwake)) {
+      const found = await step.read(`compare ${machine}`, read, { timeout: "2m" });
       if (!found && only !== undefined) throw new RefusedError(`${machine} is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
       if (!found) continue;
       const { before, drift } = found;

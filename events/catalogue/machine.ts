@@ -43,10 +43,15 @@ export const maintenanceEntered = defineEvent("maintenance-entered", {
   key: (data) => data.machine,
 });
 
-/** Compare what is declared with what runs, on one machine or on all. */
+/** Compare what is declared with what runs, on one machine, on several, on those of a pool or a rack, or on all. */
 export const driftCheckRequested = defineEvent("drift-check-requested", {
   origin: "external",
-  schema: z.strictObject({ machine: machine.optional() }),
+  schema: z.strictObject({
+    machine: machine.optional(),
+    machines: z.array(machine).min(1).optional(),
+    pool: z.string().min(1).optional(),
+    rack: z.string().min(1).optional(),
+  }),
   key: (data) => data.machine ?? "fleet",
 });
 

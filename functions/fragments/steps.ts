@@ -14,6 +14,41 @@ export const prefixed = (step: Step, prefix: string): Step => ({
   sleep: (name, ...rest) => step.sleep(prefix + name, ...rest),
 });
 
+/**
+ * Yields each machine with the work of a step that reads it. A run does one step at a time, so that work also begins to read the next
+ * machines, `atOnce` in all, and their steps find the answers waiting. A step that is in the journal begins nothing, and one that is tried
+ * again reads anew. Reads that are left when the loop ends are aborted.
+ */
+export function* readAhead<Result>(
+  machines: readonly string[],
+  atOnce: number,
+  read: (machine: string, signal: AbortSignal) => Promise<Result>,
+): Generator<readonly [machine: string, work: (signal: AbortSignal) => Promise<Result>]> {
+  const begun = new Map<string, { readonly answer: Promise<Result>; readonly stop: AbortController }>();
+  const begin = (machine: string) => {
+    const stop = new AbortController();
+    const answer = read(machine, stop.signal);
+    // The machine's own step throws the error.
+    answer.catch(() => undefined);
+    begun.set(machine, { answer, stop });
+  };
+  try {
+    for (const [index, machine] of machines.entries()) {
+      const work = (signal: AbortSignal) => {
+        const early = begun.get(machine);
+        begun.delete(machine);
+        signal.addEventListener("abort", () => early?.stop.abort(signal.reason));
+        const answer = early?.answer ?? read(machine, signal);
+        for (const next of machines.slice(index + 1, index + atOnce)) if (!begun.has(next)) begin(next);
+        return answer;
+      };
+      yield [machine, work];
+    }
+  } finally {
+    for (const { stop } of begun.values()) stop.abort();
+  }
+}
+
 /** Changes an act before it is performed, for example with a condition. */
 export type Adapt = (act: Act) => Act;
 

@@ -227,3 +227,44 @@ test("secrets in a configuration are neither reported nor written to the journal
   expect(JSON.stringify(await rig.journal(run))).not.toContain("hunter2");
   expect(JSON.stringify(await told(rig))).not.toContain("hunter2");
 });
+
+test("sixteen machines are asked at a time, each once, and each has its own step", async () => {
+  const machines = Array.from({ length: 40 }, (_, index) => `gpu-${index}`);
+  const rig = await startRig({ machines, functions: [driftCheck] });
+  const asked: string[] = [];
+  const asking = { now: 0, most: 0 };
+  rig.ports.configs.diff = async (machine) => {
+    asked.push(machine);
+    asking.most = Math.max(asking.most, ++asking.now);
+    await rig.clock.sleep(10_000);
+    asking.now -= 1;
+    return [];
+  };
+  const { run, status } = await check(rig);
+  expect([status, asking.most, asked.toSorted()]).toEqual(["ok", 16, machines.toSorted()]);
+  const steps = (await rig.journal(run)).flatMap((entry) => (entry.is === "done" ? entry.step : []));
+  expect(steps).toEqual([...machines.map((name) => `compare ${name}`), "what could not be read"]);
+});
+
+test("a machine that was asked early and hangs is asked again in its own step", async () => {
+  const rig = await start();
+  let hangs = true;
+  rig.ports.configs.diff = async (machine) => {
+    if (machine !== "gpu-02" || !hangs) return [];
+    hangs = false;
+    return new Promise(() => undefined);
+  };
+  const { run, status } = await check(rig);
+  expect(status).toBe("ok");
+  expect((await rig.journal(run)).filter(({ is }) => is === "failed")).toMatchObject([{ step: "compare gpu-02" }]);
+});
+
+test.each([
+  [{ machines: ["gpu-03", "gpu-01"] }, ["gpu-03", "gpu-01"]],
+  [{ pool: "workers", rack: "b" }, ["gpu-02", "gpu-03"]],
+])("a check of %j compares only those machines", async (data, compared) => {
+  const rig = await startRig({ machines: names.map((name, index) => ({ name, rack: index === 0 ? "a" : "b" })), functions: [driftCheck] });
+  const run = await rig.say("drift-check-requested", data);
+  expect(await rig.ended(run)).toBe("ok");
+  expect((await rig.lines(run)).join().match(/(?<=compare )gpu-\d+/g)).toEqual(compared);
+});
