@@ -3,7 +3,7 @@ import type { PlannedRun } from "#adapters/operator/port.ts";
 import { forEachConcurrently, listed } from "#events";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
-import { chooseMachines, type GroupOptions } from "./scope.ts";
+import { addGroupOptions, chooseMachines, type GroupOptions } from "./scope.ts";
 import type { Shell } from "./shell.ts";
 import { watch } from "./watch.ts";
 
@@ -61,9 +61,7 @@ export interface SelectOptions extends GroupOptions {
 
 /** Adds the options of `SelectOptions` to a command. */
 export const addSelectOptions = (command: Command): Command =>
-  command
-    .option("--pool <pool>", "every machine of this pool")
-    .option("--rack <rack>", "every machine in this rack")
+  addGroupOptions(command)
     .option("--at-once <count>", "for several machines: how many at the same time (default 1); none starts after a failure", readCount)
     .option("--yes", "with --pool or --rack: do not ask for confirmation");
 
@@ -165,7 +163,8 @@ async function follow(shell: Shell, machine: string, run: string): Promise<{ rea
   return { exit: followed.exit, reason };
 }
 
-async function confirm({ terminal }: Shell, what: string, machines: readonly string[]): Promise<void> {
+/** Asks the person at the terminal whether to go on with these machines, and throws unless they agree. */
+export async function confirm({ terminal }: Shell, what: string, machines: readonly string[]): Promise<void> {
   const about = `${what}: ${machines.length} ${machines.length === 1 ? "machine" : "machines"} (${listed(machines)})`;
   if (!terminal) throw new Failure("usage", `${about} must be confirmed`, { hint: "Check the list, then add --yes" });
   if (/^y(es)?$/i.test((await terminal.ask(`${about}. Go on? [y/N] `)).trim())) return;

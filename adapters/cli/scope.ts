@@ -1,6 +1,7 @@
+import type { Command } from "commander";
 import type { InventoryEntry } from "#adapters/operator/port.ts";
-import { listed } from "#events";
-import { Failure } from "./failure.ts";
+import { forEachConcurrently, listed } from "#events";
+import { type Exit, Failure } from "./failure.ts";
 import type { Shell } from "./shell.ts";
 
 /** The options `--pool` and `--rack`. */
@@ -8,6 +9,10 @@ export interface GroupOptions {
   readonly pool?: string;
   readonly rack?: string;
 }
+
+/** Adds the options of `GroupOptions` to a command. */
+export const addGroupOptions = (command: Command): Command =>
+  command.option("--pool <pool>", "every machine of this pool").option("--rack <rack>", "every machine in this rack");
 
 /** The machine, pool or rack that a hold or a trust level applies to. */
 export interface Scope {
@@ -72,6 +77,39 @@ export async function applyToEach(
   }
   shell.show(scopes.length === 1 ? results[0] : { results }, () => []);
   return "ok";
+}
+
+const requestsAtOnce = 16;
+
+/**
+ * Sends a request for each chosen machine, side by side, and prints the answers in the order of the machines. One that fails does not stop
+ * the others. With `--json`, the answers for a group or for several names are listed under `results`.
+ */
+export async function askEach<Answer extends object>(
+  shell: Shell,
+  chosen: { readonly names: readonly string[]; readonly machines: readonly string[] },
+  ask: (machine: string) => Promise<Answer>,
+  lineOf: (machine: string, answer: Answer) => string,
+): Promise<Exit> {
+  const { machines, names } = chosen;
+  const [first] = names;
+  if (first !== undefined && machines.length === 1) {
+    const answer = await ask(first);
+    shell.show(answer, () => [lineOf(first, answer)]);
+    return "ok";
+  }
+  const ends: { readonly result: object; readonly line: string; readonly exit: Exit }[] = [];
+  await forEachConcurrently([...machines.entries()], requestsAtOnce, async ([index, machine]) => {
+    try {
+      const answer = await ask(machine);
+      ends[index] = { result: { machine, ...answer }, line: lineOf(machine, answer), exit: "ok" };
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      ends[index] = { result: { machine, error: error.message }, line: `${machine}: ${error.message}`, exit: error.exit };
+    }
+  });
+  shell.show({ results: ends.map(({ result }) => result) }, () => ends.map(({ line }) => line));
+  return ends.find(({ exit }) => exit !== "ok")?.exit ?? "ok";
 }
 
 /** A scope as people type it, such as `pool gpu`. */

@@ -59,7 +59,7 @@ export interface OperatorApi extends ConsoleApi {
   /** The GPUs as last seen, with their faults. Reads only memory. Throws LO_UNKNOWN_MACHINE. */
   gpus(filter: GpuFilter): Promise<GpuList>;
   /** Which machines sleep, why, and what happens next. Reads only memory. Throws LO_UNKNOWN_POOL. */
-  capacity(pool?: string): Promise<CapacityView>;
+  capacity(only?: { readonly pool?: string | undefined; readonly rack?: string | undefined }): Promise<CapacityView>;
   /** Why a machine does or does not wake for a pod, `namespace/name`. Throws LO_UNKNOWN_POD. */
   whyPod(pod: string): Promise<WhyPod>;
   /** What each function would do for this event now: its steps, every guard's verdict, and why it would stop. Nothing is done or stored. */

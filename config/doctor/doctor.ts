@@ -57,7 +57,8 @@ const host: readonly Finding[] = [ok("Node.js", `${process.versions.node}, at ${
 
 /**
  * Checks everything that a configuration names: the configuration itself, this host, the store, the cluster and every machine. Changes
- * nothing, and pins nothing. A check that fails or hangs becomes a finding and does not stop the others.
+ * nothing, and pins nothing. A check that fails or hangs becomes a finding and does not stop the others. It asks each BMC itself, and does
+ * not use what a running Lightsout has seen: that says nothing about the passwords and certificates in this file.
  */
 export async function doctor(options: DoctorOptions): Promise<readonly Check[]> {
   const { env, listen, withinMs = 30_000, now = () => systemClock.now() } = options;

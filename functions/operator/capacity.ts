@@ -1,4 +1,4 @@
-import type { CapacityRow, CapacityView, CauseRow, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
+import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
 import { type EventStore, LightsoutError, listed, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { peakWatts } from "../rules/watts.ts";
@@ -20,16 +20,23 @@ const saving = (wattHours: number | undefined, price: number | undefined): Savin
   wattHours === undefined ? undefined : { kWh: Math.round(wattHours) / 1000, money: price && Math.round((wattHours * price) / 10) / 100 };
 
 /** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
-export async function viewCapacity({ picture }: RuntimeContext, ports: Ports, only?: string): Promise<CapacityView> {
+export async function viewCapacity(
+  { picture }: RuntimeContext,
+  ports: Ports,
+  { pool: only, rack }: Parameters<OperatorApi["capacity"]>[0] = {},
+): Promise<CapacityView> {
   const fleet = await ports.capacity.fleet();
   const { load, now } = fleet;
   if (only !== undefined && !fleet.pools.has(only)) {
     const hint = fleet.pools.size > 0 ? `These scale: ${listed([...fleet.pools.keys()])}` : "Write scale: { min: 1 } in a pool";
     throw new LightsoutError("LO_UNKNOWN_POOL", `no pool that scales is called "${only}"`, { hint });
   }
-  const all = [...fleet.members.values()];
-  const pools = [...fleet.pools.values()].filter(({ name }) => name === (only ?? name));
-  const members = only === undefined ? all.filter(({ entry, scale }) => scale ?? entry.asleep) : (pools[0]?.members ?? []);
+  const isInRack = ({ machine }: Member) => rack === undefined || machine.rack === rack;
+  const all = [...fleet.members.values()].filter(isInRack);
+  const pools = [...fleet.pools.values()].filter(
+    ({ members, name }) => name === (only ?? name) && (rack === undefined || members.some(isInRack)),
+  );
+  const members = only === undefined ? all.filter(({ entry, scale }) => scale ?? entry.asleep) : (pools[0]?.members.filter(isInRack) ?? []);
   // Only a limit can veto, and a plan is the costly part.
   const { limit, perRack, price } = ports.policy.watts;
   const vetoed = load && (limit ?? perRack) ? planWakes(fleet, load, ports).vetoed : undefined;
@@ -52,9 +59,9 @@ export async function viewCapacity({ picture }: RuntimeContext, ports: Ports, on
       ...{ name: one.name, pool: one.machine.pool, watts: drawOf(one) },
       ...(load || one.state !== "away" ? stateOf(one, nextOfSleeper) : { state: "unknown" }),
     })),
-    causes: causesOf(fleet, only),
+    causes: causesOf(fleet, (only ?? rack) === undefined ? undefined : pools.map(({ name }) => name)),
     watts: {
-      ...{ limit, perRack, now: sum(all.map(drawOf)) },
+      ...{ limit: rack === undefined ? limit : undefined, perRack, now: sum(all.map(drawOf)) },
       most: sum(on.map(({ machine, watts }) => peakWatts(machine.watts, watts?.most))),
       unmeasured: on.filter(({ watts }) => watts?.now === undefined).length,
     },
@@ -103,7 +110,7 @@ function stateOf(member: Member, nextOfSleeper: (member: Member) => string | und
   return observed ? { ...awake, next: "would sleep, but trust is observe" } : { ...awake, sleepsAt: iso(sleepsAt) };
 }
 
-function causesOf(fleet: Fleet, only: string | undefined): CauseRow[] {
+function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[] {
   const { demands, load, members, pools, wakes } = fleet;
   const held = heldCauses(fleet);
   const pending = Map.groupBy(load?.pending ?? [], ({ workload }) => workload);
@@ -128,7 +135,7 @@ function causesOf(fleet: Fleet, only: string | undefined): CauseRow[] {
     return { state: length < wanted ? "waiting" : "met", detail: `${wanted} wanted, ${length} serving` };
   };
   return [...demands.values()]
-    .filter((demand) => demand.request?.awake !== 0 && (only === undefined || (poolOf(demand) ?? only) === only))
+    .filter((demand) => demand.request?.awake !== 0 && (only?.some((pool) => (poolOf(demand) ?? pool) === pool) ?? true))
     .map((demand) => ({ cause: demand.cause, since: iso(demand.since), until: timeOf(demand.request?.until), ...judge(demand) }))
     .toSorted((a, b) => Number(b.state === "stopped") - Number(a.state === "stopped") || a.since.localeCompare(b.since));
 }

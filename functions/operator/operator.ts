@@ -118,7 +118,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     ...createDeadLetters(runtime),
     frozen,
     shadow: async (days) => ({ ...(await scorecard(worker, days)), sleep: await shadowOfSleep(ports, days) }),
-    capacity: (pool) => viewCapacity(runtime, ports, pool),
+    capacity: (only) => viewCapacity(runtime, ports, only),
     gpus: (filter) => listGpus(runtime, ports, filter),
     whyPod: (pod) => explainPod(pod, ports),
     vendorReports: (machine, now) => readReports(machine, now, ports),

@@ -16,7 +16,7 @@ export function attestCommand(program: Command, shell: Shell): void {
   program
     .command("attest")
     .description("state that you have seen a machine off, when its BMC cannot report that; or withdraw the statement")
-    .argument("<machine>")
+    .argument("<machine>", "only one, because you vouch for each machine that you have looked at")
     .addArgument(new Argument("<what>", "off, or withdraw").choices(["off", "withdraw"]))
     .option("--reason <text>", "what you saw (required); kept with your name")
     .option("--for <duration>", "how long your statement is valid, at most 24h (default 4h); any sign of life ends it at once")

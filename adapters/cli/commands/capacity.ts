@@ -2,11 +2,12 @@ import type { Command } from "commander";
 import type { CapacityRow, CapacityView, Saving, UpsRow } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
 import { segment } from "../client.ts";
+import { chooseMachines, type GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { firstOf, paint, table } from "../text.ts";
 import { showList } from "../watch.ts";
 
-type Options = { readonly pool?: string; readonly all?: boolean; readonly watch?: boolean };
+type Options = GroupOptions & { readonly all?: boolean; readonly watch?: boolean };
 
 /** More machines than this are grouped, and longer tables are cut. */
 const maxRows = 30;
@@ -17,14 +18,17 @@ export function capacityCommand(program: Command, shell: Shell): void {
     .command("capacity")
     .description("show which machines sleep, why, and what happens next; with watts, savings and batteries")
     .option("--pool <pool>", "only this pool")
+    .option("--rack <rack>", "only the machines in this rack, their watts and their pools")
     .option("--all", `print a line for each machine and cause, even if there are more than ${maxRows}`)
     .option("--watch", "keep running, and print it again when a machine, a cause or a UPS changes its state")
     .action(
-      shell.action(async ({ all, pool, watch }: Options) => {
-        const read = () => shell.client.get<CapacityView>(`/v1/capacity${pool === undefined ? "" : `?pool=${segment(pool)}`}`);
+      shell.action(async ({ all, watch, ...group }: Options) => {
+        if (group.rack !== undefined) await chooseMachines(shell, [], group);
+        const query = Object.entries(group).map(([name, value]) => `${name}=${segment(String(value))}`);
+        const read = () => shell.client.get<CapacityView>(`/v1/capacity?${query.join("&")}`);
         const most = all ? Number.POSITIVE_INFINITY : maxRows;
         const ignored = ["now", "watts", "saved", "charge", "runtimeMs"];
-        return showList(shell, watch, { read, ignored, lines: (view) => linesOf(view, most) });
+        return showList(shell, watch, { read, ignored, lines: (view) => linesOf(view, most, group) });
       }),
     );
 }
@@ -39,7 +43,11 @@ export const savingText = ({ kWh, money }: Saving): string =>
     money !== undefined && `worth ${money.toFixed(2)}`,
   ]);
 
-function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: CapacityView, most: number): string[] {
+function linesOf(
+  { causes, halted, machines, now, pools, saved, ups, watts }: CapacityView,
+  most: number,
+  { rack }: GroupOptions,
+): string[] {
   const between = (from: string | undefined, to: string | undefined) =>
     from && to && humanDuration(Math.max(1, Math.round((Date.parse(to) - Date.parse(from)) / 1000)) * 1000);
   const section = (heads: readonly string[], rows: readonly (string | undefined)[][]) =>
@@ -55,7 +63,11 @@ function linesOf({ causes, halted, machines, now, pools, saved, ups, watts }: Ca
   );
   return [
     ...(halted === undefined ? [] : [paint("red", halted)]),
-    ...(pools.length === 0 ? ["No pool scales. To let idle machines sleep, write scale: { min: 1 } in a pool of lightsout.yaml"] : []),
+    ...(pools.length === 0
+      ? [
+          `No pool${rack === undefined ? "" : ` in rack ${rack}`} scales. To let idle machines sleep, write scale: { min: 1 } in a pool of lightsout.yaml`,
+        ]
+      : []),
     ...pools.map(({ asleep, awake = "?", by, minimum, name, size }) =>
       paint(
         "bold",

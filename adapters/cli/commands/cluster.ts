@@ -1,6 +1,7 @@
 import type { Command } from "commander";
+import { listed } from "#events";
 import { addPlanAndWait, addSendOptions, readVersion, type SendOptions, send } from "../orders.ts";
-import { readMachine } from "../scope.ts";
+import { addGroupOptions, chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
 /** Orders for the cluster as a whole: `bootstrap`, `cold-start`, `restore`, `kubernetes-upgrade` and `drift`. */
@@ -52,10 +53,17 @@ export function clusterCommands(program: Command, shell: Shell): void {
   );
 
   addPlanAndWait(
-    program.command("drift").description("compare what is declared with what runs, on one machine or on all").argument("[machine]"),
-  ).action(
-    shell.action(async (machine: string | undefined, given: SendOptions) =>
-      send(shell, `drift check of ${machine ?? "all machines"}`, { type: "drift-check-requested", data: { machine } }, given),
+    addGroupOptions(
+      program.command("drift").description("compare what is declared with what runs").argument("[machines...]", "default: all"),
     ),
+  ).action(
+    shell.action(async (names: readonly string[], given: SendOptions & GroupOptions) => {
+      const { pool, rack } = given;
+      const type = "drift-check-requested";
+      if (names.length === 0 && (pool ?? rack) === undefined) return send(shell, "drift check of all machines", { type, data: {} }, given);
+      const machines = await chooseMachines(shell, names, given);
+      const named = machines.length === 1 ? { machine: machines[0] } : { machines };
+      return send(shell, `drift check of ${listed(machines)}`, { type, data: names.length === 0 ? { pool, rack } : named }, given);
+    }),
   );
 }

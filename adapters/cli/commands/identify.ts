@@ -2,37 +2,37 @@ import type { Command } from "commander";
 import { humanDuration, isDuration } from "#events";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
-import { readMachine } from "../scope.ts";
+import { addGroupOptions, askEach, chooseMachines, type GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 
-interface Options {
+interface Options extends GroupOptions {
   readonly for?: string;
   readonly off?: boolean;
 }
 
 /** `identify`: blinks a machine's locator light, to find the machine in its rack. */
 export function identifyCommand(program: Command, shell: Shell): void {
-  program
-    .command("identify")
+  addGroupOptions(program.command("identify"))
     .description("blink a machine's locator light, to find the machine in its rack")
-    .argument("<machine>")
+    .argument("[machines...]")
     .option("--for <duration>", "how long, such as 2m, at most 4m (default 30s)")
     .option("--off", "switch the light off")
     .action(
-      shell.action(async (given: string, { for: length, off }: Options) => {
-        const machine = readMachine(given);
+      shell.action(async (names: readonly string[], { for: length, off, ...group }: Options) => {
         if (length !== undefined && !isDuration(length)) {
           throw new Failure("usage", `"${length}" is not a duration`, { hint: "Write it like 30s or 2m" });
         }
         if (off && length !== undefined) throw new Failure("usage", "--off and --for contradict each other", { hint: "Give one of them" });
         const body = { ...(length === undefined ? {} : { for: length }), ...(off ? { off } : {}) };
-        const answer = await shell.client.post<{ seconds: number }>(`/v1/machines/${segment(machine)}/identify`, body);
-        shell.show(answer, () => [
-          answer.seconds === 0
-            ? `The light of ${machine} is off`
-            : `The light of ${machine} blinks for ${humanDuration(answer.seconds * 1000)}; stop it with: lightsout identify ${machine} --off`,
-        ]);
-        return "ok";
+        return askEach(
+          shell,
+          { names, machines: await chooseMachines(shell, names, group) },
+          (machine) => shell.client.post<{ seconds: number }>(`/v1/machines/${segment(machine)}/identify`, body),
+          (machine, { seconds }) =>
+            seconds === 0
+              ? `The light of ${machine} is off`
+              : `The light of ${machine} blinks for ${humanDuration(seconds * 1000)}; stop it with: lightsout identify ${machine} --off`,
+        );
       }),
     );
 }

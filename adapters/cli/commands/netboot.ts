@@ -1,11 +1,12 @@
 import type { Command } from "commander";
 import type { ArmRow } from "#adapters/operator/port.ts";
 import { segment } from "../client.ts";
-import { readMachine } from "../scope.ts";
+import { confirm } from "../orders.ts";
+import { addGroupOptions, askEach, chooseMachines, type GroupOptions } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
-/** `arms` lists the permissions to boot from the network and what was seen of each boot; `disarm` revokes one. */
+/** `arms` lists the permissions to boot from the network and what was seen of each boot; `disarm` revokes them. */
 export function armsCommands(program: Command, shell: Shell): void {
   program
     .command("arms")
@@ -19,17 +20,22 @@ export function armsCommands(program: Command, shell: Shell): void {
         return "ok";
       }),
     );
-  program
-    .command("disarm")
+  addGroupOptions(program.command("disarm"))
     .description("revoke a machine's permission to boot from the network; it then boots from disk")
-    .argument("<machine>")
+    .argument("[machines...]")
     .option("--reason <text>", "why; kept in the record")
+    .option("--yes", "with --pool or --rack: do not ask for confirmation")
     .action(
-      shell.action(async (given: string, body: { reason?: string }) => {
-        const machine = readMachine(given);
-        const answer = await shell.client.remove<{ arm: ArmRow | null }>(`/v1/arms/${segment(machine)}`, body);
-        shell.show(answer, () => [outcome(machine, answer.arm)]);
-        return "ok";
+      shell.action(async (names: readonly string[], { reason, yes, ...group }: GroupOptions & { reason?: string; yes?: boolean }) => {
+        const machines = await chooseMachines(shell, names, group);
+        // A machine that was wiped for an installation cannot boot without its permission.
+        if (names.length === 0 && !yes) await confirm(shell, "disarm", machines);
+        return askEach(
+          shell,
+          { names, machines },
+          (machine) => shell.client.remove<{ arm: ArmRow | null }>(`/v1/arms/${segment(machine)}`, { reason }),
+          (machine, { arm }) => outcome(machine, arm),
+        );
       }),
     );
 }

@@ -4,24 +4,34 @@ import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { entryLine, nextLines, summaryLine } from "../journal.ts";
+import { chooseMachines, type GroupOptions, readMachine } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
 import { readRun, showList, watch } from "../watch.ts";
 
 const states = ["queued", "running", "waiting", "asking", "parked", "finished"];
 
+type ListOptions = GroupOptions & { readonly machine?: readonly string[]; readonly watch?: boolean };
+
 /** `runs`: lists current and past runs. */
 export function runsCommand(program: Command, shell: Shell): void {
   program
     .command("runs")
     .description("list runs, the newest first")
+    .argument("[machines...]", "only runs on these machines")
     .addOption(new Option("--status <status>", "only runs with this status").choices(states))
-    .option("--machine <name>", "only runs on this machine")
+    .option("--machine <name>", "the same as naming the machine; may be repeated", addMachine)
+    .option("--pool <pool>", "only runs on the machines of this pool")
+    .option("--rack <rack>", "only runs on the machines in this rack")
     .option("--function <name>", "only runs of this function")
     .addOption(new Option("--limit <count>", "how many, at most (1 to 1000)").default("50").argParser(readLimit))
     .option("--watch", "keep running, and print the list again when it changes")
     .action(
-      shell.action(({ watch: watches, ...filters }: { readonly watch?: boolean }) => {
+      shell.action(async (given: readonly string[], { machine = [], watch: watches, ...rest }: ListOptions) => {
+        const names = [...given, ...machine].map(readMachine);
+        // The server checks names, because a machine that was removed keeps its runs.
+        if ((rest.pool ?? rest.rack) !== undefined) await chooseMachines(shell, names, rest);
+        const filters = { ...rest, ...(names.length > 0 && { machine: names.join(",") }) };
         const query = Object.entries(filters).map(([name, value]) => `${name}=${segment(String(value))}`);
         return showList(shell, watches, {
           read: () => shell.client.get<{ runs: RunSummary[]; more: boolean }>(`/v1/runs?${query.join("&")}`),
@@ -36,6 +46,11 @@ export function runsCommand(program: Command, shell: Shell): void {
         });
       }),
     );
+}
+
+function addMachine(name: string, before: readonly string[] = []): readonly string[] {
+  if (name.startsWith("-")) throw new InvalidArgumentError("It must be the name of a machine.");
+  return [...before, name];
 }
 
 function readLimit(text: string): string {

@@ -4,7 +4,7 @@ import type { Accepted } from "../accepted.ts";
 import { segment } from "../client.ts";
 import { Failure } from "../failure.ts";
 import { trustLine } from "../journal.ts";
-import { applyToEach, chooseScopes, type GroupOptions, readMachine, scopeText } from "../scope.ts";
+import { applyToEach, chooseMachines, chooseScopes, type GroupOptions, readMachine, type Scope, scopeText } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
@@ -16,17 +16,20 @@ export function trustCommand(program: Command, shell: Shell): void {
     .command("trust")
     .description("let Lightsout only observe, ask before it acts, or act by itself; without a level, show what it may do to a machine now")
     .usage("[options] [machines...] [observe|ask|auto]")
-    .argument("[machines...]", "their names, then the level: observe, ask or auto; `pool <pool>` means the same as the option")
+    .argument(
+      "[machines...]",
+      "their names, then the level: observe, ask or auto; `pool <pool>` and `rack <rack>` mean the same as the options",
+    )
     .option("--pool <pool>", "the whole pool")
+    .option("--rack <rack>", "each machine that is in this rack now, as if it were named")
     .action(
       shell.action(async (words: readonly string[], group: GroupOptions) => {
         const trust = words.at(-1);
         if (trust === undefined) throw new Failure("usage", "A machine or a level is missing", { hint: "See: lightsout trust --help" });
-        if (words.length === 1 && group.pool === undefined) return show(shell, readMachine(trust));
+        if (words.length === 1 && (group.pool ?? group.rack) === undefined) return show(shell, readMachine(trust));
         if (!levels.includes(trust))
           throw new Failure("usage", `"${trust}" is not one of ${levels.join(", ")}`, { hint: "Write the level last" });
-        const scopes = await chooseScopes(shell, words.slice(0, -1), group, ["machine", "pool", "rack"]);
-        if (scopes[0]?.scope === "rack") throw new Failure("usage", "A rack has no trust level", { hint: "Set it for machines or a pool" });
+        const scopes = await scopesOf(shell, words.slice(0, -1), group);
         return applyToEach(shell, scopes, async (about) => {
           const accepted = await shell.client.post<Accepted>("/v1/trust", { ...about, trust });
           const why = about.scope === "machine" ? await readWhy(shell, about.name) : undefined;
@@ -35,6 +38,13 @@ export function trustCommand(program: Command, shell: Shell): void {
         });
       }),
     );
+}
+
+/** A rack has no level of its own: it would compete with that of the pool. So each of its machines gets the level. */
+async function scopesOf(shell: Shell, words: readonly string[], group: GroupOptions): Promise<readonly Scope[]> {
+  if (group.rack !== undefined) return (await chooseMachines(shell, words, group)).map((name) => ({ scope: "machine", name }));
+  const scopes = await chooseScopes(shell, words, group, ["machine", "pool", "rack"]);
+  return scopes[0]?.scope === "rack" ? scopesOf(shell, [], { rack: scopes[0].name }) : scopes;
 }
 
 const readWhy = (shell: Shell, machine: string) => shell.client.get<Why>(`/v1/machines/${segment(machine)}/why`);

@@ -15,11 +15,14 @@ export const capacityRoutes: readonly Route[] = [
     path: "/v1/capacity",
     needs: "viewer",
     summary: "which machines sleep, why, and what happens next; also causes, watts, savings and batteries",
-    query: z.strictObject({ pool: z.string().optional() }),
+    query: z.strictObject({
+      pool: z.string().optional(),
+      rack: z.string().optional().describe("only its machines, their watts and their pools"),
+    }),
     responses: { 200: capacityView },
     errors: ["pool"],
     async handle({ operator, query }) {
-      const { machines, ...rest } = await operator.capacity(query.pool);
+      const { machines, ...rest } = await operator.capacity(query);
       return jsonList("machines", machines, rest);
     },
   }),

@@ -10,7 +10,9 @@ import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const filters = z.strictObject({
   status: runSummary.shape.status.optional(),
-  machine: z.string().optional(),
+  machine: z.string().optional().describe("only the runs of these; separated by commas"),
+  pool: z.string().optional(),
+  rack: z.string().optional(),
   function: z.string().optional(),
   prefix: z.string().optional().describe("of the run's id"),
   limit: z.int().min(1).max(1000).default(100),
@@ -108,21 +110,49 @@ function leftOff(journal: readonly Entry[]): string | undefined {
   return last && switchesOn(last.verb) ? undefined : last?.machine;
 }
 
+/** Up to this many machines, the runs of each are read from the index. For more, all runs are read until enough of them match. */
+const fewMachines = 64;
+
 /** Lists runs, newest first; `prefix` finds runs by the beginning of their id. */
 async function list({ operator, query: want }: RouteRequest<z.output<typeof filters>>): Promise<Response> {
-  const runs: RunSummary[] = [];
-  let known = false;
-  for await (const run of operator.runs(want.machine)) {
-    known = true;
-    if (want.status !== undefined && run.status !== want.status) continue;
-    if (want.function !== undefined && run.function !== want.function) continue;
-    if (want.prefix !== undefined && !run.run.startsWith(want.prefix)) continue;
-    if (runs.push(run) > want.limit) break;
-  }
-  // A machine that was removed from the inventory keeps its runs. A name with neither runs nor a machine is a mistake, and `held` throws
-  // the error for it.
-  if (want.machine !== undefined && !known) await operator.held(want.machine);
+  const machines = machinesOf(operator, want);
+  const newest = async (machine?: string) => {
+    const found: RunSummary[] = [];
+    let known = false;
+    for await (const run of operator.runs(machine)) {
+      known = true;
+      if (machines && !machines.has(run.key)) continue;
+      if (want.status !== undefined && run.status !== want.status) continue;
+      if (want.function !== undefined && run.function !== want.function) continue;
+      if (want.prefix !== undefined && !run.run.startsWith(want.prefix)) continue;
+      if (found.push(run) > want.limit) break;
+    }
+    // A machine that was removed from the inventory keeps its runs. A name with neither runs nor a machine is a mistake, and `held` throws
+    // the error for it.
+    if (machine !== undefined && !known) await operator.held(machine);
+    return found;
+  };
+  const oneByOne = machines && (want.machine !== undefined || machines.size <= fewMachines);
+  const lists = await Promise.all(oneByOne ? [...machines].map((machine) => newest(machine)) : [newest()]);
+  const runs = lists.length === 1 ? lists.flat() : lists.flat().toSorted(inOrderOfIndex);
   return json({ runs: runs.slice(0, want.limit), more: runs.length > want.limit });
+}
+
+/** The machines whose runs are wanted; `undefined` for all runs. */
+function machinesOf(
+  operator: RouteRequest["operator"],
+  { machine, pool, rack }: z.output<typeof filters>,
+): ReadonlySet<string> | undefined {
+  const named = machine === undefined ? undefined : new Set(machine.split(","));
+  if ((pool ?? rack) === undefined) return named;
+  const found = operator.inventory().filter((one) => (pool ?? one.pool) === one.pool && (rack ?? one.rack) === one.rack);
+  return new Set(found.map(({ name }) => name).filter((name) => named?.has(name) ?? true));
+}
+
+/** Runs that have not finished come first, the last started first. Then come the others, the last finished first. */
+function inOrderOfIndex(one: RunSummary, other: RunSummary): number {
+  const rankOf = ({ startedAt, status, updatedAt }: RunSummary) => (status === "finished" ? `0 ${updatedAt}` : `1 ${startedAt}`);
+  return rankOf(other).localeCompare(rankOf(one));
 }
 
 async function follow({ operator, headers, method, param, streams, who }: RouteRequest): Promise<Response> {

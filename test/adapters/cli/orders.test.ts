@@ -47,18 +47,23 @@ test.each(["rebuild", "install", "drill", "retire", "upgrade", "gpus dismiss", "
   },
 );
 
-test.each(["power cycle", "hold --reason fans", "release"])("%s does nothing if one of several names is misspelt", async (command) => {
-  const rig = await rack();
-  const ran = await rig.run(...command.split(" "), "r740-01", "r740-2");
-  expect(ran).toMatchObject({ exit: 1, err: expect.stringContaining('No machine is called "r740-2"; nothing was done') });
-  expect(rig.operator.accepted).toEqual([]);
-});
+test.each(["power cycle", "hold --reason fans", "release", "drift", "identify", "disarm"])(
+  "%s does nothing if one of several names is misspelt",
+  async (command) => {
+    const rig = await rack();
+    const ran = await rig.run(...command.split(" "), "r740-01", "r740-2");
+    expect(ran).toMatchObject({ exit: 1, err: expect.stringContaining('No machine is called "r740-2"; nothing was done') });
+    expect(rig.operator.accepted).toEqual([]);
+  },
+);
 
 test.each([
   ["hold r740-01 cp-01 --reason fans", ["machine r740-01", "machine cp-01"]],
   ["hold --rack a --reason fans", ["rack a"]],
   ["release --pool gpu", ["pool gpu"]],
   ["trust --pool gpu ask", ["pool gpu"]],
+  ["trust --rack a ask", ["machine r740-01"]],
+  ["trust rack a ask", ["machine r740-01"]],
 ])("%s applies to %j", async (line, scopes) => {
   const { operator, run } = await rack();
   expect((await run(...line.split(" "))).exit).toBe(0);
@@ -71,6 +76,36 @@ test.each(["upgrade", "gpus dismiss", "gpus release"])("%s takes the machines of
   expect((await rig.run(...command.split(" "), "--rack", "a")).exit).toBe(1);
   expect((await rig.run(...command.split(" "), "--rack", "a")).exit).toBe(0);
   expect(orders(rig)).toEqual(["r740-01"]);
+});
+
+test("identify goes on after a machine has failed, and ends with a failure", async () => {
+  const { run } = await rack();
+  expect(await run("identify", "r740-02", "r740-01", "--off")).toMatchObject({
+    exit: 1,
+    out: 'r740-02: No machine is called "r740-02"\nThe light of r740-01 is off',
+  });
+  const { exit, out } = await run("identify", "--rack", "a", "--json");
+  expect([exit, JSON.parse(out)]).toEqual([0, { results: [{ machine: "r740-01", seconds: 30 }] }]);
+});
+
+test("disarm takes the machines of a rack, after a confirmation", async () => {
+  const { run } = await rack(["n"]);
+  expect(await run("disarm", "--rack", "a")).toMatchObject({ exit: 1, out: "" });
+  expect(await run("disarm", "--rack", "a", "--yes")).toMatchObject({ exit: 0, out: "r740-01 was never armed" });
+});
+
+test("runs lists those of several machines, a pool or a rack, the newest first", async () => {
+  const { operator, run } = await createRig();
+  for (const [index, key] of ["r740-01", "cp-01", "r740-02", "r740-01"].entries()) operator.begin(`run-${index}`, { key });
+  const listed = async (line: string) => (await run("runs", ...line.split(" "))).out.match(/run-\d|There are more/g);
+  expect(await listed("cp-01 --machine r740-01")).toEqual(["run-3", "run-1", "run-0"]);
+  expect(await listed("--pool gpu --limit 2")).toEqual(["run-3", "run-2", "There are more"]);
+  expect(await listed("--rack b")).toEqual(["run-2"]);
+  expect((await run("runs", "--rack", "z")).err).toContain("No machine is in rack z");
+  expect((await run("runs", "cp-01", "r750")).err).toContain('No machine is called "r750"');
+  const hall = Array.from({ length: 100 }, (_, index) => ({ name: `r740-0${index}`, pool: "gpu" }));
+  Object.assign(operator, { inventory: () => hall });
+  expect(await listed("--pool gpu")).toEqual(["run-3", "run-2", "run-0"]);
 });
 
 test("recover takes only the lost machines of a pool or a rack", async () => {

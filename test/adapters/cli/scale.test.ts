@@ -163,3 +163,12 @@ test("in a freeze, capacity still says who wants a machine off, and promises no 
   expect(shown).toMatch(/gpu-1 +away.*wants it off \(fans\)/);
   expect(shown).not.toContain("airing on");
 });
+
+test("capacity --rack shows the machines and the watts of that rack", async () => {
+  const machines = alike(3).map((machine, index) => ({ ...machine, rack: index === 0 ? "a" : "b" }));
+  const { cli } = await start({ machines, policy: { watts: { limit: 2000, perRack: 900 } } });
+  const shown = await cli("capacity --rack b");
+  expect(shown.match(/^gpu-\d/gm)).toEqual(["gpu-2", "gpu-3"]);
+  expect(shown).toContain("Draw: 12 W now, 900 W per rack");
+  expect(await cli("capacity --rack z")).toContain("No machine is in rack z");
+});

@@ -24,6 +24,8 @@ describe("what is sent", () => {
     ["restore --machine r740-01 --snapshot lab-1.db", "etcd-restore-requested", { machine: "r740-01", snapshot: "lab-1.db" }],
     ["drift", "drift-check-requested", {}],
     ["drift r740-01", "drift-check-requested", { machine: "r740-01" }],
+    ["drift r740-01 cp-01", "drift-check-requested", { machines: ["r740-01", "cp-01"] }],
+    ["drift --pool gpu --rack a", "drift-check-requested", { pool: "gpu", rack: "a" }],
   ])("%s sends %s, and with --plan nothing", async (line, type, data) => {
     const { run, operator } = await createRig();
     operator.starts("run-1");

@@ -81,6 +81,15 @@ test("BMCs that do not answer or hang do not stop other checks", async () => {
   expect(one(checks, "cp-01", "Talos").result).toBe("ok");
 });
 
+test("asks the BMCs side by side", async () => {
+  const { ask, rack } = await examine(["gpu-01", "gpu-02"].map((name) => ({ name, bmc: "dell", model: "PowerEdge R740" })));
+  const order: string[] = [];
+  for (const [name, bmc] of rack.bmcs) (bmc as RedfishBmc).intercept = () => void order.push(name);
+  await ask();
+  // Each BMC gets half of the requests. One after the other, the first quarter would all go to one BMC.
+  expect(new Set(order.slice(0, order.length / 4)).size).toBe(2);
+});
+
 test("reports a certificate that has expired, and one that expires soon", async () => {
   const examined = await examine();
   const { ask, rack, write } = examined;
