@@ -3,26 +3,32 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** The files that take longest, in the order in which they start. */
 const slow = `
-  e2e/crash e2e/stories peers/nats-users e2e/cluster peers/kubernetes-recovery peers/container peers/dashboard simulate/simulate docs/pages
-  functions/everywhere-rebuild chaos/chaos e2e/ways soak/soak functions/everywhere-power deploy/package peers/schemathesis
-  functions/quorum-histories e2e/demo functions/everywhere-bootstrap chaos/command fuzz/fuzz functions/everywhere-node-lost e2e/recovery
+  e2e/crash e2e/stories simulate/simulate peers/nats-users peers/kubernetes-recovery functions/everywhere-rebuild peers/container e2e/cluster
+  peers/dashboard functions/quorum-histories docs/pages chaos/chaos e2e/ways functions/everywhere-power deploy/package peers/schemathesis
+  soak/soak functions/everywhere-bootstrap e2e/demo fuzz/fuzz chaos/command
 `
   .trim()
   .split(/\s+/);
-/** So many other files start between two slow ones. */
-const between = 13;
+
+/** Places the files at even distances over the first `share` of the run. */
+const spread = (files: readonly TestSpecification[], share: number) =>
+  files.map((file, index) => ({ file, place: (share * index) / files.length }));
 
 /**
- * Spreads the slow files over the run. At its end they would leave a core idle. All at its beginning, their dozens of processes would make
- * each other miss deadlines.
+ * Mixes files that mostly wait for other programs with files that only compute, so that no core is idle. Slow files start early enough not
+ * to end last, and apart from each other: together, their dozens of processes would make each other miss deadlines.
  */
-class SpreadSlow extends BaseSequencer {
-  override async sort(files: TestSpecification[]) {
-    const placed = (await super.sort(files)).map((file, index) => {
-      const rank = slow.findIndex((name) => file.moduleId.endsWith(`/test/${name}.test.ts`));
-      return { file, place: rank === -1 ? index : rank * between };
-    });
-    return placed.toSorted((one, other) => one.place - other.place).map(({ file }) => file);
+class Mixed extends BaseSequencer {
+  override async sort(given: TestSpecification[]) {
+    const files = await super.sort(given);
+    const slowFiles = slow.flatMap((name) => files.filter(({ moduleId }) => moduleId.endsWith(`/test/${name}.test.ts`)));
+    const { waiting = [], computing = [] } = Object.groupBy(
+      files.filter((file) => !slowFiles.includes(file)),
+      ({ moduleId }) => (/\/test\/(peers|e2e)\//.test(moduleId) ? "waiting" : "computing"),
+    );
+    return [...spread(slowFiles, 0.65), ...spread(waiting, 0.75), ...spread(computing, 1)]
+      .toSorted((one, other) => one.place - other.place)
+      .map(({ file }) => file);
   }
 }
 
@@ -35,7 +41,7 @@ export default defineConfig({
     pool: "forks",
     // Many tests wait for other programs, so two workers would leave the cores idle for a third of the time.
     maxWorkers: 4,
-    sequence: { sequencer: SpreadSlow },
+    sequence: { sequencer: Mixed },
     // Node loads the files itself, as it does outside of tests. Files share their process, so Lightsout is loaded and optimised only once.
     experimental: { viteModuleRunner: false, nodeLoader: false },
     isolate: false,

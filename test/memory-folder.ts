@@ -5,7 +5,7 @@ import { join } from "node:path";
 const memory = "/dev/shm";
 
 /**
- * Creates a temporary folder for an embedded store: in memory where the system has 1 GiB for that, because a sync to a disk costs twenty
+ * Creates a temporary folder for a database: in memory where the system has 1 GiB for that, because a sync to a disk costs twenty
  * times the processor time. A store refuses events below 64 MiB of free space, which is all that a container gets by default.
  */
 export function memoryFolder(prefix: string): string {

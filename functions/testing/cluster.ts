@@ -1,6 +1,5 @@
-import { isDeepStrictEqual } from "node:util";
 import { type Cluster, gpuFaultValue, type NodeView, noGpuPods, type Owner, type Picture, type PodView } from "#adapters/cluster/port.ts";
-import { admit, type Clock, DeviceError, memoize } from "#events";
+import { admit, type Clock, DeviceError, isSameJson, memoize } from "#events";
 import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
@@ -34,7 +33,7 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
     const next: Picture = { reachable, nodes, changed: nodes };
     // Leases change most often and are quick to compare, so they come first.
     const renewed = next.nodes.some(({ leaseRenewed }, index) => leaseRenewed !== shown.nodes[index]?.leaseRenewed);
-    if (!renewed && isDeepStrictEqual(next, shown)) return;
+    if (!renewed && reachable === shown.reachable && isSameJson(nodes, shown.nodes)) return;
     shown = next;
     for (const tell of [...watchers]) tell(next);
   };

@@ -1,8 +1,7 @@
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { applyManifests } from "#adapters/cluster/kubernetes/apply.ts";
@@ -12,6 +11,7 @@ import { textAt } from "#adapters/cluster/kubernetes/json.ts";
 import { systemClock } from "#events";
 import { kubeconfig } from "#test/lab/kube-api.ts";
 import { createLabAuthority } from "#test/lab/kube-cert.ts";
+import { memoryFolder } from "#test/memory-folder.ts";
 import { freePort } from "./free-port.ts";
 import { type StandIn, startKubelet } from "./kubelet.ts";
 import { peer } from "./peer.ts";
@@ -54,7 +54,7 @@ export async function startKubernetes(
   options: { roles?: readonly string[]; lostAfter?: string } = {},
 ): Promise<Kubernetes> {
   const { lostAfter = "50s", roles = ["rbac.yaml", "rbac-scale.yaml"] } = options;
-  const folder = mkdtempSync(join(tmpdir(), "lightsout-kubernetes-"));
+  const folder = memoryFolder("lightsout-kubernetes-");
   const closers: (() => unknown)[] = [() => rmSync(folder, { recursive: true, force: true })];
   const close = async () => {
     for (const one of closers.splice(0).reverse()) await one();
