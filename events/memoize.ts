@@ -1,3 +1,5 @@
+import type { Clock } from "./clock.ts";
+
 /** Calls `compute` once for each key. Forgets all answers when it has `max` of them. The answer `undefined` is not remembered. */
 export function memoize<Answer, Key = string>(compute: (key: Key) => Answer, max = Number.POSITIVE_INFINITY): (key: Key) => Answer {
   let answers = new Map<Key, Answer>();
@@ -8,5 +10,17 @@ export function memoize<Answer, Key = string>(compute: (key: Key) => Answer, max
     if (answers.size >= max) answers = new Map();
     answers.set(key, answer);
     return answer;
+  };
+}
+
+/**
+ * Reads at most once in `ms`, and returns the last result in between: in a storm hundreds of recoveries ask for the same data at once.
+ * Default 1 second.
+ */
+export function cached<Value>(clock: Pick<Clock, "mono">, read: () => Promise<Value>, ms = 1000): () => Promise<Value> {
+  let last: { readonly at: number; readonly answer: Promise<Value> } | undefined;
+  return () => {
+    if (last === undefined || clock.mono() - last.at >= ms) last = { at: clock.mono(), answer: read() };
+    return last.answer;
   };
 }

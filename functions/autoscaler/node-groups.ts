@@ -1,6 +1,5 @@
 import type { GroupsView, NodeGroups } from "#adapters/autoscaler/port.ts";
-import { createControl, explain, RefusedError, type RuntimeContext, type Stop } from "#events";
-import { cached } from "../guards/cached.ts";
+import { cached, createControl, explain, RefusedError, type RuntimeContext, type Stop } from "#events";
 import type { Pool } from "../scaling/fleet.ts";
 import { clusterUnknownError } from "../scaling/planner.ts";
 import { addWakes, type Edit, removeNodes, type Scaling, withdrawWakes } from "./changes.ts";

@@ -1,7 +1,6 @@
-import { type Clock, type Guard, isGpuRepair } from "#events";
+import { type Clock, cached, type Guard, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
 import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
-import { cached } from "./cached.ts";
 import { allow, wait } from "./verdict.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { type Clock, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
+import { type Clock, cached, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
 import type { Ports } from "../define.ts";
 import { drillLapsed } from "../drills.ts";
 import { readIncidentsSince } from "../outage.ts";
@@ -9,7 +9,6 @@ import { againGuard } from "./again.ts";
 import { batteryGuard, obeyingBattery } from "./battery.ts";
 import { budgetGuard } from "./budget.ts";
 import { burstGuard } from "./burst.ts";
-import { cached } from "./cached.ts";
 import { capacityGuard } from "./capacity.ts";
 import { gpuStormGuard } from "./gpu-storm.ts";
 import { freezeGuard, holdGuard, ledgerGuard } from "./holds.ts";

@@ -1,8 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import type { ActIntent, Clock, Guard, Reservations, Runs } from "#events";
+import { type ActIntent, type Clock, cached, type Guard, type Reservations, type Runs } from "#events";
 import { isHardOrder, mayStopWork, recovers } from "../rules/acts.ts";
-import { cached } from "./cached.ts";
 import { createSlot } from "./slot.ts";
 import { type Answer, allow, ask, wait } from "./verdict.ts";
 

@@ -1,10 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { ActIntent, Clock, Guard, Storm } from "#events";
+import { type ActIntent, type Clock, cached, type Guard, type Storm } from "#events";
 import { type OutageSources, readStorms } from "../outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
-import { cached } from "./cached.ts";
 import { allow, wait } from "./verdict.ts";
 
 /**

@@ -1,6 +1,7 @@
 import {
   type ActIntent,
   type ActVerb,
+  cached,
   createRecords,
   filterAsync,
   type Guard,
@@ -15,7 +16,6 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
-import { cached } from "./cached.ts";
 import { type Answer, allow, wait } from "./verdict.ts";
 
 /** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */

@@ -1,6 +1,5 @@
 import type { Figures, FleetFigures, Health, MachineFigures, OperatorApi, Summary } from "#adapters/operator/port.ts";
-import { activeSettings, createAttention, createIncidents, createRuns, explain, powerReadSince } from "#events";
-import { cached } from "../guards/cached.ts";
+import { activeSettings, cached, createAttention, createIncidents, createRuns, explain, powerReadSince } from "#events";
 import type { Member } from "../scaling/fleet.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
 import type { FleetSources } from "./fleet-view.ts";

@@ -4,6 +4,7 @@ import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import {
   type Clock,
+  cached,
   createRuns,
   DeviceError,
   type DeviceErrorCode,
@@ -18,7 +19,6 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, etcdOf } from "../etcd-picture.ts";
-import { cached } from "../guards/cached.ts";
 
 /** The sources that guards and lists read: live, or as `viewFleet` returns them. */
 export interface FleetSources {

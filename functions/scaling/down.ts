@@ -1,7 +1,6 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
-import { type Clock, explain, humanDuration, milliseconds } from "#events";
+import { type Clock, cached, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
-import { cached } from "../guards/cached.ts";
 import { whyLapsed } from "../rules/drill.ts";
 import { createAges } from "./ages.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "./fleet.ts";

@@ -1,7 +1,15 @@
 import type { Cluster } from "#adapters/cluster/port.ts";
-import { type EventDefinition, isSameJson, LightsoutError, listed, RefusedError, type RuntimeContext, wakeRequested } from "#events";
+import {
+  cached,
+  type EventDefinition,
+  isSameJson,
+  LightsoutError,
+  listed,
+  RefusedError,
+  type RuntimeContext,
+  wakeRequested,
+} from "#events";
 import type { ChildRuns } from "../child-runs.ts";
-import { cached } from "../guards/cached.ts";
 import { type Fleet, isAwake, type Member, whyNotWoken } from "./fleet.ts";
 import { readFleet, type ScalingSources } from "./read-fleet.ts";
 import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "./records.ts";

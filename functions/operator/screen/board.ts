@@ -2,6 +2,7 @@ import type { Board, Health, OperatorApi, QuestionCard, RunLine, Tile, Upcoming 
 import type { Load } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
+  cached,
   covers,
   createAttention,
   createPause,
@@ -18,7 +19,6 @@ import {
   readNewest,
   settingsOf,
 } from "#events";
-import { cached } from "../../guards/cached.ts";
 import { annotationText } from "../../rules/holds.ts";
 import { inCommon } from "../../rules/storms.ts";
 import { type Fleet, waitsForPerson } from "../../scaling/fleet.ts";

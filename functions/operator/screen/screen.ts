@@ -1,6 +1,5 @@
 import type { RunLine, ScreenApi } from "#adapters/operator/port.ts";
-import { LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
-import { cached } from "../../guards/cached.ts";
+import { cached, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
 import { dayMs } from "../../scaling/records.ts";
 import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
