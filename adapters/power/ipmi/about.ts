@@ -14,7 +14,7 @@ const checkSuite = (suite: number): BmcCheck =>
 /** Judges the session's cipher suite and, if the account may read it, reads the privilege of `user` on the session's channel. */
 export async function readAbout(bmc: Conversation, user: string): Promise<BmcAbout> {
   const account = await readAccount(bmc, user);
-  return { macs: [], checks: [checkSuite(bmc.session.keys.suite.id)], ...(account && { account }) };
+  return { macs: [], checks: [checkSuite(bmc.session.suite.id)], ...(account && { account }) };
 }
 
 async function readAccount(bmc: Conversation, user: string): Promise<BmcAbout["account"]> {

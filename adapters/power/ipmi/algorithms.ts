@@ -23,12 +23,15 @@ export const suites: Readonly<Record<CipherSuite, Suite>> = {
   3: { id: 3, hash: "sha1", authentication: 1, integrity: 1, confidentiality: 1, digestLength: 20, codeLength: 12 },
 };
 
-/** The keys of one session (IPMI 2.0 §13.31, §13.32). */
+/**
+ * The keys of one session (IPMI 2.0 §13.31, §13.32). They are no key objects, because the garbage collector frees those while the event
+ * loop stands still, and a large fleet opens hundreds of sessions in a second. A session does not expose them.
+ */
 export interface SessionKeys {
   readonly suite: Suite;
-  readonly sik: KeyObject;
-  readonly integrity: KeyObject;
-  readonly confidentiality: KeyObject;
+  readonly sik: Buffer;
+  readonly integrity: Buffer;
+  readonly confidentiality: Buffer;
 }
 
 /** Wraps a password or K_g in a key object, so that neither a log line nor an inspector shows it. */
@@ -36,7 +39,7 @@ export const secretKey = (secret: string | Uint8Array): KeyObject =>
   createSecretKey(typeof secret === "string" ? Buffer.from(secret, "utf8") : secret);
 
 /** HMAC with the suite's hash. */
-export function mac(suite: Suite, key: KeyObject, ...parts: Uint8Array[]): Buffer {
+export function mac(suite: Suite, key: KeyObject | Buffer, ...parts: Uint8Array[]): Buffer {
   const hmac = createHmac(suite.hash, key);
   for (const part of parts) hmac.update(part);
   return hmac.digest();
@@ -60,12 +63,11 @@ export const agree = (a: Uint8Array, b: Uint8Array): boolean => a.length === b.l
 
 /** Derives K1 and K2 from the session integrity key. The constants are 20 bytes long for SHA-256 too. */
 export function deriveKeys(suite: Suite, sik: Buffer): SessionKeys {
-  const key = createSecretKey(sik);
   return {
     suite,
-    sik: key,
-    integrity: createSecretKey(mac(suite, key, Buffer.alloc(20, 0x01))),
-    confidentiality: createSecretKey(mac(suite, key, Buffer.alloc(20, 0x02)).subarray(0, 16)),
+    sik,
+    integrity: mac(suite, sik, Buffer.alloc(20, 0x01)),
+    confidentiality: mac(suite, sik, Buffer.alloc(20, 0x02)).subarray(0, 16),
   };
 }
 
@@ -99,7 +101,7 @@ export function unseal(keys: SessionKeys, packet: Packet, type: number = payload
   return decrypt(keys.confidentiality, packet.payload);
 }
 
-function decrypt(key: KeyObject, payload: Buffer): Buffer | undefined {
+function decrypt(key: Buffer, payload: Buffer): Buffer | undefined {
   if (payload.length < 32 || payload.length % 16 !== 0) return undefined;
   const decipher = createDecipheriv("aes-128-cbc", key, payload.subarray(0, 16)).setAutoPadding(false);
   const plain = decipher.update(payload.subarray(16));

@@ -38,7 +38,7 @@ export const rakp3Code = (x: Exchange, password: KeyObject): Buffer => mac(x.sui
 export const sessionIntegrityKey = (x: Exchange, key: KeyObject): Buffer => mac(x.suite, key, x.consoleRandom, x.bmcRandom, login(x));
 
 /** The code in RAKP 4, which proves that both sides derived the same session integrity key. */
-export const rakp4Code = (x: Exchange, sik: KeyObject): Buffer =>
+export const rakp4Code = (x: Exchange, sik: Buffer): Buffer =>
   mac(x.suite, sik, x.consoleRandom, id(x.bmcId), x.guid).subarray(0, x.suite.codeLength);
 
 const algorithms = (suite: Suite): Buffer =>

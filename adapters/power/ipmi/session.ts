@@ -1,4 +1,4 @@
-import { type SessionKeys, seal, unseal } from "./algorithms.ts";
+import { type SessionKeys, type Suite, seal, unseal } from "./algorithms.ts";
 import { decodeResponse, encodeRequest, type Response } from "./message.ts";
 import { type Packet, payloadTypes } from "./packet.ts";
 import type { Line } from "./transport.ts";
@@ -12,7 +12,7 @@ interface Answer {
 
 /** An authenticated, encrypted session with one BMC. One request at a time. */
 export interface Session {
-  readonly keys: SessionKeys;
+  readonly suite: Suite;
   /** The BMC's GUID, verified by RAKP 2 and 4. */
   readonly guid: Buffer;
   /** The highest privilege that the session can be raised to: 2 user, 3 operator, 4 administrator. */
@@ -64,7 +64,7 @@ export function createSession(options: { line: Line; bmcId: number; keys: Sessio
   };
 
   const session: Session = {
-    keys,
+    suite: keys.suite,
     guid,
     privilege,
     get level() {

@@ -27,8 +27,8 @@ describe.each(vectors.map((vector) => [`suite ${vector.suite}, ${vector.rm}`, ve
 
   it("derives the session's keys", () => {
     expect(sik.toString("hex")).toBe(vector.sik);
-    expect(keys.integrity.export().toString("hex")).toBe(vector.k1);
-    expect(keys.confidentiality.export().toString("hex")).toBe(vector.k2.slice(0, 32));
+    expect(keys.integrity.toString("hex")).toBe(vector.k1);
+    expect(keys.confidentiality.toString("hex")).toBe(vector.k2.slice(0, 32));
   });
 
   it("agrees with the formulas of the specification", () => {
