@@ -53,9 +53,14 @@ export function createLogins(source: KubeconfigSource): { now(): Login; close():
 
 /** `kubectl config use-context` must not move a running Lightsout to another cluster. So it keeps its context while that one exists. */
 function nextContext(source: KubeconfigSource, used: KubeContext | undefined): KubeContext {
-  const current = loadKubeconfig(source);
-  const stays = used && current.cluster.server !== used.cluster.server && current.contexts.includes(used.name);
-  return stays ? loadKubeconfig({ ...source, context: used.name }) : current;
+  if (!used) return loadKubeconfig(source);
+  try {
+    const current = loadKubeconfig(source);
+    if (current.cluster.server === used.cluster.server || !current.contexts.includes(used.name)) return current;
+  } catch {
+    // The current context may be unset or unusable, while the one in use has got new credentials.
+  }
+  return loadKubeconfig({ ...source, context: used.name });
 }
 
 /** A value that changes whenever the file is replaced, is written or gets another mode; `undefined` if there is no such file. */

@@ -195,6 +195,12 @@ test("kubectl config use-context does not move a running Lightsout to another cl
   expect(await ask()).toEqual({ authorization: "Bearer renewed" });
 });
 
+test("a renewed token counts although the current context has become unusable", async () => {
+  const { ask, rewrite } = await start(token);
+  rewrite({ "current-context": "gone", users: [{ name: "me", user: { token: "renewed" } }] });
+  expect(await ask()).toEqual({ authorization: "Bearer renewed" });
+});
+
 test("a change elsewhere in the kubeconfig does not break a write that is under way", async () => {
   const { ask, post, rewrite } = await start(token);
   const meanwhile = async () => {
