@@ -1,10 +1,22 @@
 import type { NodeView, Picture } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { filterAsync, holdsCovering, type Incident, isAsleep, type LedgerEntry, type RuntimeContext, readsOff, recordsIn } from "#events";
+import {
+  filterAsync,
+  holdsCovering,
+  type Incident,
+  isAsleep,
+  type LedgerEntry,
+  type PowerSeen,
+  powerKey,
+  type RuntimeContext,
+  readsOff,
+  recordsIn,
+} from "#events";
 import { leftAlone } from "./restrictions.ts";
 import { disrupts, recovers } from "./rules/acts.ts";
 import { annotationText } from "./rules/holds.ts";
 import { fleet, type Outage, type StormLimits, stormsIn } from "./rules/storms.ts";
+import { wakesOnly } from "./rules/ways.ts";
 
 /** What an outage is read from. */
 export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "incidents" | "ledger" | "settings" | "specs" | "store"> & {
@@ -79,7 +91,8 @@ const failedMs = 3_600_000;
  * The part of the outage that a broken network may have caused, which is what makes a storm.
  *
  * A machine whose BMC reads Off has lost its power, not its network, so it does not count as lost. Otherwise several such machines would
- * make a storm, and the storm would keep Lightsout from switching them on.
+ * make a storm, and the storm would keep Lightsout from switching them on. A Wake-on-LAN machine that is only silent does count, because a
+ * dead switch makes it silent too.
  *
  * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
  * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
@@ -92,7 +105,13 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
     const incident = await incidents.of(machine);
     return incident?.state === "open" && incident.openedAt > since;
   });
-  return { ...outage, lost: await filterAsync(outage.lost, async ({ name }) => !(await readsOff(sources.store, name))) };
+  return { ...outage, lost: await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, sources))) };
+}
+
+async function hasLostPower(machine: Machine, { store }: OutageSources): Promise<boolean> {
+  if (!(await readsOff(store, machine.name))) return false;
+  if (!wakesOnly(machine)) return true;
+  return !((await store.kv.get("seen", powerKey(machine.name)))?.value as PowerSeen | undefined)?.unproven;
 }
 
 /**

@@ -4,12 +4,13 @@ import { type OutageSources, readStorms } from "../outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
+import { cannotBeCut } from "../rules/ways.ts";
 import { allow, wait } from "./verdict.ts";
 
 /**
  * When many machines are lost at once, the network is the likely cause. Until that is over, and for a while after, no recovery begins. A
- * recovery that has already cut the power of its machine goes on. The guard checks the whole fleet and each switch and PDU, by the current
- * state of the cluster.
+ * recovery that has already cut the power of its machine goes on, and so does that of a machine that can only be woken. The guard checks
+ * the whole fleet and each switch and PDU, by the current state of the cluster.
  */
 export function stormGuard(options: {
   nodes: () => Promise<readonly NodeView[]>;
@@ -26,7 +27,9 @@ export function stormGuard(options: {
     concerns,
     async check(intent) {
       if (!concerns(intent)) return allow("no new recovery");
-      const mine = [fleet, ...sources.inventory.machine(intent.machine).domains];
+      const machine = sources.inventory.machine(intent.machine);
+      if (cannotBeCut(machine)) return allow("Lightsout can only wake it, which does no harm in a storm");
+      const mine = [fleet, ...machine.domains];
       const all = `To list the lost machines, or to recover them anyway: lightsout recover`;
       const storm = nextStorms(await storms(), [], clock.now(), limits.cooldownMs).find(({ group }) => mine.includes(group));
       // Read the cluster only if the store knows of no storm.

@@ -124,3 +124,16 @@ test("machines that lost their mains power are not a storm, and those that are m
   await rig.until("all serve again", () => dark.every((box) => box.isReady()), 2 * 3_600_000);
   for (const box of dark) expect(box.writes.map(({ verb }) => verb)).toEqual(["power-on"]);
 });
+
+test("silent Wake-on-LAN machines count for a storm: they are woken, and their neighbour behind the dead switch is not cut", async () => {
+  const machines = rack.map((name, index) => (index < 3 ? { name, switchedBy: "wol" as const, foundOff: "power-on" as const } : { name }));
+  const rig = await startRig({ machines, watch: true });
+  const { runtime, world } = rig;
+  onTestFinished(watchPower({ power: world.ports.power, machines: () => rack, runtime }));
+  await rig.clock.sleep(180_000);
+  for (const name of rack.slice(0, 4)) world.machine(name).isolate();
+  await rig.clock.sleep(3_600_000);
+  expect(world.machine("gpu-04").did).toEqual(untouched);
+  expect((await rig.runsOf("gpu-04")).at(-1)?.reason).toContain("suspect the network");
+  expect(world.machine("gpu-01").writes.map(({ verb }) => verb)).toContain("power-on");
+});
