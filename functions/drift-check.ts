@@ -1,3 +1,4 @@
+import { isIn, machinesNamed } from "#adapters/inventory/port.ts";
 import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { compare } from "./fragments/drift.ts";
@@ -21,8 +22,8 @@ export default defineFunction(
   },
   async ({ event, step, ports }) => {
     const { machine: only, machines: named, pool, rack } = event.data;
-    const chosen = (named ? [...new Set(named)].map((name) => ports.inventory.machine(name)) : ports.inventory.machines())
-      .filter((one) => (pool ?? one.pool) === one.pool && (rack ?? one.rack) === one.rack)
+    const chosen = machinesNamed(ports.inventory, named)
+      .filter(isIn({ pool, rack }))
       .map(({ name }) => name);
     const machines = only === undefined ? chosen.filter((name) => ports.configs.has(name)) : [only];
     if (machines.length === 0 && (named ?? pool ?? rack)) throw new RefusedError("none of these machines has a declared configuration");

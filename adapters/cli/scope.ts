@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import type { InventoryEntry } from "#adapters/operator/port.ts";
 import { forEachConcurrently, listed } from "#events";
+import { isIn } from "../inventory/port.ts";
 import { type Exit, Failure } from "./failure.ts";
 import type { Shell } from "./shell.ts";
 
@@ -34,9 +35,7 @@ export function readMachine(given: string): string {
 export async function chooseMachines(shell: Shell, names: readonly string[], options: GroupOptions): Promise<readonly string[]> {
   const groups = groupsOf(names, options);
   if (groups.length === 0) return checkNames(shell, names);
-  const { pool, rack } = options;
-  const machines = await readInventory(shell);
-  const found = machines.filter((one) => (pool === undefined || one.pool === pool) && (rack === undefined || one.rack === rack));
+  const found = (await readInventory(shell)).filter(isIn(options));
   if (found.length > 0) return found.map(({ name }) => name);
   throw new Failure("failed", `No machine is in ${groups.map(scopeText).join(" and ")}`, {
     hint: "`lightsout machines --wide` shows pools and racks",

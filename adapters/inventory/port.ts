@@ -71,3 +71,19 @@ export interface GpuFaults {
   readonly soak: Duration;
   readonly lemon: Rate;
 }
+
+/** A pool, a rack, or the part of a pool that stands in a rack. Without either, it is the whole site. */
+interface Group {
+  readonly pool?: string | undefined;
+  readonly rack?: string | undefined;
+}
+
+/** Returns a filter for the machines of a group. */
+export const isIn =
+  ({ pool, rack }: Group) =>
+  (machine: Group): boolean =>
+    (pool === undefined || machine.pool === pool) && (rack === undefined || machine.rack === rack);
+
+/** The named machines, each once and in the given order; all machines without `names`. Throws `LO_UNKNOWN_MACHINE`. */
+export const machinesNamed = (inventory: Inventory, names: readonly string[] | undefined): readonly Machine[] =>
+  names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();

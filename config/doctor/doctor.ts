@@ -1,6 +1,6 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
-import type { Inventory } from "#adapters/inventory/port.ts";
+import { type Inventory, isIn } from "#adapters/inventory/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { forEachConcurrently, LightsoutError, systemClock } from "#events";
 import { machinesOf, patienceOf } from "../machines.ts";
@@ -125,9 +125,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
 
 function chooseMachines(config: Config, inventory: Inventory, { machines = [], pool, rack }: DoctorOptions): Config["machines"] {
   const named = new Set(machines.map((name) => inventory.machine(name).name));
-  const chosen = config.machines.filter(
-    (one) => (named.size === 0 || named.has(one.name)) && (pool ?? one.pool) === one.pool && (rack ?? one.rack) === one.rack,
-  );
+  const chosen = config.machines.filter(isIn({ pool, rack })).filter(({ name }) => named.size === 0 || named.has(name));
   const groups = Object.entries({ pool, rack }).flatMap(([group, name]) => (name === undefined ? [] : `${group} ${name}`));
   if (chosen.length > 0 || groups.length === 0) return chosen;
   throw new LightsoutError("LO_UNKNOWN_MACHINE", `No ${named.size > 0 ? "named " : ""}machine is in ${groups.join(" and ")}`, {

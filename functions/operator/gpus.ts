@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { Machine } from "#adapters/inventory/port.ts";
+import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { GpuFaultRow, GpuFilter, GpuList, GpuRow } from "#adapters/operator/port.ts";
 import {
   createGpuRecords,
@@ -63,12 +63,12 @@ export async function listGpus(
   { inventory }: Pick<Ports, "inventory">,
   { faults = false, names, pool, rack }: GpuFilter,
 ): Promise<GpuList> {
-  const among = names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();
+  const among = machinesNamed(inventory, names).filter(isIn({ pool, rack }));
   const seen = await picture.records<MachineGpus>("seen");
   const pause = createPause();
   const gpus: GpuRow[] = [];
   for (const machine of among) {
-    if (machine.gpus === 0 || machine.pool !== (pool ?? machine.pool) || machine.rack !== (rack ?? machine.rack)) continue;
+    if (machine.gpus === 0) continue;
     gpus.push(...gpuRows(machine, seen.get(gpusKey(machine.name))?.value).filter(({ state }) => !faults || state !== "healthy"));
     await pause();
   }

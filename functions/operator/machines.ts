@@ -1,5 +1,5 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { Machine } from "#adapters/inventory/port.ts";
+import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { MachineFilter, MachineList, MachineRow } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, UnsupportedError } from "#events";
@@ -29,12 +29,10 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   const { after, limit = Number.POSITIVE_INFINITY, live = false, names, pool, rack } = wanted;
   const { inventory } = options.ports;
   const pause = createPause();
-  const among = names ? [...new Set(names)].map((name) => inventory.machine(name)) : inventory.machines();
+  const among = machinesNamed(inventory, names);
   // The last machine of the page before may have moved to another pool or rack since, so it is looked up before the filter.
   const from = after === undefined ? 0 : among.indexOf(inventory.machine(after)) + 1;
-  const found = among
-    .slice(from)
-    .filter((machine) => (pool === undefined || machine.pool === pool) && (rack === undefined || machine.rack === rack));
+  const found = among.slice(from).filter(isIn({ pool, rack }));
   const page = found.slice(0, limit);
   const look = await viewFleet(
     options,

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { type Entry, lastAct, type RunSummary, runCancelRequested, runResumeRequested, switchesOff, switchesOn } from "#events";
+import { isIn } from "../../inventory/port.ts";
 import { findParked, findRun } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
@@ -145,7 +146,7 @@ function machinesOf(
 ): ReadonlySet<string> | undefined {
   const named = machine === undefined ? undefined : new Set(machine.split(","));
   if ((pool ?? rack) === undefined) return named;
-  const found = operator.inventory().filter((one) => (pool ?? one.pool) === one.pool && (rack ?? one.rack) === one.rack);
+  const found = operator.inventory().filter(isIn({ pool, rack }));
   return new Set(found.map(({ name }) => name).filter((name) => named?.has(name) ?? true));
 }
 
