@@ -66,7 +66,8 @@ export function createFleetPicture(store: EventStore, clock: Clock): FleetPictur
         kv: {
           ...kv,
           get: async (bucket, key) => (known.has(bucket) ? known.get(bucket)?.get(key) : kv.get(bucket, key)),
-          list: async (bucket) => [...(known.get(bucket)?.values() ?? (await kv.list(bucket)))],
+          list: async (bucket, after = 0) =>
+            [...(known.get(bucket)?.values() ?? (await kv.list(bucket)))].filter(({ revision }) => revision > after),
           put: readOnly,
           delete: readOnly,
         },

@@ -24,3 +24,24 @@ export function cached<Value>(clock: Pick<Clock, "mono">, read: () => Promise<Va
     return last.answer;
   };
 }
+
+/**
+ * Lets many callers share one reading. A caller never gets a reading that began before its call: all who call during a reading share the
+ * next one.
+ *
+ * @param ready delays each reading, so that more callers share it
+ */
+export function shareReadings<Result>(read: () => Promise<Result>, ready?: () => Promise<void>): () => Promise<Result> {
+  let last: Promise<unknown> = Promise.resolve();
+  let next: Promise<Result> | undefined;
+  const begin = async () => {
+    await ready?.();
+    next = undefined;
+    return read();
+  };
+  return () => {
+    next ??= last.then(begin);
+    last = next.catch(() => undefined);
+    return next;
+  };
+}

@@ -36,8 +36,8 @@ export function memoryKv(bucketOf: (bucket: Bucket) => MemoryBucket): Kv {
       changed(bucket, key);
       return true;
     },
-    async list(name) {
-      return [...bucketOf(name).entries.values()];
+    async list(name, after = 0) {
+      return [...bucketOf(name).entries.values()].filter(({ revision }) => revision > after);
     },
     async watch(name, onChange) {
       const { watchers } = bucketOf(name);

@@ -71,7 +71,7 @@ export {
   switchedOffBy,
 } from "./ledger.ts";
 export { createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
-export { cached, memoize } from "./memoize.ts";
+export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export {
   alertsKey,

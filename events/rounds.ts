@@ -4,6 +4,7 @@ import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
 import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
 import { lastDisruption } from "./journal-queries.ts";
 import { forEachConcurrently } from "./loops.ts";
+import { shareReadings } from "./memoize.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
 import type { ActIntent } from "./runtime/function.ts";
@@ -62,7 +63,8 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
   }
   // Read last, because a run that acts is in the index before it starts.
   const recovers = (run: RunSummary) => isRecovery(run.event.type) && acts(runtime, run) && !isHintThatWaits(runtime, run);
-  const underWay = new Set((await runs.open()).filter(recovers).map(({ key }) => key));
+  const open = await Promise.all(losses.map(({ incident }) => runs.open(incident.machine)));
+  const underWay = new Set(open.flatMap((about) => about.filter(recovers).map(({ key }) => key)));
   const reported = new Set<string>();
   for (const { incident } of losses) {
     const { machine, round } = incident;
@@ -99,9 +101,11 @@ export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<
   const recovery = runtime.specs.filter((spec) => isRecovery(spec.on.type)).map((spec) => spec.id);
   const check = (which: Selection = {}) =>
     nextRounds(runtime, runs, which).catch((error) => runtime.log.note("warn", `cannot check the open incidents: ${explain(error)}`));
+  // A command for many machines sends an event for each.
+  const checkAll = shareReadings(check);
   const from = await runtime.bus.position();
   const unfollow = await runtime.bus.follow(from, ({ event }) => {
-    if (releases.has(event.type)) void check();
+    if (releases.has(event.type)) void checkAll();
     const data = event.data as { function?: string; machine?: string; reachable?: boolean };
     // A machine without a BMC can be recovered while a person attests that it is off.
     if (event.type === "off-attested" && data.machine !== undefined) void check({ machine: data.machine });

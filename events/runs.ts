@@ -1,8 +1,9 @@
 import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
+import { shareReadings } from "./memoize.ts";
 import { createRecords } from "./records.ts";
-import { type EventStore, encodeToken, type Log, type LogRecord, type Stream } from "./store.ts";
+import { type EventStore, encodeToken, type Kv, type Log, type LogRecord, type Stream } from "./store.ts";
 
 /** A run as lists show it. It is derived from the run's journal, so it may lag behind and can be rebuilt. */
 export interface RunSummary {
@@ -36,8 +37,12 @@ export const maxClockSkewMs = 3_600_000;
 export interface Runs {
   /** @param key what the run is about, such as a machine. Without it, a run that has finished is searched for among all of them */
   get(run: string, key?: string): Promise<RunSummary | undefined>;
-  /** The runs that have not finished. */
-  open(): Promise<RunSummary[]>;
+  /**
+   * The runs that have not finished.
+   *
+   * @param key only the runs about this, such as a machine. The others are not read
+   */
+  open(key?: string): Promise<RunSummary[]>;
   /** The run, unless it has finished. */
   unfinished(run: string): Promise<RunSummary | undefined>;
   /** The runs about one key, such as a machine, that have not finished or that finished after `since`, the newest first. */
@@ -83,9 +88,14 @@ export function createRuns(store: EventStore): Runs {
   const { kv, log } = store;
   const records = createRecords<RunSummary>(kv, "runs");
   const replace: Runs["replace"] = (summary, revision) => kv.put("runs", summary.run, summary as unknown as Json, revision);
-  const open = async () => (await records.all()).filter(({ key }) => key !== completeKey).map(({ value }) => value);
   const hasFinished: Runs["hasFinished"] = async (run) => (await log.last("runs", finishedSubject(run))) !== undefined;
   const unfinished: Runs["unfinished"] = async (run) => (await records.get(run))?.value;
+  const idsByKey = followOpenRuns(kv);
+  const open: Runs["open"] = async (key) => {
+    if (key === undefined) return (await records.all()).filter((record) => record.key !== completeKey).map(({ value }) => value);
+    const ids = [...((await idsByKey()).get(key) ?? [])];
+    return (await Promise.all(ids.map(unfinished))).filter((run) => run !== undefined);
+  };
   const get: Runs["get"] = async (run, key) => {
     const now = await unfinished(run);
     if (now) return now;
@@ -94,7 +104,7 @@ export function createRuns(store: EventStore): Runs {
     return finished && summaryOf(finished);
   };
   const newest: Runs["newest"] = async function* (key) {
-    const begun = (await open()).filter((run) => key === undefined || run.key === key).toSorted(newestFirst);
+    const begun = (await open(key)).toSorted(newestFirst);
     yield* begun;
     // While a run finishes, it is briefly listed as both open and finished.
     const known = new Set(begun.map(({ run }) => run));
@@ -144,6 +154,29 @@ export function createRuns(store: EventStore): Runs {
       await kv.put("runs", completeKey, {}, 0).catch(() => undefined);
     },
   };
+}
+
+/**
+ * Returns a function that reads the ids of the open runs, by what they are about. It misses none that is in the store, but may name runs
+ * that have finished. Each call reads only the entries that were written since the last one, because hundreds of recoveries ask at once.
+ */
+function followOpenRuns(kv: Kv): () => Promise<ReadonlyMap<string, ReadonlySet<string>>> {
+  let ids = new Map<string, Set<string>>();
+  let after = 0;
+  /** A reading of the whole bucket forgets the finished runs. One that found n entries is followed by n readings of changes. */
+  let untilWhole = 0;
+  return shareReadings(async () => {
+    const isWhole = untilWhole === 0;
+    const entries = await kv.list("runs", isWhole ? 0 : after);
+    if (isWhole) [ids, after] = [new Map(), 0];
+    untilWhole = isWhole ? entries.length : untilWhole - 1;
+    for (const { key: run, revision, value } of entries) {
+      after = Math.max(after, revision);
+      const { key } = value as unknown as RunSummary;
+      if (run !== completeKey) ids.set(key, (ids.get(key) ?? new Set<string>()).add(run));
+    }
+    return ids;
+  });
 }
 
 /** All finished runs, the last finished first. */

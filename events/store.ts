@@ -128,7 +128,11 @@ export interface Kv {
   put(bucket: Bucket, key: string, value: Json, revision: number): Promise<number | undefined>;
   /** Deletes if the key is at `revision`. Returns false if the deletion was refused. */
   delete(bucket: Bucket, key: string, revision: number): Promise<boolean>;
-  list(bucket: Bucket): Promise<KvEntry[]>;
+  /**
+   * The entries of a bucket. With `after`, only those with a higher revision, and without a gap: a reader that continues after the highest
+   * revision it was given misses no entry.
+   */
+  list(bucket: Bucket, after?: number): Promise<KvEntry[]>;
   /** Calls `onChange` with every key that changes from now on. This is only a hint: read the key to get its value. */
   watch(bucket: Bucket, onChange: (key: string) => void): Promise<Stop>;
 }

@@ -9,7 +9,7 @@ const ON_RESERVE: ReadonlySet<Bucket> = new Set<Bucket>(["claims", "leases"]);
 /** The buckets in one SQLite file. They share one sequence of revisions. */
 export function createKv(db: DatabaseSync, commits: Commits, closing: AbortSignal): Kv {
   const get = db.prepare("SELECT key, value, revision FROM entries WHERE bucket = ? AND key = ?");
-  const list = db.prepare("SELECT key, value, revision FROM entries WHERE bucket = ? ORDER BY key");
+  const list = db.prepare("SELECT key, value, revision FROM entries WHERE bucket = ? AND revision > ? ORDER BY key");
   const add = db.prepare("INSERT OR IGNORE INTO entries (bucket, key, value) VALUES (?, ?, ?)");
   // Replacing a row gives it the next revision of the table. AUTOINCREMENT never uses a number twice.
   const replace = db.prepare(
@@ -45,12 +45,12 @@ export function createKv(db: DatabaseSync, commits: Commits, closing: AbortSigna
       if (done) changed(bucket, key);
       return done;
     },
-    async list(bucket) {
+    async list(bucket, after = 0) {
       closing.throwIfAborted();
       const pause = createPause();
       const entries: KvEntry[] = [];
       // The rows are read at once, so they show one moment. Parsing them takes most of the time.
-      for (const row of list.all(bucket)) {
+      for (const row of list.all(bucket, after)) {
         entries.push(entryOf(row));
         if (entries.length % 500 === 0) await pause();
       }

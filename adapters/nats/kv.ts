@@ -101,6 +101,25 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
       bucket,
       keys.filter((key) => !newest.has(key)),
     );
+    return entriesOf(bucket, newest, entries);
+  }
+
+  /** Reads what was written after a revision in the order of the stream, which leaves no gap. */
+  async function writtenAfter(bucket: Bucket, after: number): Promise<KvEntry[]> {
+    const filter = subject(bucket, ">");
+    const newest = new Map<string, StoredMessage>();
+    const keep = (message: StoredMessage) => void newest.set(message.subject.slice(filter.length - 1), message);
+    for (let asked = 0, cursor = after; ; asked += 1) {
+      if (asked === FEW) cursor = await readBulk(link, stream(bucket), filter, cursor, Number.POSITIVE_INFINITY, keep);
+      const message = await nextOf(link, stream(bucket), filter, cursor + 1);
+      if (!message) return entriesOf(bucket, newest);
+      cursor = message.seq;
+      keep(message);
+    }
+  }
+
+  /** Adds the newest message of each key to `entries`, and sorts them by key. */
+  async function entriesOf(bucket: Bucket, newest: ReadonlyMap<string, StoredMessage>, entries: KvEntry[] = []): Promise<KvEntry[]> {
     for (const [key, message] of newest) {
       const text = message.string();
       // The marker of a deleted key is empty. A value never is.
@@ -131,8 +150,9 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
       });
       return done ?? false;
     },
-    async list(bucket) {
+    async list(bucket, after) {
       kvOf(bucket);
+      if (after !== undefined) return writtenAfter(bucket, after);
       const prefix = subject(bucket, "");
       const { subjects, last } = await subjectsOf(link, stream(bucket), `${prefix}>`);
       const keys = subjects.map((found) => found.slice(prefix.length));

@@ -106,7 +106,7 @@ export function createIncarnation(options: {
       },
       kv: {
         get: (bucket, key) => read(() => kv.get(bucket, key)),
-        list: (bucket) => read(() => kv.list(bucket)),
+        list: (bucket, after) => read(() => kv.list(bucket, after)),
         put: (bucket, ...args) =>
           quiet.has(bucket) ? read(() => kv.put(bucket, ...args)) : call(`${bucket}.put`, () => kv.put(bucket, ...args)),
         delete: (bucket, ...args) =>

@@ -3,6 +3,7 @@ import type { Arms } from "#adapters/netboot/port.ts";
 import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts";
 import {
   type AttentionEntry,
+  type Bucket,
   type Entry,
   encodeToken,
   explain,
@@ -151,8 +152,13 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
 
   async function health(): Promise<Health> {
     const detail = await store.health().catch((error) => ({ ok: false, detail: explain(error) }));
-    const open = detail.ok ? await runs.open().catch(() => []) : [];
-    const attention = detail.ok ? await runtime.attention.all().catch(() => []) : [];
+    // Probes ask every few seconds, so the counts come from the fleet picture.
+    const seen = async <Value>(bucket: Bucket) => {
+      const records = detail.ok ? await runtime.picture.records<Value>(bucket).catch(() => undefined) : undefined;
+      return [...(records?.values() ?? [])].map(({ value }) => value);
+    };
+    const open = (await seen<Partial<RunSummary>>("runs")).filter(({ run }) => run !== undefined);
+    const attention = await seen<AttentionEntry>("attention");
     const waiting = (what: AttentionEntry["severity"]) => attention.filter(({ severity }) => severity === what).length;
     return {
       ok: detail.ok,

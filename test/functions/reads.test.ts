@@ -94,6 +94,26 @@ test("the repeat guard reads the incidents of the last day, also one that the fl
   expect(await readIncidentsSince(1000, undefined, lagging)).toHaveLength(302);
 });
 
+test("recoveries that wait in a storm do not read each other's entries in the index of runs", async () => {
+  const machines = Array.from({ length: 40 }, (_, index) => `m${index}`);
+  const { clock, runtime, worker, world } = await startRig({ machines, watch: true });
+  await clock.sleep(60_000);
+  for (const name of machines.slice(0, 30)) world.machine(name).isolate();
+  await clock.sleep(120_000);
+  expect(await worker.runs.open()).toHaveLength(30);
+  const { kv } = runtime.store;
+  const { list } = kv;
+  let read = 0;
+  kv.list = async (bucket, after) => {
+    const entries = await list(bucket, after);
+    if (bucket === "runs") read += entries.length;
+    return entries;
+  };
+  // Each run asks the guards about 20 times, and the rounds check each incident once.
+  await clock.sleep(180_000);
+  expect(read).toBeLessThan(30 * 60);
+});
+
 /** A rack of which three machines are cut off, which is a storm. */
 async function partitioned(watch: boolean) {
   const rig = await startRig({ machines: rack, watch });

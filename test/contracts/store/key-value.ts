@@ -73,6 +73,28 @@ export function keyValue(open: OpenStore): void {
     await writer;
   });
 
+  test("a reader that continues after the last revision gets what was written since, and misses nothing", async () => {
+    const { kv } = (await use(open)).store;
+    const [a = -1, b = -1] = [await kv.put("runs", "a", 1, 0), await kv.put("runs", "b", 1, 0)];
+    await kv.put("claims", "other", 1, 0);
+    expect((await kv.list("runs", a)).map(({ key }) => key)).toEqual(["b"]);
+    await kv.delete("runs", "b", b);
+    const revision = await kv.put("runs", "a", 2, a);
+    expect(await kv.list("runs", b)).toEqual([{ key: "a", value: 2, revision }]);
+
+    const seen = new Set<string>();
+    let after = 0;
+    const readOn = async () => {
+      for (const entry of await kv.list("runs", after)) {
+        after = Math.max(after, entry.revision);
+        seen.add(entry.key);
+      }
+    };
+    await Promise.all([...range(120).map((index) => kv.put("runs", `k${index}`, index, 0)), readOn().then(readOn)]);
+    await readOn();
+    expect([seen.size, (await kv.list("runs", 0)).length]).toEqual([121, 121]);
+  });
+
   test("exactly one of many writers of a key wins each round", async () => {
     const { kv } = (await use(open)).store;
     let revision = 0;
