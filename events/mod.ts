@@ -90,7 +90,7 @@ export {
 } from "./power-seen.ts";
 export { createRecords } from "./records.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
-export { createReservations, parseRate } from "./reservations.ts";
+export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export { refuseReserved, reservedField } from "./reserved-fields.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";

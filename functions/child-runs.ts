@@ -1,5 +1,6 @@
 import {
   createReservations,
+  createSlot,
   type EventDefinition,
   type EventStore,
   isFinished,
@@ -12,7 +13,6 @@ import {
   sourceOfRun,
   stableId,
 } from "#events";
-import { createSlot } from "./guards/slot.ts";
 
 /** How child runs ended. For functions that work on many machines: they claim none themselves and start a run for each. */
 export interface ChildRuns {

@@ -5,12 +5,13 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import type { Cutting } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
-import { bootIdNow, isFulfilled, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
+import { bootIdNow, onSince, type StartedSince, startedSince } from "./fragments/restarted.ts";
 import { noteBefore, proveReturned, takeOutOfService, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { askIfSwitchedOff, switchOff } from "./fragments/switch-off.ts";
 import { switchOn } from "./fragments/switch-on.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
+import { isFulfilled } from "./rules/journals.ts";
 
 /**
  * Switch a machine off, check that it is off, switch it on, and check that it returns. If the machine was restarted after the order was

@@ -1,4 +1,4 @@
-import type { Inventory } from "#adapters/inventory/port.ts";
+import type { Inventory, Trust } from "#adapters/inventory/port.ts";
 import {
   createClaims,
   createLedger,
@@ -13,6 +13,7 @@ import {
   type PowerSeen,
   powerKey,
   readJournal,
+  type Settings,
   switchedOffBy,
 } from "#events";
 import { annotationText, holdText } from "./rules/holds.ts";
@@ -91,4 +92,25 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
       return since === undefined ? undefined : switchedOffBy(entry, since);
     },
   };
+}
+
+/** Trust as it was set, and as it applies now. */
+export interface TrustNow {
+  /** By an operator for the machine, else by an operator for its pool, else in the configuration. */
+  readonly set: Trust;
+  /** `auto` counts as `ask` without a valid drill. */
+  readonly inForce: Trust;
+  /** Why `inForce` is lower than `set`. */
+  readonly why?: string;
+}
+
+/** Says why `auto` counts only as `ask` for a machine: it has passed no drill, or it has changed since its drill. */
+export type Lapsed = (machine: string) => Promise<string | undefined>;
+
+/** Reads the trust in a machine. Without `lapsed`, `auto` needs no drill. */
+export async function trustNow(machine: string, settings: Settings, inventory: Inventory, lapsed?: Lapsed): Promise<TrustNow> {
+  const { pool, trust } = inventory.machine(machine);
+  const set = (await settings.trust("machine", machine)) ?? (await settings.trust("pool", pool)) ?? trust;
+  const why = set === "auto" ? await lapsed?.(machine) : undefined;
+  return why === undefined ? { set, inForce: set } : { set, inForce: "ask", why };
 }

@@ -1,22 +1,13 @@
 import { sleepRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { untilDetached } from "./fragments/detached.ts";
-import {
-  evict,
-  finishSleep,
-  noteOff,
-  orStayAwake,
-  requireMaySleep,
-  requireUnneeded,
-  save,
-  shutDown,
-  staysAwake,
-} from "./fragments/falling-asleep.ts";
+import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./fragments/falling-asleep.ts";
 import { cutMains } from "./fragments/mains.ts";
 import { cordon } from "./fragments/service.ts";
 import { untilItAnswers } from "./fragments/steps.ts";
 import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
+import { staysAwake } from "./scaling/fleet.ts";
 
 /**
  * Put an unneeded machine to sleep: cordon it, wait until its storage is detached, shut it down, and delete its Node. If a pod or a request

@@ -2,7 +2,8 @@ import { milliseconds, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
-import { certifyKubelet, sleepOf, unneeded, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
+import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
+import { unneeded } from "./rules/journals.ts";
 
 /**
  * Wake a sleeping machine: restore its Node, switch it on, check that its system and GPUs are unchanged, and uncordon it. A machine that

@@ -2,7 +2,7 @@ import { wayText } from "#adapters/operator/machines.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { BmcAbout, BmcIdentity, Capability } from "#adapters/power/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
-import { judgeIdentity } from "#functions/guards/identity.ts";
+import { judgeIdentity } from "#functions/rules/identity.ts";
 import { waysOf } from "#functions/rules/ways.ts";
 import type { MachineConfig } from "../schema.ts";
 import type { SubscriptionCheck } from "./bmc-events.ts";

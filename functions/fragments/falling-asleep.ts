@@ -5,7 +5,7 @@ import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { requireOutlets } from "../mains.ts";
 import { whyNot } from "../rules/fit.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
-import { isSleepUnfinished, neverSleeps } from "../scaling/fleet.ts";
+import { isSleepUnfinished, neverSleeps, staysAwake } from "../scaling/fleet.ts";
 import { openRequests } from "../scaling/records.ts";
 import { placeOnServing } from "../scaling/up.ts";
 import { stillAttached } from "./detached.ts";
@@ -25,9 +25,6 @@ type Order = { readonly machine: string; readonly drain: boolean; readonly plann
 
 /** The time at which a sleep began, and the boot that it ends. */
 type Began = { readonly at: number; readonly bootId: string };
-
-export const staysAwake = (machine: string, why: string, hint?: string) =>
-  new RefusedError(`${machine} stays awake: ${why}`, { ...(hint && { hint }) });
 
 /** Refuses a machine that must not sleep, or that could not be woken. */
 export async function requireMaySleep(

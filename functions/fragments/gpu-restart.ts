@@ -1,12 +1,13 @@
 import { type Act, DeniedError, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { hasBmcThatCuts, type RestartLevel } from "../rules/gpu-repair.ts";
+import { isFulfilled } from "../rules/journals.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
 import { forfeitLeadership } from "./etcd.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { forceOff, powerOn } from "./power.ts";
-import { isFulfilled, startedSince } from "./restarted.ts";
+import { startedSince } from "./restarted.ts";
 import { cordoning } from "./service.ts";
 import type { Adapt } from "./steps.ts";
 import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted } from "./switch-off.ts";

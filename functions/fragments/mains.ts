@@ -13,6 +13,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { askBmc, outletIds, requireOutlets, unprovenNow, whatAnswersOn } from "../mains.ts";
+import { cutQuestion } from "../rules/journals.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
 import { restoreMains, switchOutletsOff } from "./outlets.ts";
@@ -26,9 +27,6 @@ const bmcDrainedMs = 30_000;
 /** The meter of an outlet that is off shows less than this. */
 const leakWatts = 1;
 const clusterMs = 5000;
-
-/** The step in which `agreeToCut` asks. */
-export const cutQuestion = "agree to cut its mains";
 
 /**
  * Asks a person whether the machine's outlets may be switched off. The question names the outlets and any doubts about them, so the guard

@@ -1,7 +1,7 @@
 import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { bmcAnswers, outletStates } from "../mains.ts";
-import { isFulfilled } from "./restarted.ts";
+import { isFulfilled } from "../rules/journals.ts";
 import type { Adapt } from "./steps.ts";
 
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the

@@ -1,5 +1,6 @@
 import { DeviceError } from "#events";
 import type { Ports } from "../define.ts";
+import { startedAnew } from "../rules/journals.ts";
 import { givesSign } from "./alive.ts";
 
 type RestartPorts = Pick<Ports, "cluster" | "history" | "inventory" | "os">;
@@ -8,11 +9,6 @@ const byItself = "by itself or by somebody at the machine";
 
 /** Says who has restarted a machine since the order was given; `undefined` if nobody has. */
 export type StartedSince = (signal: AbortSignal) => Promise<string | undefined>;
-
-const since = "started anew since";
-
-/** Whether an act found that somebody else had already done what was ordered. */
-export const isFulfilled = (seen: string): boolean => seen.startsWith(since);
 
 /**
  * Any restart after the order fulfils a power cycle: by another run, by the machine itself, or by somebody who pressed its button.
@@ -24,13 +20,14 @@ export const isFulfilled = (seen: string): boolean => seen.startsWith(since);
 export function startedSince(machine: string, order: { position: number; bootId: string | null }, ports: RestartPorts): StartedSince {
   return async (signal) => {
     const last = await ports.history.started(machine);
-    if (last && last.position >= order.position) return `${since} by ${last.function} (run ${last.run})`;
+    if (last && last.position >= order.position) return `${startedAnew} by ${last.function} (run ${last.run})`;
     // When the order was given, this run had already switched the machine on and was waiting for its return.
-    const byRun = last?.ended !== undefined && last.ended >= order.position ? `${since} by ${last.function} (run ${last.run})` : undefined;
+    const byRun =
+      last?.ended !== undefined && last.ended >= order.position ? `${startedAnew} by ${last.function} (run ${last.run})` : undefined;
     if (order.bootId === null) return byRun && (await givesSign(machine, ports, signal)) ? byRun : undefined;
     const now = await bootIdNow(machine, ports, signal);
     if (now === null || now === order.bootId) return undefined;
-    return byRun ?? `${since}, ${byItself}`;
+    return byRun ?? `${startedAnew}, ${byItself}`;
   };
 }
 
@@ -41,7 +38,7 @@ export function startedSince(machine: string, order: { position: number; bootId:
 export const onSince =
   (known: StartedSince): StartedSince =>
   async (signal) =>
-    (await known(signal)) ?? `${since}, ${byItself}`;
+    (await known(signal)) ?? `${startedAnew}, ${byItself}`;
 
 /** The boot id that the machine's Node reports; `null` if the cluster does not answer or has no such Node. */
 export const bootIdNow = async (machine: string, ports: Pick<Ports, "cluster">, signal: AbortSignal): Promise<string | null> =>

@@ -2,12 +2,13 @@ import { type Act, type ActOutcome, type Duration, LightsoutError, RefusedError,
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../lost.ts";
 import { hasNoMains, requireOutlets, whatAnswersOn } from "../mains.ts";
+import { isFulfilled } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { forfeitLeadership } from "./etcd.ts";
 import { type Cutting, cutMains, type HowToCut } from "./mains.ts";
 import { forceOff, gracefulOff } from "./power.ts";
-import { isFulfilled, type StartedSince } from "./restarted.ts";
+import type { StartedSince } from "./restarted.ts";
 import { orBackInService } from "./service.ts";
 import { type Adapt, type Condition, onlyIf } from "./steps.ts";
 import { shutdownOs } from "./talos.ts";

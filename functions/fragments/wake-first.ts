@@ -1,13 +1,9 @@
-import type { Entry, Step } from "#events";
+import type { Step } from "#events";
+import { wakePrefix } from "../rules/journals.ts";
 import type { Sleep } from "../scaling/records.ts";
 import { uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
 import { disturbedQuestion, type Waking, wakeSleeper } from "./waking.ts";
-
-const prefix = "wake: ";
-
-/** Whether `wakeFirst` has written this entry of a journal. */
-export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(prefix);
 
 /**
  * Wakes a sleeper for a run that holds it, with the checks of `wake`. The machine then serves, so it sleeps again when it is idle, also if
@@ -21,7 +17,7 @@ export async function wakeFirst(
 ): Promise<Step> {
   if (!sleep) return step;
   const { machine } = event.data;
-  const renamed = prefixed(step, prefix);
+  const renamed = prefixed(step, wakePrefix);
   // Journals have this question without the prefix, and a resumed run must find its answer.
   const waking: Step = { ...renamed, approve: (name, question) => (name === disturbedQuestion ? step : renamed).approve(name, question) };
   await wakeSleeper({ machine }, { sleep, why: event.type, by: event.lsactor ?? "Lightsout" }, waking, ports);

@@ -15,6 +15,7 @@ import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../lost.ts";
 import { hasNoMains } from "../mains.ts";
+import { unneeded } from "../rules/journals.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { turnStep } from "../scaling/planner.ts";
@@ -105,9 +106,6 @@ async function waitForStagger(step: Step, { capacity }: Pick<Ports, "capacity">,
 /** `planned`: the planner has asked for it, not a person. */
 type Order = { readonly machine: string; readonly planned?: true | undefined };
 type Start = { readonly sleep: Sleep; readonly untouched: Condition; readonly why: string; readonly by: string };
-
-/** The result of a planned wake whose cause has gone. */
-export const unneeded = "it is no longer needed, and sleeps on";
 
 /** Wakes a sleeper and checks it. It stays cordoned. Returns false instead if a planned wake is no longer wanted. */
 export async function wakeSleeper(

@@ -24,8 +24,8 @@ import {
   whileLeading,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { trustNow } from "../guards/trust.ts";
 import { clusterOnly } from "../precedence.ts";
+import { trustNow } from "../restrictions.ts";
 import { faultsText, repairsGpus, setAside, unknownCard } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
 import { type RebootRequest, requestKey } from "./repairs.ts";

@@ -17,7 +17,7 @@ import {
 } from "#events";
 import { bootTimeout } from "../lost.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
-import { allow, ask, wait } from "./verdict.ts";
+import { allow, ask, wait } from "../rules/verdict.ts";
 
 /**
  * A lost machine is power-cycled only once per loss. If any earlier run has switched its power since the loss and it did not come back, a

@@ -2,8 +2,8 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, batteryBackRequested, cached, type Guard, type GuardSources, switchesOn } from "#events";
 import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { dueSince, supplyOf } from "../rules/battery.ts";
+import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
 import { onBattery, type Supply, upsSeen } from "../ups/supplies.ts";
-import { type Answer, allow, held, refuse, wait } from "./verdict.ts";
 
 const isReturn = ({ function: { on } }: ActIntent): boolean => on.type === batteryBackRequested.type;
 /**

@@ -15,7 +15,7 @@ import {
   type Use,
 } from "#events";
 import { incidentOf, mayStopWork } from "../rules/acts.ts";
-import { type Answer, allow, wait } from "./verdict.ts";
+import { type Answer, allow, wait } from "../rules/verdict.ts";
 
 /** The reservation key that records which recovery runs have begun. */
 const begun = "recoveries";

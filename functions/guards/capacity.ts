@@ -1,8 +1,8 @@
 import { type ActIntent, filterAsync, type Guard, type GuardSources } from "#events";
 import type { Ports } from "../define.ts";
 import { sleeps } from "../rules/acts.ts";
+import { type Answer, allow, refuse } from "../rules/verdict.ts";
 import { createOutcomeRecorder } from "../scaling/outcomes.ts";
-import { type Answer, allow, refuse } from "./verdict.ts";
 
 /**
  * A machine falls asleep only while its pool keeps its minimum without it. Each sleep first joins a queue by compare-and-set. Then it

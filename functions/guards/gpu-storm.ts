@@ -1,7 +1,7 @@
 import { type Clock, cached, type Guard, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
 import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
-import { allow, wait } from "./verdict.ts";
+import { allow, wait } from "../rules/verdict.ts";
 
 /**
  * When many machines have GPU faults at once, a driver, a workload or the room is the likely cause. Then no repair begins, and no GPU is

@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type ActIntent, type Guard, type LedgerEntry, type Settings, switchesOn } from "#events";
-import { disrupts, isHardOrder, sleeps, wakes, wakesFirst } from "../rules/acts.ts";
-import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
-import { allow, held, refuse, wait } from "./verdict.ts";
+import type { ActIntent, Guard, LedgerEntry, Settings } from "#events";
+import { disrupts, isHardOrder } from "../rules/acts.ts";
+import { annotationText, heldAsLastSeen, heldByNode, holdText, judgeLedger } from "../rules/holds.ts";
+import { allow, held, wait } from "../rules/verdict.ts";
 
 /**
  * During a freeze, set in the store or by the local STOP file, every act waits. The file is read first, so it works even while the store is
@@ -63,28 +63,4 @@ export function holdGuard(options: {
 export function ledgerGuard(of: (machine: string) => Promise<LedgerEntry>): Guard {
   const check: Guard["check"] = async (intent) => judgeLedger(await of(intent.machine), intent);
   return { name: "ledger", check, atGate: check };
-}
-
-export function judgeLedger(
-  entry: LedgerEntry,
-  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb">>,
-): ReturnType<typeof allow> {
-  const { by, why, quarantine } = entry;
-  // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
-  const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
-  if (quarantine && quarantine.run !== intent.run) {
-    return refuse(`quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`);
-  }
-  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
-  if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
-  if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
-    return refuse(`${by} wants it off (${why})`);
-  if (entry.asleep && want === "off" && intent.function.aim === "on")
-    return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`);
-  if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
-    return refuse(
-      `${by ?? "somebody"} wants it ${want} (${why ?? "no reason given"}), but ${intent.function.id} would leave it ${intent.function.aim}`,
-    );
-  }
-  return allow(want === undefined ? "nobody has said whether it should be on or off" : `meant to be ${want}`);
 }

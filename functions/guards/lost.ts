@@ -2,7 +2,7 @@ import { type ActIntent, cutsPower, type Guard, type Incident, recoveryRequested
 import type { Ports } from "../define.ts";
 import { confirmLost } from "../lost.ts";
 import { recovers } from "../rules/acts.ts";
-import { allow, ask, refuse, wait } from "./verdict.ts";
+import { allow, ask, refuse, wait } from "../rules/verdict.ts";
 
 /**
  * Why a recovery that nobody ordered must not begin: a person has ended the recovery of this loss. Another program may report the machine

@@ -4,7 +4,7 @@ import type { Ports } from "../define.ts";
 import { bmcAnswers, outletIds, revivalFailed } from "../mains.ts";
 import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
 import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
-import { type Answer, allow, ask, refuse } from "./verdict.ts";
+import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";
 
 /**
  * Only with `mains`. An outlet does not know which machine it feeds, so a person is asked before it is switched off, unless the machine's

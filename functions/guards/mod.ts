@@ -24,11 +24,6 @@ import { trustGuard } from "./trust.ts";
 import { wattsGuard } from "./watts.ts";
 import { petGuard, repeatGuard, repeatMs, selfProtectionGuard } from "./workloads.ts";
 
-export { drillLapsed } from "../drills.ts";
-export { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
-export { judgeIdentity, judgeNode, witnessesThatAgree } from "./identity.ts";
-export { trustNow } from "./trust.ts";
-
 /** After one guard has waited for an answer in vain, the other guards do not ask for this long. */
 const silenceMs = 5000;
 

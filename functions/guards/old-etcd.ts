@@ -1,5 +1,6 @@
 import {
   type ActIntent,
+  createSlot,
   filterAsync,
   type Guard,
   installRequested,
@@ -14,8 +15,7 @@ import {
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
 import { isNameConfirmed, wakesFirst } from "../rules/acts.ts";
-import { createSlot } from "./slot.ts";
-import { type Answer, allow, refuse, wait } from "./verdict.ts";
+import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 
 const cutCommand = (machine: string) => `lightsout power off ${machine} --hard --confirm ${machine}`;
 

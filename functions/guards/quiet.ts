@@ -1,7 +1,7 @@
 import type { Guard } from "#events";
 import type { Policy } from "../policy.ts";
 import { obeysQuietHours } from "../rules/acts.ts";
-import { allow, wait } from "./verdict.ts";
+import { allow, wait } from "../rules/verdict.ts";
 
 /**
  * With `quiet:`, drills and upgrades do not begin during quiet hours, unless they were ordered with `--now`. A run that has begun goes on.

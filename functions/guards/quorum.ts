@@ -1,11 +1,19 @@
-import { type ActIntent, type Guard, powerCycle, powerOffRequested, type Reservations, type Runs, reviveRequested } from "#events";
+import {
+  type ActIntent,
+  createSlot,
+  type Guard,
+  powerCycle,
+  powerOffRequested,
+  type Reservations,
+  type Runs,
+  reviveRequested,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../etcd-picture.ts";
 import { byOperator, isHardOrder, isNameConfirmed, mayStopWork } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
-import { createSlot } from "./slot.ts";
+import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 import { type ControlPlaneSources, judgeUnknownEtcd } from "./unknown-etcd.ts";
-import { type Answer, allow, refuse, wait } from "./verdict.ts";
 
 /** How long the control planes have to answer questions about etcd. */
 const askMs = 5000;

@@ -1,9 +1,8 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import { type ActIntent, type Clock, cached, type Guard, type Reservations, type Runs } from "#events";
+import { type ActIntent, type Clock, cached, createSlot, type Guard, type Reservations, type Runs } from "#events";
 import { isHardOrder, mayStopWork, recovers } from "../rules/acts.ts";
-import { createSlot } from "./slot.ts";
-import { type Answer, allow, ask, wait } from "./verdict.ts";
+import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
 
 /**
  * If the cluster has replicated storage, runs take down one serving machine at a time, and only while the storage is healthy: the data of a

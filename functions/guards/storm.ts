@@ -4,8 +4,8 @@ import { type OutageSources, readStorms } from "../outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";
+import { allow, wait } from "../rules/verdict.ts";
 import { cannotBeCut } from "../rules/ways.ts";
-import { allow, wait } from "./verdict.ts";
 
 /**
  * When many machines are lost at once, the network is the likely cause. Until that is over, and for a while after, no recovery begins. A

@@ -1,33 +1,14 @@
-import type { Inventory, Trust } from "#adapters/inventory/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Guard, Settings } from "#events";
+import { type Lapsed, trustNow } from "../restrictions.ts";
 import { byOperator, disrupts, sleeps, wakes } from "../rules/acts.ts";
-import { allow, ask } from "./verdict.ts";
-
-/** Trust as it was set, and as it applies now. */
-export interface TrustNow {
-  /** By an operator for the machine, else by an operator for its pool, else in the configuration. */
-  readonly set: Trust;
-  /** `auto` counts as `ask` without a valid drill. */
-  readonly inForce: Trust;
-  /** Why `inForce` is lower than `set`. */
-  readonly why?: string;
-}
-
-type Lapsed = ((machine: string) => Promise<string | undefined>) | undefined;
-
-/** @param lapsed returns why `auto` counts only as `ask` for this machine: it has passed no drill, or it has changed since its drill */
-export async function trustNow(machine: string, settings: Settings, inventory: Inventory, lapsed: Lapsed): Promise<TrustNow> {
-  const { pool, trust } = inventory.machine(machine);
-  const set = (await settings.trust("machine", machine)) ?? (await settings.trust("pool", pool)) ?? trust;
-  const why = set === "auto" ? await lapsed?.(machine) : undefined;
-  return why === undefined ? { set, inForce: set } : { set, inForce: "ask", why };
-}
+import { allow, ask } from "../rules/verdict.ts";
 
 /**
  * How much Lightsout may do to a machine: with `observe` it only shows what it would do, with `ask` a person must approve, with `auto` it
  * acts.
  */
-export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed }): Guard {
+export function trustGuard(options: { settings: Settings; inventory: Inventory; lapsed?: Lapsed | undefined }): Guard {
   return {
     name: "trust",
     async check(intent) {

@@ -3,7 +3,7 @@ import { type ActIntent, type LedgerEntry, listed } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
-import { type Answer, allow, ask, wait } from "./verdict.ts";
+import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
 
 /** The sources of facts about the control planes when etcd cannot be asked. */
 export interface ControlPlaneSources extends Pick<Ports, "inventory" | "power"> {

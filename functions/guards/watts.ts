@@ -15,8 +15,8 @@ import {
   wattsKey,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { type Answer, allow, wait } from "../rules/verdict.ts";
 import { createWattsBudget, peakWatts, type WattsLimits } from "../rules/watts.ts";
-import { type Answer, allow, wait } from "./verdict.ts";
 
 /** A machine's reserved part of the limit. A machine with a share counts as on, whatever was last seen of its power. */
 interface Share {

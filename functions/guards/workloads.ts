@@ -2,7 +2,7 @@ import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, type Guard, type Incident, isGpuRepair } from "#events";
 import { byOperator, disrupts, takesDown } from "../rules/acts.ts";
-import { allow, ask, refuse } from "./verdict.ts";
+import { allow, ask, refuse } from "../rules/verdict.ts";
 
 type Loss = Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">;
 

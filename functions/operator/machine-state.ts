@@ -3,7 +3,10 @@ import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
 import { type Claim, type Drill, holdsCovering, type LedgerEntry } from "#events";
-import { annotationText, drillLapsed, heldAsLastSeen, heldByNode, holdText, trustNow } from "../guards/mod.ts";
+import { drillLapsed } from "../drills.ts";
+import { trustNow } from "../restrictions.ts";
+import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
+
 import { whyUnproven } from "../rules/mains.ts";
 import { type WayFacts, waysOf } from "../rules/ways.ts";
 import type { FleetSources } from "./fleet-view.ts";

@@ -1,5 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import type { Hold, NodeHold } from "#events";
+import { type ActIntent, type Hold, type LedgerEntry, type NodeHold, switchesOn } from "#events";
+import { sleeps, wakes, wakesFirst } from "./acts.ts";
+import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
 export const holdText = ({ by, name, reason, scope, until }: Hold): string =>
@@ -35,4 +37,29 @@ export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now:
     annotation &&
     `the cluster does not answer, and its Node was last seen with the annotation ${annotation}. If that no longer applies: lightsout release ${machine}`
   );
+}
+
+/** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */
+export function judgeLedger(
+  entry: LedgerEntry,
+  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb">>,
+): Answer {
+  const { by, why, quarantine } = entry;
+  // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
+  const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
+  if (quarantine && quarantine.run !== intent.run) {
+    return refuse(`quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`);
+  }
+  if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
+  if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
+  if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
+    return refuse(`${by} wants it off (${why})`);
+  if (entry.asleep && want === "off" && intent.function.aim === "on")
+    return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`);
+  if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
+    return refuse(
+      `${by ?? "somebody"} wants it ${want} (${why ?? "no reason given"}), but ${intent.function.id} would leave it ${intent.function.aim}`,
+    );
+  }
+  return allow(want === undefined ? "nobody has said whether it should be on or off" : `meant to be ${want}`);
 }

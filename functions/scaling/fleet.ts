@@ -1,6 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Load, NodeLoad } from "#adapters/scheduling/port.ts";
-import { type Drill, type LedgerEntry, type PowerSeen, type RunSummary, sleepRequested, type Watts } from "#events";
+import { type Drill, type LedgerEntry, type PowerSeen, RefusedError, type RunSummary, sleepRequested, type Watts } from "#events";
 import type { Scale } from "../policy.ts";
 import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "./records.ts";
 
@@ -105,3 +105,7 @@ const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders:
 /** Says who decides about a machine of this pool, unless Lightsout does. */
 export const otherScaler = (scale: Scale | undefined): string | undefined =>
   scale && scale.by !== "lightsout" ? otherScalers[scale.by] : undefined;
+
+/** The refusal to put a machine to sleep. */
+export const staysAwake = (machine: string, why: string, hint?: string) =>
+  new RefusedError(`${machine} stays awake: ${why}`, { ...(hint && { hint }) });

@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import type { FunctionSpec } from "#events";
 import drill from "#functions/drill.ts";
 import { drillLapsed } from "#functions/drills.ts";
-import { trustNow } from "#functions/guards/trust.ts";
 import nodeLost from "#functions/node-lost.ts";
+import { trustNow } from "#functions/restrictions.ts";
 import { lastOf, lost, type Rig, rack, shows, startRig, untouched } from "./rig.ts";
 
 const functions: readonly FunctionSpec[] = [drill, nodeLost];

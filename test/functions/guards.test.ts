@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Machine } from "#adapters/inventory/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid, parseRate, type Rate, type Storm, sameUuid, uuidByteOrders } from "#events";
-import { freeAgain } from "#functions/guards/budget.ts";
-import { judgeLedger } from "#functions/guards/holds.ts";
-import { judgeIdentity } from "#functions/guards/identity.ts";
 import nodeLost from "#functions/node-lost.ts";
+import { freeAgain } from "#functions/rules/budget.ts";
+import { judgeLedger } from "#functions/rules/holds.ts";
+import { judgeIdentity } from "#functions/rules/identity.ts";
 import { nextStorms, stormsIn } from "#functions/rules/storms.ts";
 
 const minute = 60_000;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { witnessesThatAgree } from "#functions/guards/identity.ts";
 import { createPreflight } from "#functions/preflight.ts";
+import { witnessesThatAgree } from "#functions/rules/identity.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
 
 /** The guards' objections to acting on a machine, as lines. */

@@ -1,7 +1,6 @@
 import type { RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
 import { type Entry, humanDuration, openObligations, type RunStatus, type RunSummary, runOfSource, waitsFor } from "#events";
-import { isFulfilled } from "../../fragments/restarted.ts";
-import { unneeded } from "../../fragments/waking.ts";
+import { isFulfilled, unneeded } from "../../rules/journals.ts";
 import { evidenceOf, fieldsOf } from "./question.ts";
 import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";

@@ -11,9 +11,8 @@ import {
   rebootLabelled,
 } from "#events";
 import type { Ports } from "../../define.ts";
-import { cutQuestion } from "../../fragments/mains.ts";
-import { isOfWake } from "../../fragments/wake-first.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/gpu-repair.ts";
+import { cutQuestion, isOfWake } from "../../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import type { Member } from "../../scaling/fleet.ts";

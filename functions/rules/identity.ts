@@ -1,0 +1,103 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { BmcIdentity } from "#adapters/power/port.ts";
+import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, uuidByteOrders } from "#events";
+import { type Answer, allow, ask, refuse } from "./verdict.ts";
+
+/**
+ * Compares the identities that the inventory, the BMC and the Node give. Answers `ask` if the BMC and the inventory agree, but nothing
+ * links the Node to either.
+ */
+export function judgeIdentity(
+  machine: Pick<Machine, "name" | "uuid" | "serial">,
+  bmc: BmcIdentity,
+  node: Pick<NodeView, "name" | "systemUUID"> | undefined,
+): Answer {
+  const { name, uuid, serial } = machine;
+  if (bmc.configured !== undefined) return judgeNode(machine, node, `only the configuration ties ${bmc.configured} to it`);
+  const bmcUuid = bmc.uuids.find(isUsable);
+  const bmcSerial = bmc.serial !== undefined && !isPlaceholderSerial(bmc.serial) ? bmc.serial : undefined;
+  if (uuid !== undefined && bmcUuid !== undefined && !bmc.uuids.some((item) => sameUuid(item, uuid))) {
+    return refuse(`the BMC reports uuid ${bmcUuid}, but the inventory says ${name} has ${uuid}: this BMC belongs to another machine`);
+  }
+  if (serial !== undefined && bmcSerial !== undefined && !sameSerial(bmcSerial, serial)) {
+    return refuse(`the BMC reports serial ${bmcSerial}, but the inventory says ${serial}: this BMC belongs to another machine`);
+  }
+  const byUuid = uuid !== undefined && bmcUuid !== undefined;
+  const bySerial = serial !== undefined && bmcSerial !== undefined;
+  if (!byUuid && !bySerial)
+    return refuse(`the identity of ${name} cannot be proven: set its uuid or serial in the inventory, as the BMC reports it`);
+  const two = `BMC and inventory agree by ${byUuid ? "uuid" : "serial"}`;
+  if (!node) return allow(`${two}; there is no Node to compare`);
+  if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${two}, but the Node reports no usable uuid`);
+  // If the inventory has no uuid, use the uuid that the BMC reports: the serial has already proven that the BMC belongs to the machine.
+  const known = uuid === undefined ? bmc.uuids.filter(isUsable) : [uuid];
+  if (known.length === 0) return untied(node, name, `${two}, but neither has a uuid to compare with the Node's ${node.systemUUID}`);
+  if (!known.some((item) => sameUuid(node.systemUUID, item))) {
+    return refuse(`Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${known[0]}: the Node names are swapped`);
+  }
+  if (byUuid) return allow("BMC, Node and inventory agree by uuid");
+  return allow(`${two}, Node and ${uuid === undefined ? "BMC" : "inventory"} by uuid`);
+}
+
+/**
+ * Checks the identity without a BMC: the Node must still belong to this machine.
+ *
+ * @param without why there is no identity from a BMC
+ */
+export function judgeNode(
+  { name, uuid }: Pick<Machine, "name" | "uuid">,
+  node: Pick<NodeView, "name" | "systemUUID"> | undefined,
+  without = "no BMC answers",
+): Answer {
+  if (!node) return allow(`there is no Node to compare, and ${without}`);
+  if (uuid === undefined) return untied(node, name, `${without}, and the inventory has no uuid`);
+  if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${without}, and the Node reports no usable uuid`);
+  if (!sameUuid(node.systemUUID, uuid))
+    return refuse(`Node ${node.name} reports uuid ${node.systemUUID}, but ${name} has ${uuid}: the Node names are swapped`);
+  return allow(`Node and inventory agree by uuid; ${without}`);
+}
+
+const isUsable = (uuid: string) => !isPlaceholderUuid(uuid);
+
+const untied = (node: Pick<NodeView, "name">, machine: string, why: string): Answer =>
+  ask(`Node ${node.name} cannot be matched to ${machine}: ${why}`);
+
+/** A source that can identify a machine. */
+export type Witness = "inventory" | "BMC" | "Node";
+
+/** The sources that identify the same machine: at least two of them, or none if no two agree. */
+export function witnessesThatAgree(
+  { uuid, serial }: Pick<Machine, "uuid" | "serial">,
+  bmc: BmcIdentity | undefined,
+  node: Pick<NodeView, "systemUUID"> | undefined,
+): Witness[] {
+  const sameAs = (known: string | undefined, told: readonly (string | undefined)[], same: typeof sameUuid) =>
+    told.some((one) => known !== undefined && one !== undefined && same(one, known));
+  const bySerial = sameAs(serial, [bmc?.serial], sameSerial);
+  const withBmc = bySerial || sameAs(uuid, bmc?.uuids ?? [], sameUuid);
+  const withNode = sameAs(uuid, [node?.systemUUID], sameUuid);
+  const bmcWithNode = sameAs(node?.systemUUID, bmc?.uuids ?? [], sameUuid);
+  const agrees = { inventory: withBmc || withNode, BMC: withBmc || bmcWithNode, Node: withNode || bmcWithNode };
+  return (["inventory", "BMC", "Node"] as const).filter((witness) => agrees[witness]);
+}
+
+/** Cached, because an inventory never changes and every act needs the result. */
+const knownTwins = new WeakMap<readonly Machine[], ReadonlyMap<string, string>>();
+
+/** Machines that share their uuid with another machine, in any byte order, each with the name of that other machine. */
+export function twinsIn(machines: readonly Machine[]): ReadonlyMap<string, string> {
+  const known = knownTwins.get(machines);
+  if (known) return known;
+  const twins = new Map<string, string>();
+  const owners = new Map<string, string>();
+  for (const { name, uuid } of machines) {
+    if (uuid === undefined || isPlaceholderUuid(uuid)) continue;
+    const orders = uuidByteOrders(uuid);
+    const twin = orders.map((order) => owners.get(order)).find((owner) => owner !== undefined);
+    if (twin !== undefined) twins.set(name, twin).set(twin, name);
+    for (const order of orders) owners.set(order, name);
+  }
+  knownTwins.set(machines, twins);
+  return twins;
+}

@@ -1,0 +1,20 @@
+// Texts that runbooks write into journals, and that runbooks and the dashboard read again. Stored runs have them, so they never change.
+import type { Entry } from "#events";
+
+/** The step in which a person is asked before outlets are switched off. */
+export const cutQuestion = "agree to cut its mains";
+
+/** The result of a planned wake whose cause has gone. */
+export const unneeded = "it is no longer needed, and sleeps on";
+
+/** How the outcome of an act begins if somebody else has restarted the machine since the order. */
+export const startedAnew = "started anew since";
+
+/** Whether an act found that somebody else had already done what was ordered. */
+export const isFulfilled = (seen: string): boolean => seen.startsWith(startedAnew);
+
+/** How the names of the steps begin with which a run, such as an upgrade, first wakes its machine. */
+export const wakePrefix = "wake: ";
+
+/** Whether an entry belongs to such a step. */
+export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(wakePrefix);
