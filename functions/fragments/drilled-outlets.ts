@@ -24,7 +24,7 @@ export async function agreeToDrill(machine: string, question: Approval, step: St
 export async function switchOffForDrill(
   machine: string,
   step: Step,
-  ports: Cutting & Pick<Ports, "talos">,
+  ports: Cutting & Pick<Ports, "talos" | "storage">,
 ): Promise<Cut | TerminalError | undefined> {
   const facts = ports.inventory.machine(machine);
   if (!isCutByOutlets(facts)) await switchOff(machine, false, step, ports);

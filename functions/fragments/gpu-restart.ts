@@ -4,6 +4,7 @@ import { hasBmcThatCuts, type RestartLevel } from "../rules/gpu-repair.ts";
 import { isFulfilled } from "../rules/journals.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
+import { actWhenDrained } from "./drained.ts";
 import { forfeitLeadership } from "./etcd.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { forceOff, powerOn } from "./power.ts";
@@ -14,7 +15,7 @@ import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted 
 import { switchOn } from "./switch-on.ts";
 import { reboot } from "./talos.ts";
 
-type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "gpus">;
+type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "gpus" | "storage">;
 
 /** One restart of a drained machine. */
 interface Restart {
@@ -80,7 +81,7 @@ const ways: Readonly<Record<RestartLevel, Way>> = {
   async reboot({ bootId, machine }, noted, step, ports) {
     await forfeitLeadership(machine, step, ports);
     const act: Act = { ...noted(reboot(machine, bootId, "power-cycle", ports)), within: "5m" };
-    return (await step.act("reboot through the firmware", act, { attempts: 1 })).result !== "already";
+    return (await actWhenDrained("reboot through the firmware", act, step, ports, { attempts: 1 })).result !== "already";
   },
 
   async "cold-cycle"(order, noted, step, ports) {
@@ -125,7 +126,8 @@ const switchOff: Way = async (order, noted, step, ports) => {
     const asked = await shutdown(machine, step, ports);
     // A machine that is still on when its time is over needs no person: its power is cut next.
     const observe: Act["observe"] = (signal) => asked.observe(signal).then((now) => (now.is === "done" ? now : { ...now, is: "not-done" }));
-    const { result, seen } = await step.act("shut down", { ...first(asked), observe, within: "5m" }, { attempts: 1 });
+    const act: Act = { ...first(asked), observe, within: "5m" };
+    const { result, seen } = await actWhenDrained("shut down", act, step, ports, { attempts: 1 });
     if (isFulfilled(seen)) return false;
     if (result === "already") await askIfSwitchedOff(machine, step);
     if (result !== "left-undone") return true;

@@ -1,11 +1,12 @@
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
+import { actWhenDrained } from "./drained.ts";
 import { orBackInService } from "./service.ts";
 import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow, takenOver } from "./talos.ts";
 import { runsTarget, type Started, type Target } from "./upgrade.ts";
 
-type Starting = Pick<Ports, "inventory" | "cluster" | "talos">;
+type Starting = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;
 
 interface NewSystem {
   /** What the machine ran when the run began. */
@@ -37,10 +38,11 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
     throw new RefusedError(`${machine} got another version while this run waited: ${obstacle}`, { hint: "Nothing was installed" });
   }
   const mode = cold ? "power-cycle" : "default";
-  const { seen } = await step.act(`install beside what runs${again}`, installSystem(machine, image, from, mode, ports), { attempts: 1 });
+  const install = installSystem(machine, image, from, mode, ports);
+  const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
   if (seen === changedMeanwhile.seen) return undefined;
   if (restartsByItself(from.version)) return { from, restart: "ours" };
-  const restart = await step.act("restart", reboot(machine, from.bootId, mode, ports));
+  const restart = await actWhenDrained("restart", reboot(machine, from.bootId, mode, ports), step, ports);
   if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours" };
   return { from, restart: seen === installed.seen ? "theirs" : "early" };
 }

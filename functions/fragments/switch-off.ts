@@ -5,6 +5,7 @@ import { hasNoMains, requireOutlets, whatAnswersOn } from "../mains.ts";
 import { isFulfilled } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";
+import { actWhenDrained } from "./drained.ts";
 import { forfeitLeadership } from "./etcd.ts";
 import { type Cutting, cutMains, type HowToCut } from "./mains.ts";
 import { forceOff, gracefulOff } from "./power.ts";
@@ -14,7 +15,7 @@ import { type Adapt, type Condition, onlyIf } from "./steps.ts";
 import { shutdownOs } from "./talos.ts";
 
 type Asking = Pick<Ports, "inventory" | "power" | "talos">;
-type Switching = Asking & Cutting;
+type Switching = Asking & Cutting & Pick<Ports, "storage">;
 
 /**
  * How long to wait after Talos has stopped answering. It closes its port before it unmounts its disks, and only a BMC could show when it
@@ -38,7 +39,8 @@ export async function switchOff(machine: string, hard: boolean, step: Step, port
   }
   await forfeitLeadership(machine, step, ports);
   if (hard && isCutByOutlets(facts)) return await cutMains(machine, step, ports, { first });
-  return await step.act("power off", first(hard ? forceOff(machine, ports) : await shutdown(machine, step, ports)));
+  if (hard) return await step.act("power off", first(forceOff(machine, ports)));
+  return await actWhenDrained("power off", first(await shutdown(machine, step, ports)), step, ports);
 }
 
 /**
@@ -63,7 +65,7 @@ export async function halt(
   }
   if (found !== "Talos") return { first };
   await forfeitLeadership(machine, step, ports);
-  const outcome = await step.act("power off", first(haltOs(machine, ports)));
+  const outcome = await actWhenDrained("power off", first(haltOs(machine, ports)), step, ports);
   if (isFulfilled(outcome.seen)) return { fulfilled: outcome };
   await step.sleep("let it finish its shutdown", shutdownTime);
   return { isDown: true };

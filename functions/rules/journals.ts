@@ -13,6 +13,9 @@ export const startedAnew = "started anew since";
 /** Whether an act found that somebody else had already done what was ordered. */
 export const isFulfilled = (seen: string): boolean => seen.startsWith(startedAnew);
 
+/** The outcome of an act that was not sent, because its machine must be drained first. */
+export const takesPods = "nothing was sent: its Node is not cordoned";
+
 /** How the names of the steps begin with which a run, such as an upgrade, first wakes its machine. */
 export const wakePrefix = "wake: ";
 

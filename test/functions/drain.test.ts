@@ -1,4 +1,7 @@
 import { expect, test } from "vitest";
+import powerCycle from "#functions/power-cycle.ts";
+import powerOff from "#functions/power-off.ts";
+import upgrade from "#functions/upgrade.ts";
 import { rack, shows, startRig } from "./rig.ts";
 
 test("a blocked drain shows its reason in lists and in the journal, and its question names each pod once", async () => {
@@ -37,4 +40,52 @@ test("a machine that hangs in the blocked drain of a cycle is restarted once, an
 test("a machine that hangs in the blocked drain of a power off is not restarted, and the order still asks", async () => {
   const { rig, run, sent } = await hangInDrain("power-off-requested");
   expect([(await rig.summary(run))?.status, sent]).toEqual(["asking", []]);
+});
+
+/** A pet makes a guard ask before the machine goes down, so that its Node can change while the act waits. */
+async function askedBeforeShutdown(order: string, hasNode: boolean) {
+  const rig = await startRig({
+    machines: [{ name: "gpu-01", offFor: "60s" }, "gpu-02", "gpu-03"],
+    functions: [powerOff, powerCycle, upgrade],
+  });
+  const box = rig.world.machine("gpu-01");
+  const { cluster } = rig.world.ports;
+  const { drain } = cluster;
+  const startPet = () => Object.assign(box, { pods: [{ name: "db-0", irreplaceable: "pet" }] });
+  Object.assign(cluster, {
+    drain: (...given: Parameters<typeof drain>) => drain(...given).finally(() => box.did.drain === 1 && hasNode && startPet()),
+  });
+  box.node.exists = hasNode;
+  if (!hasNode) startPet();
+  const run = await rig.say(order, { machine: "gpu-01", ...(order === "upgrade-requested" && { version: "v1.14.1" }) });
+  await shows(rig, run, "Pets run on gpu-01");
+  return { box, rig, run };
+}
+
+test.each([
+  ["power-off-requested", "registers again", false],
+  ["power-cycle", "is uncordoned", true],
+  ["upgrade-requested", "is uncordoned", true],
+])("%s drains a machine whose Node %s while the shutdown waits", async (order, _, hasNode) => {
+  const { box, rig, run } = await askedBeforeShutdown(order, hasNode);
+  Object.assign(box.node, { exists: true, unschedulable: false, cordonedBy: undefined });
+  box.pods = [{ name: "web-1" }];
+  const drains = box.did.drain;
+  await rig.answer(run, true);
+  expect([await rig.ended(run), box.did.drain - drains, box.node.unschedulable]).toEqual(["ok", 1, order === "power-off-requested"]);
+  if (order !== "power-cycle") return;
+  const [off, on] = (await rig.journal(run)).filter((entry) => entry.is === "intent" && entry.verb !== "cordon");
+  expect((on?.at ?? 0) - (off?.at ?? 0)).toBeGreaterThan(60_000);
+});
+
+test("a machine whose Node is uncordoned after every drain keeps running, and the order says why", async () => {
+  const rig = await startRig({ machines: rack });
+  const box = rig.world.machine("gpu-01");
+  const { cluster } = rig.world.ports;
+  const { drain } = cluster;
+  const uncordon = () => Object.assign(box.node, { unschedulable: false, cordonedBy: undefined });
+  Object.assign(cluster, { drain: (...given: Parameters<typeof drain>) => drain(...given).finally(uncordon) });
+  const run = await rig.say("power-off-requested", { machine: "gpu-01" });
+  await rig.ended(run);
+  expect([(await rig.summary(run))?.reason, box.did.drain, box.power()]).toEqual([expect.stringContaining("uncordons its Node"), 3, "on"]);
 });

@@ -103,6 +103,18 @@ test("the same histories break no promise without the sabotage", { timeout: 120_
   expect(violations, story.join("\n")).toEqual([]);
 });
 
+test("mended: a revival shuts a machine down without a drain whose deleted Node has registered again", { timeout: 120_000 }, async () => {
+  const happenings = [
+    happening(300, "off --hard", "worker-5"),
+    happening(600, "deletes its Node", "worker-5"),
+    happening(900, "revive, agreed", "worker-5"),
+    happening(1000, "the API is away", "worker-5", 600),
+  ];
+  const { story, violations } = await simulate({ seed: 1, days: 0.03, machines: 10, processes: 1, outlets: true, happenings });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(story).toContainEqual(expect.stringContaining('intent "again: power off, try 2: power off"'));
+});
+
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
   expect([10_001, 100_001, 100_002].map((seed) => historyOf(seed, 1).outlets)).toEqual([undefined, true, undefined]);
 });

@@ -12,7 +12,7 @@ import {
 } from "#events";
 import type { Ports } from "../../define.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/gpu-repair.ts";
-import { cutQuestion, isOfWake } from "../../rules/journals.ts";
+import { cutQuestion, isOfWake, takesPods } from "../../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import type { Member } from "../../scaling/fleet.ts";
@@ -170,7 +170,8 @@ function pastActs({ journal, spec: { acts } }: Run): ActVerb[] {
   const past = acts.filter((verb) => hasActed(journal, verb));
   // An installation may start a machine to read its disks, and switch it again later.
   if (acts.includes("configure") && !past.includes("configure")) return [];
-  const wentOff = (entry: Entry) => entry.is === "outcome" && entry.step === "power off" && ["already", "done"].includes(entry.result);
+  const wentOff = (entry: Entry) =>
+    entry.is === "outcome" && entry.step === "power off" && ["already", "done"].includes(entry.result) && entry.seen !== takesPods;
   if (journal.some(wentOff) || past.includes("force-off") || past.includes("mains-off")) past.push("os-shutdown", "power-off", "force-off");
   if (past.includes("power-on") || past.includes("mains-on")) past.push(...offVerbs, "taint-out-of-service", "boot-once", "os-reset");
   return past;
