@@ -3,7 +3,7 @@ import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { agreeToCut, cutMains, type HowToCut } from "./fragments/mains.ts";
-import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileItHangs } from "./fragments/revival.ts";
+import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./fragments/revival.ts";
 import {
   cordon,
   cordonAndDrain,
@@ -41,7 +41,8 @@ export default defineFunction(
     const revivable = (signal: AbortSignal) => requireRevivable(machine, ports, signal);
     const silence = await step.read("see that its BMC is silent", revivable);
     const ask = `The BMC of ${machine} does not answer (${silence}). Cut the machine's mains once, to revive it? If it runs, it is drained and shut down first.`;
-    await agreeToCut(machine, ask, step, ports);
+    const whileSilent = whileBmcIsSilent(machine, step, ports);
+    await agreeToCut(machine, ask, whileSilent, ports);
     await step.read("see that its BMC is still silent", revivable);
 
     const condition = await step.read("see whether it runs", (signal) => conditionOf(machine, ports, signal));
@@ -49,16 +50,16 @@ export default defineFunction(
     const before = await noteBefore(machine, step, ports, { unlessAway: condition !== "runs" });
     if (condition === "runs") {
       if (hard) throw new RefusedError(`${machine} runs, so it must be drained and shut down first`, { hint: "Leave out --hard" });
-      if (before.bootId !== null) await cordonAndDrain(machine, step, ports);
-      await detachedOrAgreed(machine, step, ports);
-    } else if (condition === "hangs") await cordon(machine, step, ports, { unlessAway: hard });
-    // The budget or a drain may have taken hours.
+      if (before.bootId !== null) await cordonAndDrain(machine, whileSilent, ports);
+      await detachedOrAgreed(machine, whileSilent, ports);
+    } else if (condition === "hangs") await cordon(machine, whileSilent, ports, { unlessAway: hard });
+    // A drain may have taken long.
     await orBackInService(machine, step, ports, () => step.read("see that it still needs the cut", revivable));
     let how: HowToCut = condition === "hangs" ? { first: whileItHangs(machine, ports) } : { isDown: true };
-    if (condition === "runs") how = await halt(machine, step, ports);
+    if (condition === "runs") how = await halt(machine, whileSilent, ports);
     await restoreIfAsleep(machine, step, ports);
     await disarmEarlier(machine, step, ports);
-    await orBackInService(machine, step, ports, () => cutMains(machine, step, ports, how));
+    await orBackInService(machine, step, ports, () => cutMains(machine, condition === "runs" ? step : whileSilent, ports, how));
 
     let answers: boolean;
     if (await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine))) {

@@ -234,6 +234,8 @@ export interface ActIntent {
   readonly verb: ActVerb;
   /** The run has performed no act and set no mark yet, so it can still end without having changed anything. */
   readonly first: boolean;
+  /** The run has cut the machine's power, or may have. */
+  readonly hasCut?: boolean;
   /** What people have approved in this run, in the format of `agreedTo`, and when. The runtime skips approved questions by itself. */
   readonly approved: ReadonlyMap<string, number>;
   /** The latest result of the act's observation. */

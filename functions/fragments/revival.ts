@@ -1,11 +1,12 @@
-import { DeviceError, explain, RefusedError, type Step } from "#events";
+import { type Act, DeviceError, explain, RefusedError, type Step, withTimeout } from "#events";
 import { bootTimeout } from "../lost.ts";
-import { requireOutlets, revivalFailed, whatAnswersOn } from "../mains.ts";
+import { bmcAnswers, requireOutlets, revivalFailed, whatAnswersOn } from "../mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { finishSleep } from "./falling-asleep.ts";
 import type { Cutting } from "./mains.ts";
 import { restoreMains } from "./outlets.ts";
 import { nodeIfReachable } from "./restarted.ts";
+import { orBackInService } from "./service.ts";
 import { disturbancesOf, lineOf, savedSleepOf } from "./sleeper.ts";
 import { type Adapt, onlyIf, prefixed } from "./steps.ts";
 import { halt, switchOff } from "./switch-off.ts";
@@ -44,6 +45,39 @@ async function silenceOf(machine: string, { power }: Cutting, signal: AbortSigna
   }
 }
 
+/** How long an act waits for the BMC in each of its observations, which have little time. */
+const glanceMs = 5000;
+
+/**
+ * The same steps, for the time before the machine goes down: an act or a question ends the run as soon as the BMC answers again. A budget
+ * may hold an act back for days.
+ */
+export function whileBmcIsSilent(machine: string, step: Step, ports: Cutting): Step {
+  if (step.self.isPlan) return step;
+  const cured = `The BMC of ${machine} answers again, so there is nothing to revive`;
+  const answers = (signal: AbortSignal) => bmcAnswers(machine, ports, signal).catch(() => false);
+  return {
+    ...step,
+    async act(name, act, options) {
+      const before: Act["observe"] = async (signal) => {
+        // Once an outlet is off, the cut is completed.
+        const isCured = step.left("no-mains") === undefined && answers(withTimeout(signal, glanceMs));
+        const [now] = await Promise.allSettled([(act.before ?? act.observe)(signal), isCured]);
+        if (await isCured) return { is: "done", seen: cured, isNeedless: true };
+        if (now.status === "rejected") throw now.reason;
+        return now.value;
+      };
+      const outcome = await step.act(name, { ...act, before }, options);
+      if (outcome.seen !== cured) return outcome;
+      return orBackInService(machine, prefixed(step, "its BMC answers: "), ports, () => Promise.reject(new RefusedError(cured)));
+    },
+    approve: (name, question) =>
+      step.approve(name, { ...question, needless: answers }).catch((error: unknown) => {
+        throw error instanceof RefusedError ? new RefusedError(cured, { cause: error }) : error;
+      }),
+  };
+}
+
 /**
  * `runs`: something on it answers, or its kubelet reports to the cluster. `rests`: it is silent, and meant to be off. `hangs`: it is silent
  * otherwise.
@@ -65,8 +99,8 @@ export const whileItHangs =
     }, act);
 
 /**
- * Restores the mains of a machine that is meant to be off or asleep. If its firmware then starts it, it is shut down again. Returns whether
- * its BMC answers.
+ * Restores the mains of a machine that is meant to be off or asleep. If its firmware then starts it, it is shut down again, after a drain
+ * if its Node takes pods by then. Returns whether its BMC answers.
  */
 export async function restoreMainsAndLeaveOff(machine: string, step: Step, ports: Resting): Promise<boolean> {
   await restoreMains(machine, step, ports);

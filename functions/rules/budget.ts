@@ -1,9 +1,12 @@
 import { type ActIntent, isGpuRepair, parseRate, type Rate, type Use } from "#events";
 import { isNameConfirmed, mayStopWork, revives } from "./acts.ts";
 
-/** Whether an act counts against a budget. The out-of-service taint does not: the machine is already off. */
+/**
+ * Whether an act counts against a budget. The out-of-service taint does not: the machine is already off. Nor does the shutdown of a machine
+ * that has started only because a revival has cut its mains.
+ */
 export const usesBudget = (intent: ActIntent): boolean =>
-  intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && isNameConfirmed(intent));
+  intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && (intent.hasCut || isNameConfirmed(intent)));
 
 /**
  * The fleet has separate budgets for recoveries and for GPU repairs, so that faulty GPUs cannot keep a lost machine from being recovered.

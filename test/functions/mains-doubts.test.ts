@@ -90,20 +90,62 @@ describe("a revival", () => {
     expect(await result(await order("revive-requested"))).toMatch(/^refused.*not silent.*wrong password/);
   });
 
-  test("waits for the budget, and cuts nothing if the BMC has come back by then", async () => {
+  async function startWithoutBudget(): Promise<FedSite> {
     const site = await startSilent();
-    const { agreed, answer, box, clock, order, result, sent } = site;
-    for (const _ of [1, 2]) {
-      expect(await agreed(await order("revive-requested"))).toEqual(ok);
-      box.bmc.silent = true;
-    }
-    sent().length = 0;
+    const { clock, runtime } = site;
+    for (const run of ["first", "second"]) await runtime.reservations.reserve(`machine/${machine}`, run, clock.now(), () => true);
+    return site;
+  }
+  const cured = expect.stringMatching(/^refused.*nothing to revive/);
+
+  test("waits for the budget, and ends within minutes when the BMC answers again", async () => {
+    const site = await startWithoutBudget();
+    const { answer, box, clock, order, sent, summary } = site;
     const run = await order("revive-requested");
     await answer(run, true);
     await untilWaiting(site, run, "lightsout revive box --confirm box");
     box.bmc.silent = false;
-    await clock.sleep(350 * minutes);
-    expect([await result(run), sent(), serves(box)]).toEqual([expect.stringContaining("nothing to revive"), [], true]);
+    await clock.sleep(3 * minutes);
+    expect([(await summary(run))?.reason, sent(), serves(box)]).toEqual([cured, [], true]);
+  });
+
+  test("withdraws its question when the BMC answers again", async () => {
+    const { box, order, question, result, clock } = await startSilent();
+    const run = await order("revive-requested");
+    await question(run);
+    box.bmc.silent = false;
+    await clock.sleep(minutes);
+    expect(await result(run)).toEqual(cured);
+  });
+
+  test.each([
+    ["runs", "drain"],
+    ["hangs", "cordon"],
+  ] as const)("of a machine that %s sends nothing if the BMC has come back during a freeze", async (condition, last) => {
+    const { answer, box, clock, order, result, say, sent, world } = await startSilent();
+    const { cluster } = world.ports;
+    const work = cluster[last] as (...given: unknown[]) => Promise<unknown>;
+    Object.assign(cluster, { [last]: (...given: unknown[]) => work(...given).finally(() => say("freeze-requested", { reason: "lunch" })) });
+    if (condition === "hangs") box.hang();
+    await clock.sleep(minutes);
+    const run = await order("revive-requested");
+    await answer(run, true);
+    await clock.sleep(5 * minutes);
+    box.bmc.silent = false;
+    await clock.sleep(minutes);
+    await say("freeze-released", {});
+    expect([await result(run), sent()]).toEqual([cured, []]);
+  });
+
+  test("needs no budget to shut a machine down again that is meant to be off", async () => {
+    const { answer, box, clock, order, result, summary } = await startWithoutBudget();
+    box.bmc.silent = false;
+    await result(await order("power-off-requested"));
+    box.bmc.silent = true;
+    const run = await order("revive-requested");
+    await answer(run, true);
+    await clock.sleep(15 * minutes);
+    expect([(await summary(run))?.reason, box.did.on, box.power()]).toEqual([ok, 1, "off"]);
   });
 
   test("waits while the storage needs the machine", async () => {

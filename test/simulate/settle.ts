@@ -85,8 +85,6 @@ async function answerWhatIsAsked(scene: Scene, tenMinutes: number): Promise<void
   for (const run of runs) {
     if (run.status === "asking") await answer(scene, run, true);
     if (run.status === "parked") await reportOutcome(scene, run);
-    // Its BMC was repaired, so nobody wants to wait days for the budget.
-    if (run.function === "revive" && run.guard === "budget") send(runCancelRequested.type, { run: run.run });
     const [, other] = /Switch it off: lightsout power off (\S+)/.exec(run.reason ?? "") ?? [];
     if (other && tenMinutes % 6 === 5) send(powerOffRequested.type, { machine: other, hard: true, confirm: other });
   }

@@ -1,5 +1,6 @@
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../errors.ts";
 import type { Entry, Verdict } from "../../journal.ts";
+import { hasCut } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
@@ -173,6 +174,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     machine: act.machine,
     verb: act.verb,
     first: !entries.some((entry) => entry.is === "intent" || entry.is === "obliged"),
+    hasCut: hasCut(entries),
     approved: new Map(approvedIn(entries)),
     observed,
   };
