@@ -84,7 +84,6 @@ export {
   type PowerSeen,
   powerKey,
   powerReadSince,
-  readsOff,
   type Watts,
   wattsKey,
 } from "./power-seen.ts";

@@ -50,14 +50,17 @@ export async function noteSeenOff({ kv }: Pick<EventStore, "kv">, machine: strin
   );
 }
 
-/** Since when the machine is off according to its BMC; `undefined` if the BMC reports another state or does not respond. */
-export async function offSince({ kv }: Pick<EventStore, "kv">, machine: string): Promise<number | undefined> {
+/**
+ * Since when the machine is off according to its BMC; `undefined` if the BMC reports another state or does not respond. Unless `isProven`,
+ * the machine only seems off, and may hang.
+ */
+export async function offSince(
+  { kv }: Pick<EventStore, "kv">,
+  machine: string,
+): Promise<{ readonly at: number; readonly isProven: boolean } | undefined> {
   const seen = (await kv.get("seen", powerKey(machine)))?.value as PowerSeen | undefined;
-  return seen?.state === "off" && seen.silent === undefined ? Date.parse(seen.since ?? "") : undefined;
+  return seen?.state === "off" && seen.silent === undefined ? { at: Date.parse(seen.since ?? ""), isProven: !seen.unproven } : undefined;
 }
-
-export const readsOff = async (store: Pick<EventStore, "kv">, machine: string): Promise<boolean> =>
-  (await offSince(store, machine)) !== undefined;
 
 type Rounds = Readonly<Record<string, string>>;
 const roundsIn = ({ kv }: Pick<EventStore, "kv">) => createRecords<Rounds>(kv, "seen");

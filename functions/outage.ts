@@ -1,17 +1,6 @@
-import type { NodeView, Picture } from "#adapters/cluster/port.ts";
+import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import {
-  filterAsync,
-  holdsCovering,
-  type Incident,
-  isAsleep,
-  type LedgerEntry,
-  type PowerSeen,
-  powerKey,
-  type RuntimeContext,
-  readsOff,
-  recordsIn,
-} from "#events";
+import { filterAsync, holdsCovering, isAsleep, type LedgerEntry, offSince, type RuntimeContext, recordsIn } from "#events";
 import { leftAlone } from "./restrictions.ts";
 import { disrupts, recovers } from "./rules/acts.ts";
 import { annotationText } from "./rules/holds.ts";
@@ -109,9 +98,8 @@ export async function readCutOff(nodes: readonly NodeView[], sources: OutageSour
 }
 
 async function hasLostPower(machine: Machine, { store }: OutageSources): Promise<boolean> {
-  if (!(await readsOff(store, machine.name))) return false;
-  if (!wakesOnly(machine)) return true;
-  return !((await store.kv.get("seen", powerKey(machine.name)))?.value as PowerSeen | undefined)?.unproven;
+  const off = await offSince(store, machine.name);
+  return off !== undefined && (off.isProven || !wakesOnly(machine));
 }
 
 /**
@@ -143,24 +131,6 @@ export async function readStorms(nodes: readonly NodeView[], sources: OutageSour
     }
     meant.push(...(await meantAmong(next, sources)));
   }
-}
-
-/**
- * The incidents that were opened after `since`, and maybe older ones, each read from the store. The fleet picture says which machines to
- * read. It may lag, so the machines that are not Ready are read too. Without watched Nodes, all incidents are read.
- */
-export async function readIncidentsSince(
-  since: number,
-  watched: Picture | undefined,
-  { incidents, inventory, picture }: Pick<RuntimeContext, "incidents" | "picture"> & { readonly inventory: Inventory },
-): Promise<readonly Incident[]> {
-  if (!watched?.reachable) return incidents.all();
-  const machines = new Set<string>();
-  for (const { machine, ready } of watched.nodes) if (machine !== undefined && ready !== "true") machines.add(machine);
-  for (const { value } of (await picture.records<Incident>("incidents")).values()) if (value.openedAt > since) machines.add(value.machine);
-  if (areMany(machines.size, inventory)) return incidents.all();
-  const found = await Promise.all([...machines].toSorted().map((machine) => incidents.of(machine)));
-  return found.filter((incident) => incident !== undefined);
 }
 
 /** Whether the machine is claimed by a run, other than a recovery, that may have switched it off. */

@@ -88,8 +88,8 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
       return holder !== undefined && lastDisruption((await readJournal(store, holder.subject)).entries) !== undefined;
     },
     async switchedOffBy(machine) {
-      const [entry, since] = await Promise.all([ledger.of(machine), offSince(store, machine)]);
-      return since === undefined ? undefined : switchedOffBy(entry, since);
+      const [entry, off] = await Promise.all([ledger.of(machine), offSince(store, machine)]);
+      return off && switchedOffBy(entry, off.at);
     },
   };
 }

@@ -5,10 +5,10 @@ import {
   filterAsync,
   forgetMarks,
   type LedgerEntry,
+  offSince,
   type Place,
   patienceMs,
   type RuntimeContext,
-  readsOff,
 } from "#events";
 import { cordonedByUs, isForgotten, type NodeView, type Picture } from "./port.ts";
 
@@ -87,8 +87,8 @@ function findOverlooked(
     const gone = [...served].filter((machine) => !there.has(machine) && placeOf(machine));
     const [deleted, neverServed] = await Promise.all([
       filterAsync(gone, isUnattended),
-      // Machines that are off are reported separately.
-      filterAsync(unreachable, async (machine) => !(await readsOff(store, machine)) && (await isUnattended(machine))),
+      // A machine that is off, or only seems off, has an entry that says so.
+      filterAsync(unreachable, async (machine) => !(await offSince(store, machine)) && (await isUnattended(machine))),
     ]);
     return { deleted: deleted.map((machine) => ({ machine })), neverServed: neverServed.map((machine) => ({ machine })) };
   };

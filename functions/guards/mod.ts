@@ -1,7 +1,6 @@
 import { type Clock, cached, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
 import type { Ports } from "../define.ts";
 import { drillLapsed } from "../drills.ts";
-import { readIncidentsSince } from "../outage.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";
@@ -18,11 +17,12 @@ import { mainsGuard } from "./mains.ts";
 import { oldEtcdGuard } from "./old-etcd.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
+import { followLosses, repeatGuard } from "./repeat.ts";
 import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
 import { trustGuard } from "./trust.ts";
 import { wattsGuard } from "./watts.ts";
-import { petGuard, repeatGuard, repeatMs, selfProtectionGuard } from "./workloads.ts";
+import { petGuard, selfProtectionGuard } from "./workloads.ts";
 
 /** After one guard has waited for an answer in vain, the other guards do not ask for this long. */
 const silenceMs = 5000;
@@ -108,7 +108,7 @@ export function createGuards(
     ...(repairsGpus(ports) ? [gpuStormGuard(ports, clock)] : []),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
     repeatGuard({
-      incidents: cached(clock, () => readIncidentsSince(now() - repeatMs, ports.cluster.seen(), sources)),
+      incidents: cached(clock, followLosses(runtime.store, now)),
       replicas: (workloads) => ports.cluster.replicas(workloads),
       now,
     }),

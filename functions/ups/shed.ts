@@ -22,7 +22,7 @@ export function createShed(store: EventStore, now: () => number): Shed {
     },
     async wasLeftOff(machine) {
       const entry = await ledger.of(machine);
-      const cut = switchedOffBy(entry, (await offSince(store, machine)) ?? now());
+      const cut = switchedOffBy(entry, (await offSince(store, machine))?.at ?? now());
       return cut?.ended === "superseded" && cut.position > (entry.anew?.position ?? -1);
     },
   };

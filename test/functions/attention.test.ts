@@ -69,6 +69,20 @@ test("a machine that was lost before Lightsout saw it healthy is on the list unt
   await rig.over("before/rack a");
 });
 
+test("a machine that was never seen healthy and only seems off has one entry, which does not claim that it is off", async () => {
+  const rig = await watched({
+    async before({ clock, world }) {
+      world.machine("gpu-02").hang();
+      world.machine("gpu-02").bmc.looseLed = true;
+      await clock.sleep(2 * minutes);
+    },
+  });
+  await rig.clock.sleep(10 * minutes);
+  expect(await rig.runtime.attention.all()).toMatchObject([
+    { severity: "urgent", what: expect.stringContaining("gpu-02 is silent or off") },
+  ]);
+});
+
 test("a machine that a cancelled recovery switched off is listed as switched off by Lightsout", async () => {
   const rig = await watched();
   const run = await lost(rig);

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { createMemoryStore, createStorms, type EventStore, recordsIn } from "#events";
-import { createFleetPicture } from "#events/fleet-picture.ts";
+import { createMemoryStore, createStorms, type EventStore, powerKey, recordsIn } from "#events";
+import { followLosses } from "#functions/guards/repeat.ts";
 import { readLosses } from "#functions/operator/losses.ts";
-import { readCutOff, readIncidentsSince, readStorms } from "#functions/outage.ts";
+import { readCutOff, readStorms } from "#functions/outage.ts";
 import { fleet, stormsIn } from "#functions/rules/storms.ts";
 import { createStormKeeper } from "#functions/storms.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
@@ -25,9 +25,11 @@ async function hall(size: number, isLost: (index: number) => boolean) {
       read.records += 1;
       return real.kv.get(bucket, key);
     },
-    list: (bucket) => {
-      read.lists += 1;
-      return real.kv.list(bucket);
+    async list(bucket, after) {
+      const entries = await real.kv.list(bucket, after);
+      if (after) read.records += entries.length;
+      else read.lists += 1;
+      return entries;
     },
   };
   const store = { ...real, kv };
@@ -39,7 +41,7 @@ async function hall(size: number, isLost: (index: number) => boolean) {
   const sources = { ...recordsIn(store, clock, 0), clock, specs: [], store, inventory: inventory as unknown as Inventory };
   await sources.settings.migrateHolds();
   Object.assign(read, { records: 0, lists: 0 });
-  return { nodes, read, sources, picture: createFleetPicture(real, clock) };
+  return { nodes, read, sources };
 }
 
 test.each([
@@ -79,19 +81,28 @@ test("the storm guard judges as if it had read every machine", async () => {
   await fc.assert(judge, { numRuns: 100 });
 });
 
-test("the repeat guard reads the incidents of the last day, also one that the fleet picture does not show yet", async () => {
-  const { nodes, picture, read, sources } = await hall(1000, (index) => index === 7);
-  const { incidents } = sources;
+test("the repeat guard reads each incident once, and returns those of the last day", async () => {
+  const { read, sources } = await hall(1000, () => false);
+  const { incidents, store } = sources;
   for (let index = 100; index < 400; index += 1) await incidents.open(`m${index}`, "long ago", 0);
-  await incidents.open("m5", "today", 2000);
-  const seen = new Map(await picture.records("incidents"));
-  await picture.stop();
-  await incidents.open("m7", "just now", 3000);
-  const lagging = { ...sources, picture: { ...picture, records: async () => seen as never } };
+  await incidents.open("m7", "today", 2000);
+  const losses = followLosses(store, () => 86_401_000);
+  await losses();
+  await incidents.open("m5", "just now", 3000);
   read.records = 0;
-  const found = await readIncidentsSince(1000, { reachable: true, nodes, changed: [] }, lagging);
-  expect([found.map(({ machine }) => machine), read]).toEqual([["m5", "m7"], { records: 2, lists: 0 }]);
-  expect(await readIncidentsSince(1000, undefined, lagging)).toHaveLength(302);
+  expect([(await losses()).map(({ machine }) => machine), read]).toEqual([["m5", "m7"], { records: 1, lists: 1 }]);
+});
+
+test("the storm guard reads the power of a lost machine once, and counts one that Wake-on-LAN only finds silent", async () => {
+  const { nodes, read, sources } = await hall(2, () => true);
+  const reads = async (m1: object) => {
+    Object.assign(sources.inventory.machine("m1"), m1);
+    read.records = 0;
+    return [(await readCutOff(nodes, sources)).lost.map(({ name }) => name), read.records];
+  };
+  for (const machine of ["m0", "m1"]) await sources.store.kv.put("seen", powerKey(machine), { machine, state: "off", unproven: true }, 0);
+  const [lost, records] = await reads({});
+  expect([lost, await reads({ bmc: { kind: "wol", can: ["on"] } })]).toEqual([[], [["m1"], records]]);
 });
 
 test("recoveries that wait in a storm do not read each other's entries in the index of runs", async () => {

@@ -1,12 +1,13 @@
 import { expect, test } from "vitest";
-import { repeatGuard } from "#functions/guards/workloads.ts";
+import { repeatGuard } from "#functions/guards/repeat.ts";
 import type { FakePod } from "#functions/testing/faults.ts";
 import { type Rig, rack, shows, startRig, untouched } from "./rig.ts";
 
 /** gpu-02 is lost with these pods on it and recovered, and an hour later gpu-07 is lost with those. Returns the run about gpu-07. */
-async function twoLosses(first: readonly FakePod[], second: readonly FakePod[]): Promise<{ rig: Rig; run: string }> {
+async function twoLosses(first: readonly FakePod[], second: readonly FakePod[], before?: (rig: Rig) => Promise<void>) {
   const rig = await startRig({ machines: rack, watch: true });
   await rig.clock.sleep(120_000);
+  await before?.(rig);
   const [one, other] = [rig.world.machine("gpu-02"), rig.world.machine("gpu-07")];
   one.pods = [...first, { name: "cilium", daemonSet: true, owner: "DaemonSet/cilium", risk: "privileged" }];
   one.hang();
@@ -40,6 +41,15 @@ test.each<[string, FakePod[], FakePod[], string]>([
   const { rig, run } = await twoLosses(first, second);
   await shows(rig, run, question);
   expect(rig.world.machine("gpu-07").did).toEqual(untouched);
+});
+
+test("a person is asked also if the fleet picture has not heard of the first loss", async () => {
+  const pods: FakePod[] = [{ name: "ckpt", owner: "Job/checkpoint", risk: "gpu" }];
+  const { rig, run } = await twoLosses(pods, pods, async ({ runtime: { picture } }) => {
+    const { records } = picture;
+    picture.records = async (bucket) => (bucket === "incidents" ? new Map() : records(bucket));
+  });
+  await shows(rig, run, "Job/checkpoint also ran on gpu-02");
 });
 
 test("two machines that each had a replica of a widespread workload are lost within a day: nobody is asked", async () => {
