@@ -2,10 +2,11 @@ import { nearest } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
+  type BaseOptions,
   type Clock,
   createRuns,
-  createSettings,
-  createWorker,
+  createWorkerBase,
+  createWorkerOn,
   type EventDefinition,
   type EventStore,
   type FunctionSpec,
@@ -62,41 +63,39 @@ export function createSiteWorker(
     readonly world: WorldPorts;
     /** Whether trust `auto` requires a passed drill. */
     readonly drills: boolean;
-  } & Pick<WorkerOptions, "prepare" | "leases">,
+  } & Pick<BaseOptions & WorkerOptions, "prepare" | "leases">,
 ): SiteWorker {
   const { clock, drills, functions, inventory, leases, log, prepare, store, world } = options;
   const { site } = config;
-  const settings = createSettings(store);
+  const base = createWorkerBase({ site, store, clock, functions, precedence, check: knownNames(inventory), ...(prepare && { prepare }) });
+  const { accept, runtime } = base;
+  const { picture, settings } = runtime;
+  const now = () => clock.now();
   const stopped = stopFile(config);
-  const ports: Ports = {
+
+  const powers = withOutlets(world.power, { mains: world.mains, inventory, clock });
+  const others = {
     ...world,
     inventory,
-    power: withAttestations({
-      powers: withOutlets(world.power, { mains: world.mains, inventory, clock }),
-      os: world.os,
-      settings,
-      clock,
-      site,
-      accept: (incoming) => worker.accept(incoming),
-    }),
-    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionIdFor(functions), now: () => clock.now() }),
-    shed: createShed(store, () => clock.now()),
+    power: withAttestations({ powers, os: world.os, settings, clock, site, accept }),
+    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionIdFor(functions), now }),
+    shed: createShed(store, now),
     drills: createDrills(settings, clock),
-    restrictions: createRestrictions({ store, inventory, now: () => clock.now() }),
-    history: createHistory(store, () => clock.now()),
-    gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: () => worker.runtime.picture.read() }),
+    restrictions: createRestrictions({ store, inventory, now }),
+    history: createHistory(store, now),
+    gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
     gpuRepairs: createGpuRepairs(store),
-    capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: stopped }), { store, clock, needsDrills: drills }),
     policy: policyOf(config),
   };
+  const ports: Ports = { ...others, capacity: createCapacity({ runtime, ports: others, stopFile: stopped }, { needsDrills: drills }) };
+
   const storm = stormLimits(config);
   const guardsOver: SiteWorker["guardsOver"] = (sources) => createGuards({ stopFile: stopped, ...sources, storm, drills });
-  const worker: Worker = createWorker({
-    ...{ site, store, clock, functions, precedence, log, approvals: config.approvals },
+  const worker = createWorkerOn(base, {
     ports: { ...ports },
     guards: (sources) => guardsOver({ ...sources, ports }),
-    check: knownNames(inventory),
-    ...(prepare && { prepare }),
+    approvals: config.approvals,
+    log,
     ...(leases && { leases }),
   });
   return { worker, ports, guardsOver, stopped };

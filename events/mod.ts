@@ -95,7 +95,7 @@ export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { createRuns, maxClockSkewMs, readNewest } from "./runs.ts";
-export type { RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
+export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
 export { createControl } from "./runtime/control.ts";
 export type {
   Act,
@@ -122,8 +122,8 @@ export { planEvent } from "./runtime/run/plan.ts";
 export { withTimeout } from "./runtime/run/waits.ts";
 export type { Accepted } from "./runtime/worker/accept.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
-export type { GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
-export { createWorker } from "./runtime/worker/worker.ts";
+export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
+export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";
 export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";

@@ -7,17 +7,21 @@ import type { EventStore } from "../store.ts";
 import type { Control } from "./control.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
 
-/** Shared by all parts of one worker. A function that needs only a few of these fields takes them with `Pick`. */
-export interface RuntimeContext extends FleetRecords {
+/** What a worker has before it has ports and guards. This is enough to read the store and to accept events. */
+export interface BaseContext extends FleetRecords {
   readonly site: string;
   readonly store: EventStore;
   readonly clock: Clock;
   readonly bus: Bus;
   readonly picture: FleetPicture;
   readonly specs: readonly FunctionSpec[];
+  readonly precedence: Precedence;
+}
+
+/** Shared by all parts of one worker. A function that needs only a few of these fields takes them with `Pick`. */
+export interface RuntimeContext extends BaseContext {
   readonly ports: Readonly<Record<string, unknown>>;
   readonly guards: readonly Guard[];
-  readonly precedence: Precedence;
   readonly slots: Slots;
   /** Fires every 5 s, to count the working time of runs. */
   readonly workTimer: SharedTimer;

@@ -1,5 +1,7 @@
 import type { Powers } from "#adapters/power/port.ts";
 import {
+  type BaseContext,
+  type Clock,
   createLedger,
   createRecords,
   endAsleep,
@@ -7,7 +9,6 @@ import {
   milliseconds,
   noteSeenOff,
   RefusedError,
-  type RuntimeContext,
   replaceDesired,
   type Watts,
   wattsKey,
@@ -59,43 +60,26 @@ export interface Capacity extends Planner {
   isProven(system: SystemOn): Promise<boolean>;
 }
 
-/** @param sourcesOf is first called when the worker exists, which needs this port */
+type Stored = Pick<BaseContext, "clock" | "store">;
+
+const since = (clock: Clock) => new Date(clock.now()).toISOString();
+
+/** Creates the capacity port. */
 export function createCapacity(
-  sourcesOf: () => PlannerSources & { readonly runtime: RuntimeContext; readonly ports: { readonly power: Powers } },
-  { store, clock, needsDrills }: Pick<RuntimeContext, "clock" | "store"> & { readonly needsDrills: boolean },
+  sources: PlannerSources & { readonly runtime: BaseContext; readonly ports: { readonly power: Powers } },
+  { needsDrills }: Pick<Capacity, "needsDrills">,
 ): Capacity {
+  const { ports, runtime } = sources;
+  const { inventory, policy, scheduling } = ports;
+  const { clock, ledger, store } = runtime;
   const records = createScaleRecords(store);
-  const ledger = createLedger(store);
-  const since = () => new Date(clock.now()).toISOString();
-
-  const of: Capacity["of"] = async (machine) => {
-    const [entry, learned, { value }] = await Promise.all([ledger.of(machine), records.learned(machine), records.wakes()]);
-    return { entry, learned, planned: Object.hasOwn(value, machine) ? value[machine] : undefined };
-  };
-
-  const endSleep = async (machine: string, sleep: Sleep | undefined, causes: readonly string[], bootMs?: number) => {
-    const watts = (await store.kv.get("capacity", wattsKey(machine)))?.value as Watts | undefined;
-    const at = clock.now();
-    await records.learn(machine, (now) => {
-      if (!now.sleep || now.sleep.run !== sleep?.run) return {};
-      const saved = savingOf(now, watts?.standby, at - (bootMs ?? 0));
-      return {
-        ...{ sleep: undefined, backoff: undefined, wakes: (now.wakes ?? 0) + 1 },
-        lately: [...(now.lately ?? []).filter((wake) => at - wake.at < dayMs), { at, causes }],
-        ...(bootMs !== undefined && { bootMs }),
-        ...(saved !== undefined && { savedWh: (now.savedWh ?? 0) + saved }),
-      };
-    });
-  };
-
   return {
-    ...createPlanner(sourcesOf, records),
+    ...createPlanner(sources, records),
+    ...createSleepRecords(runtime),
     needsDrills,
-    of,
-    fleet: () => readFleet(sourcesOf()),
-    lacksDrill: async (machine) => (needsDrills ? drillLapsed(machine, sourcesOf().runtime.settings, sourcesOf().ports) : undefined),
+    fleet: () => readFleet(sources),
+    lacksDrill: async (machine) => (needsDrills ? drillLapsed(machine, runtime.settings, ports) : undefined),
     async fallAsleep(machine, sleep, { by, idleWatts, why }) {
-      const { inventory, scheduling } = sourcesOf().ports;
       const node = scheduling.seen()?.nodes.get(inventory.machine(machine).node);
       // Right after a wake, the watch may still show a Node that offers nothing.
       const template = node?.ready ? node.template : undefined;
@@ -112,15 +96,45 @@ export function createCapacity(
       const entry = await ledger.change(machine, (now) => {
         if (now.event === sleep.run || now.turn !== sleep.run) return now;
         if (now.before || now.want === "off") throw new RefusedError(`${now.by} wants ${machine} ${now.want} (${now.why})`);
-        return replaceDesired(now, { want: "off", asleep: true, emitted: true, why, by, since: since(), event: sleep.run });
+        return replaceDesired(now, { want: "off", asleep: true, emitted: true, why, by, since: since(clock), event: sleep.run });
       });
       if (entry.event === sleep.run) return;
       if (entry.want !== "off" && !entry.before)
         await records.learn(machine, (now) => (now.sleep?.run === sleep.run && !now.sleep.off ? { sleep: undefined } : {}));
       throw ended;
     },
+    async takeTurn(queue) {
+      const [now, staggerMs] = [clock.now(), milliseconds(policy.coldStart.stagger)];
+      // A turn that is further away than all machines together was taken by a worker with a wrong clock.
+      const latest = now + staggerMs * inventory.machines().length;
+      const next = ({ at } = { at: 0 }) => ({ at: at > latest ? now + staggerMs : Math.max(now, at + staggerMs) });
+      return ((await createRecords<{ at: number }>(store.kv, "capacity").change(`turn.${queue}`, next))?.at ?? now) - now;
+    },
+    async adopt(machine) {
+      // In this order, so that a sleep that begins meanwhile is not ended.
+      const { sleep } = await records.learned(machine);
+      if (!sleep || (await runtime.claims.holder(machine))) return;
+      const { before, want } = await ledger.of(machine);
+      if (want === "off" || before) return;
+      await scheduling.restoreNode(machine, sleep.node);
+      await endSleep(runtime, machine, sleep, []);
+    },
+  };
+}
+
+/** The part of the capacity port that needs only the store. */
+export function createSleepRecords({ clock, store }: Stored) {
+  const records = createScaleRecords(store);
+  const ledger = createLedger(store);
+  const of: Capacity["of"] = async (machine) => {
+    const [entry, learned, { value }] = await Promise.all([ledger.of(machine), records.learned(machine), records.wakes()]);
+    return { entry, learned, planned: Object.hasOwn(value, machine) ? value[machine] : undefined };
+  };
+
+  return {
+    of,
     async noteOff(machine, log) {
-      await noteSeenOff(store, machine, since());
+      await noteSeenOff(store, machine, since(clock));
       await records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { off: { at: clock.now(), log }, ...sleep }, keptAwake: undefined } : {},
       );
@@ -131,33 +145,36 @@ export function createCapacity(
       records.learn(machine, ({ sleep }) =>
         sleep ? { sleep: { ...sleep, excused: [...new Set([...(sleep.excused ?? []), ...happened])] } } : {},
       ),
-    async takeTurn(queue) {
-      const { inventory, policy } = sourcesOf().ports;
-      const [now, staggerMs] = [clock.now(), milliseconds(policy.coldStart.stagger)];
-      // A turn that is further away than all machines together was taken by a worker with a wrong clock.
-      const latest = now + staggerMs * inventory.machines().length;
-      const next = ({ at } = { at: 0 }) => ({ at: at > latest ? now + staggerMs : Math.max(now, at + staggerMs) });
-      return ((await createRecords<{ at: number }>(store.kv, "capacity").change(`turn.${queue}`, next))?.at ?? now) - now;
-    },
     keepAwake: (machine, forMs, why) => records.learn(machine, (now) => withKeptAwake(now, { until: clock.now() + forMs, why })),
     async wakeUp(machine, { bootMs, by, run, why }) {
       const { learned, planned } = await of(machine);
-      await ledger.change(machine, (now) => endAsleep(now, { why, by, since: since(), event: run }));
-      await endSleep(machine, learned.sleep, planned?.run === run ? planned.causes : [], bootMs);
+      await ledger.change(machine, (now) => endAsleep(now, { why, by, since: since(clock), event: run }));
+      await endSleep({ clock, store }, machine, learned.sleep, planned?.run === run ? planned.causes : [], bootMs);
     },
     async noteProven(system) {
       await createRecords<SystemOn>(store.kv, "capacity").change(provenKey(system), (known) => (known ? undefined : system));
     },
     isProven: async (system) => (await store.kv.get("capacity", provenKey(system))) !== undefined,
-    async adopt(machine) {
-      const { ports, runtime } = sourcesOf();
-      // In this order, so that a sleep that begins meanwhile is not ended.
-      const { sleep } = await records.learned(machine);
-      if (!sleep || (await runtime.claims.holder(machine))) return;
-      const { before, want } = await ledger.of(machine);
-      if (want === "off" || before) return;
-      await ports.scheduling.restoreNode(machine, sleep.node);
-      await endSleep(machine, sleep, []);
-    },
-  };
+  } satisfies Partial<Capacity>;
+}
+
+async function endSleep(
+  { clock, store }: Stored,
+  machine: string,
+  sleep: Sleep | undefined,
+  causes: readonly string[],
+  bootMs?: number,
+): Promise<void> {
+  const watts = (await store.kv.get("capacity", wattsKey(machine)))?.value as Watts | undefined;
+  const at = clock.now();
+  await createScaleRecords(store).learn(machine, (now) => {
+    if (!now.sleep || now.sleep.run !== sleep?.run) return {};
+    const saved = savingOf(now, watts?.standby, at - (bootMs ?? 0));
+    return {
+      ...{ sleep: undefined, backoff: undefined, wakes: (now.wakes ?? 0) + 1 },
+      lately: [...(now.lately ?? []).filter((wake) => at - wake.at < dayMs), { at, causes }],
+      ...(bootMs !== undefined && { bootMs }),
+      ...(saved !== undefined && { savedWh: (now.savedWh ?? 0) + saved }),
+    };
+  });
 }

@@ -44,7 +44,7 @@ type Request = { readonly forMs: number } & Partial<
 >;
 
 export interface PlannerSources extends ScalingSources {
-  readonly runtime: RuntimeContext;
+  readonly runtime: ScalingSources["runtime"] & Pick<RuntimeContext, "ledger">;
   readonly ports: ScalingSources["ports"] & { readonly childRuns: ChildRuns; readonly cluster: Cluster };
 }
 
@@ -63,13 +63,13 @@ const freshMs = 5000;
 /** How many cordoned Nodes are read again before machines are woken in their place. */
 const maxRead = 20;
 
-export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRecords): Planner {
-  const readNow = async () => readFleet(sourcesOf(), (await records.wakes()).value);
-  const readShared = cached({ mono: () => sourcesOf().runtime.clock.mono() }, readNow);
+export function createPlanner(sources: PlannerSources, records: ScaleRecords): Planner {
+  const { ports, runtime } = sources;
+  const readNow = async () => readFleet(sources, (await records.wakes()).value);
+  const readShared = cached(runtime.clock, readNow);
 
   /** Whether the store and the cluster still say what the plan is based on. The picture may be a moment behind them. */
   const isCurrent = async ({ demands, members }: Fleet, wakes: readonly Wake[], only: string | undefined): Promise<boolean> => {
-    const { ports, runtime } = sourcesOf();
     const causes = new Set([...wakes.flatMap(({ causes }) => causes), ...(only === undefined ? [] : [only])]);
     const cordoned =
       wakes.length === 0 ? [] : [...members.values()].filter(({ node, state }) => state === "away" && node?.ready && node.cordoned);
@@ -83,7 +83,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
 
   return {
     async preview(cause, asked) {
-      const seen = await readFleet(sourcesOf());
+      const seen = await readFleet(sources);
       if (!seen.load) throw clusterUnknownError();
       const demands = new Map(seen.demands);
       const request = cause !== undefined && asked ? requestOf(seen, cause, "plan", asked) : undefined;
@@ -92,7 +92,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
         demands.set(cause, { cause, since: seen.now, ...demands.get(cause), ...(request && { request }), stopped: undefined });
       }
       const fleet = { ...seen, demands };
-      const { vetoed, wakes } = planWakes(fleet, seen.load, sourcesOf().ports, cause);
+      const { vetoed, wakes } = planWakes(fleet, seen.load, ports, cause);
       const chosen = new Set(wakes.map(({ machine }) => machine));
       const members = request ? membersFor(request, fleet) : [];
       const others = members.filter((one) => !isAwake(one) && !chosen.has(one.name));
@@ -104,7 +104,7 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     },
 
     async request(cause, run, asked) {
-      const fleet = await readFleet(sourcesOf());
+      const fleet = await readFleet(sources);
       const request = requestOf(fleet, cause, run, asked);
       const { demands, members, now } = fleet;
       await records.changeDemand(cause, (demand) => (demand?.request?.run === run ? demand : { cause, since: now, ...demand, request }));
@@ -123,12 +123,11 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
       }),
 
     async reserve(run, only) {
-      const { ports, runtime } = sourcesOf();
       for (let attempt = 1; attempt <= attempts; attempt += 1) {
         const { revision, value: planned } = await records.wakes();
         const own = Object.entries(planned).filter(([, { planner }]) => planner === run);
         if (own.length > 0) return own.map(([machine, { causes, why }]) => ({ machine, causes, why }));
-        const fleet = await readFleet(sourcesOf(), planned);
+        const fleet = await readFleet(sources, planned);
         if (!fleet.load) throw clusterUnknownError();
         const { wakes } = planWakes(fleet, fleet.load, ports, only);
         const added = wakes.map(({ machine, ...wake }): [string, PlannedWake] => [
@@ -144,9 +143,8 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     },
 
     async isNeeded(machine, { at, causes }) {
-      const { ports, runtime } = sourcesOf();
       if (causes.length === 0 || Math.abs(runtime.clock.now() - at) < freshMs) return true;
-      const fleet = await readFleet(sourcesOf());
+      const fleet = await readFleet(sources);
       const member = fleet.members.get(machine);
       if (!fleet.load || !member) return true;
       if (causes.includes(airingCause)) return ports.policy.quietUntil(fleet.now) === undefined;
@@ -156,7 +154,6 @@ export function createPlanner(sourcesOf: () => PlannerSources, records: ScaleRec
     async outcomeOf(cause) {
       const { request } = (await records.demand(cause)) ?? {};
       if (!request) return { isMet: true, text: "the request has ended" };
-      const { ports } = sourcesOf();
       // The shared reading may be older than the request, so only a new one ends the wait.
       return outcomeIn(await readShared(), cause, request, ports) && outcomeIn(await readNow(), cause, request, ports);
     },

@@ -7,7 +7,7 @@ import { type Drills, withoutOutlets } from "../drills.ts";
 import type { Drift, History } from "../history.ts";
 import type { Policy } from "../policy.ts";
 import type { MachineRestrictions } from "../restrictions.ts";
-import { type Capacity, createCapacity } from "../scaling/capacity.ts";
+import { type Capacity, createSleepRecords } from "../scaling/capacity.ts";
 import { isWholeSnapshot } from "./talos-etcd.ts";
 
 /** The store for snapshots of etcd in the fake world. Everything may be changed at any time. */
@@ -189,16 +189,20 @@ export const noChildRuns: ChildRuns = {
   idOf: () => "no run",
 };
 
-/** Scaling needs a worker too. */
-export const noCapacity = (clock: Clock): Capacity =>
-  createCapacity(
-    () => {
-      throw new LightsoutError("LO_CAPACITY_UNKNOWN", "nothing can be planned: the fake world has no worker", {
-        hint: "Give the worker's ports `capacity: createCapacity(…)`",
-      });
-    },
-    { store: createMemoryStore({ clock }), clock, needsDrills: false },
-  );
+async function cannotPlan(): Promise<never> {
+  throw new LightsoutError("LO_CAPACITY_UNKNOWN", "nothing can be planned: the fake world has no worker", {
+    hint: "Give the worker's ports `capacity: createCapacity(…)`",
+  });
+}
+
+/** Scaling needs a worker too. Only the records about sleepers work without one. */
+export const noCapacity = (clock: Clock): Capacity => ({
+  ...createSleepRecords({ store: createMemoryStore({ clock }), clock }),
+  needsDrills: false,
+  lacksDrill: async () => undefined,
+  ...{ fleet: cannotPlan, preview: cannotPlan, request: cannotPlan, retry: cannotPlan, reserve: cannotPlan },
+  ...{ isNeeded: cannotPlan, outcomeOf: cannotPlan, fallAsleep: cannotPlan, takeTurn: cannotPlan, adopt: cannotPlan },
+});
 
 /** What happened to the fake machines before. */
 export interface FakeHistory extends History {

@@ -6,7 +6,8 @@ import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type Approvals,
   createMemoryStore,
-  createWorker,
+  createWorkerBase,
+  createWorkerOn,
   type Entry,
   type EventDefinition,
   type FunctionSpec,
@@ -120,7 +121,8 @@ export async function startRig(
   const settings = createSettings(store);
   const drills = createDrills(settings, clock);
   const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
-  const ports: Ports = {
+  const base = createWorkerBase({ site: "test", store, clock, functions, precedence });
+  const others = {
     ...world.ports,
     power: withOutlets(world.ports.power, { ...world.ports, clock }),
     drills,
@@ -130,21 +132,13 @@ export async function startRig(
     history: createHistory(store, () => clock.now()),
     gpus: createGpus({ store, clock, ports: world.ports }),
     gpuRepairs: createGpuRepairs(store),
-    capacity: createCapacity(() => ({ runtime: worker.runtime, ports, stopFile: () => rig.stopFile }), {
-      store,
-      clock,
-      needsDrills: options.drills ?? false,
-    }),
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };
-  const worker: Worker = createWorker({
-    site: "test",
-    store,
-    clock,
-    functions,
+  const sources = { runtime: base.runtime, ports: others, stopFile: () => rig.stopFile };
+  const ports: Ports = { ...others, capacity: createCapacity(sources, { needsDrills: options.drills ?? false }) };
+  const worker = createWorkerOn(base, {
     ports: { ...ports },
     guards: ({ runtime }) => guardsOf(runtime, { ports }, () => rig.stopFile, options.drills),
-    precedence,
     ...(options.approvals && { approvals: options.approvals }),
   });
   const { runtime, runs } = worker;

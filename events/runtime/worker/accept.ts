@@ -6,7 +6,7 @@ import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
 import { unresolvedIntent, waitsFor } from "../../journal-queries.ts";
 import { asOperator, refuseReserved } from "../../reserved-fields.ts";
-import { machineOf, type RuntimeContext } from "../context.ts";
+import { type BaseContext, machineOf } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { givesWay } from "../run/claim.ts";
 import { refuseHalfInstalled } from "../run/marks.ts";
@@ -32,7 +32,7 @@ export type Prepare = (spec: FunctionSpec, machine: string) => void;
  * throws). Orders and settings in the event are written to the ledger and the settings before this resolves, ahead of every queue.
  */
 export async function accept(
-  runtime: RuntimeContext,
+  runtime: BaseContext,
   incoming: Incoming,
   how: {
     readonly check: ((definition: EventDefinition, data: unknown) => void) | undefined;
@@ -93,7 +93,7 @@ export async function accept(
 const releases: readonly string[] = [holdReleased.type, freezeReleased.type];
 
 /** Why the runs of an order will not start immediately: everything is frozen, or another run holds the machine. */
-async function waitsOf(runtime: RuntimeContext, specs: readonly FunctionSpec[], event: StoredCloudEvent): Promise<string[]> {
+async function waitsOf(runtime: BaseContext, specs: readonly FunctionSpec[], event: StoredCloudEvent): Promise<string[]> {
   const machine = event.subject;
   const acting = specs.filter((spec) => machineOf(spec, machine) !== undefined);
   if (acting.length === 0) return [];
@@ -120,7 +120,7 @@ async function waitsOf(runtime: RuntimeContext, specs: readonly FunctionSpec[], 
  * store detects repeated ids for minutes only, and an event may be repeated later than that.
  */
 async function isKnown(
-  { bus }: Pick<RuntimeContext, "bus">,
+  { bus }: Pick<BaseContext, "bus">,
   definition: EventDefinition,
   key: string,
   { id, source }: Incoming,
@@ -131,7 +131,7 @@ async function isKnown(
 }
 
 /** Refuses an `until` in the past, because the setting would expire immediately. */
-function refusePast(runtime: Pick<RuntimeContext, "clock">, data: unknown): void {
+function refusePast(runtime: Pick<BaseContext, "clock">, data: unknown): void {
   const { until } = data as { until?: string };
   if (until === undefined || Date.parse(until) > runtime.clock.now()) return;
   throw new LightsoutError("LO_EVENT_INVALID", `until ${until} is in the past`, {
@@ -139,5 +139,5 @@ function refusePast(runtime: Pick<RuntimeContext, "clock">, data: unknown): void
   });
 }
 
-const acceptedTypes = (runtime: Pick<RuntimeContext, "bus">, origin: Origin) =>
+const acceptedTypes = (runtime: Pick<BaseContext, "bus">, origin: Origin) =>
   [...runtime.bus.known.values()].filter((item) => item.origin === "external" || item.origin === origin).map((item) => item.type);

@@ -8,8 +8,12 @@ import type { RuntimeLog } from "../context.ts";
 export interface WorkerLease {
   /** The worker's current id, which it writes into journals; empty before `begin`. */
   worker(): string;
-  /** Takes the first lease. Rejects when the store does not answer. */
-  begin(): Promise<void>;
+  /**
+   * Takes the first lease. Rejects when the store does not answer.
+   *
+   * @param onLost called at each loss, before a new lease is requested, because other workers may now take over every run
+   */
+  begin(onLost: () => void): Promise<void>;
   /** Resolves immediately while the worker holds a lease. After a loss, resolves when it holds the next one or has ended. */
   held(): Promise<void>;
   end(): Promise<void>;
@@ -17,30 +21,22 @@ export interface WorkerLease {
 
 const againMs = 1000;
 
-/** @param onLost called at each loss, before a new lease is requested, because other workers may now take over every run */
-export function createWorkerLease(options: {
-  store: EventStore;
-  clock: Clock;
-  times: LeaseTimes;
-  log: RuntimeLog;
-  onLost: () => void;
-}): WorkerLease {
-  const { store, clock, times, log, onLost } = options;
+export function createWorkerLease(options: { store: EventStore; clock: Clock; times: LeaseTimes; log: RuntimeLog }): WorkerLease {
+  const { store, clock, times, log } = options;
   const over = new AbortController();
   let lease: Lease | undefined;
   let renewed: Promise<void> = Promise.resolve();
 
-  const take = async () => {
-    lease = await holdLease(store, clock, times, lost);
+  const take = async (onLost: () => void) => {
+    lease = await holdLease(store, clock, times, () => {
+      onLost();
+      renewed = renew(onLost);
+    });
   };
-  const lost = () => {
-    onLost();
-    renewed = renew();
-  };
-  const renew = async () => {
+  const renew = async (onLost: () => void): Promise<void> => {
     while (!over.signal.aborted) {
       try {
-        return await take();
+        return await take(onLost);
       } catch (error) {
         log.note("warn", `no new lease yet: ${explain(error)}`);
         await clock.sleep(againMs, over.signal).catch(() => undefined);

@@ -9,8 +9,7 @@ import { type LeaseTimes, leaseTimes } from "../../leases.ts";
 import { parseRate } from "../../reservations.ts";
 import { createRuns, type Runs } from "../../runs.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
-import type { RuntimeContext, RuntimeLog } from "../context.ts";
-import { createSlots } from "../context.ts";
+import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts";
 import { type Accepted, accept, type Prepare } from "./accept.ts";
 import { createActiveRuns } from "./active-runs.ts";
@@ -22,26 +21,29 @@ import { rebuildIndex } from "./run-index.ts";
 import { createRunSignals } from "./signals.ts";
 import { adoptOrphans, takeReleased, type WorkerParts } from "./takeover.ts";
 
-export interface WorkerOptions {
+export interface BaseOptions {
   readonly site: string;
   readonly store: EventStore;
   readonly clock: Clock;
   readonly functions: readonly FunctionSpec[];
-  readonly ports: Readonly<Record<string, unknown>>;
-  /** Creates the guards that are asked before every act. Called once, while the worker is created. */
-  readonly guards: (sources: GuardSources) => readonly Guard[];
   /** Default: no run takes a machine over from another. */
   readonly precedence?: Precedence;
   /** Event types in addition to the built-in catalogue. */
   readonly events?: readonly EventDefinition[];
   /** Throws if an event must be refused, for example because its machine is unknown. */
   readonly check?: (definition: EventDefinition, data: unknown) => void;
-  readonly log?: RuntimeLog;
   /**
    * Called for each accepted event that will start an acting run, before the event is stored. It may open connections that the run will
    * need. It must change nothing and must not throw. The run may never start, or start on another worker.
    */
   readonly prepare?: Prepare;
+}
+
+export interface WorkerOptions {
+  readonly ports: Readonly<Record<string, unknown>>;
+  /** Creates the guards that are asked before every act. Called once, while the worker is created. */
+  readonly guards: (sources: GuardSources) => readonly Guard[];
+  readonly log?: RuntimeLog;
   /** How many runs may work at the same time; default 32. Operators' runs do not count. */
   readonly slots?: number;
   readonly approvers?: string;
@@ -59,14 +61,19 @@ export interface GuardSources {
   readonly runs: Runs;
 }
 
+/** The part of a worker that needs no ports. Ports that read the fleet picture or send events are created over it. */
+export interface WorkerBase {
+  readonly runtime: BaseContext;
+  accept(incoming: Incoming): Promise<Accepted>;
+}
+
 /** A worker starts runs for events, executes them, and takes over the runs of workers that died. */
-export interface Worker {
+export interface Worker extends WorkerBase {
   readonly runtime: RuntimeContext;
   readonly runs: Runs;
   start(): Promise<void>;
   /** Takes no new runs, waits for acts in progress, and releases all runs for other workers. */
   stop(): Promise<void>;
-  accept(incoming: Incoming): Promise<Accepted>;
   /** Resolves when this worker executes no run. Parked runs do not count. */
   idle(): Promise<void>;
 }
@@ -79,10 +86,11 @@ const longestWindow = (functions: readonly FunctionSpec[]): number => {
   return Math.max(7 * 86_400_000, ...rates.map((rate) => parseRate(rate).windowMs));
 };
 
-export function createWorker(options: WorkerOptions): Worker {
-  const { store, clock, site, functions, log = silent, leases = leaseTimes } = options;
+/** Creates the first part of a worker. `createWorkerOn` adds the rest. */
+export function createWorkerBase(options: BaseOptions): WorkerBase {
+  const { store, clock, site, functions, check, prepare } = options;
   const events = [...builtinEvents, ...(options.events ?? []), ...functions.map((spec) => spec.on)];
-  const shared: GuardSources["runtime"] = {
+  const runtime: BaseContext = {
     site,
     store,
     clock,
@@ -90,8 +98,22 @@ export function createWorker(options: WorkerOptions): Worker {
     picture: createFleetPicture(store, clock),
     ...recordsIn(store, clock, longestWindow(functions)),
     specs: functions,
-    ports: options.ports,
     precedence: options.precedence ?? (() => false),
+  };
+  return { runtime, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
+}
+
+/** Creates a worker whose ports need nothing of it. */
+export const createWorker = (options: BaseOptions & WorkerOptions): Worker => createWorkerOn(createWorkerBase(options), options);
+
+/** Creates the worker of a base. It is not started. */
+export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker {
+  const { store, clock } = base.runtime;
+  const { log = silent, leases = leaseTimes } = options;
+  const lease = createWorkerLease({ store, clock, times: leases, log });
+  const shared: GuardSources["runtime"] = {
+    ...base.runtime,
+    ports: options.ports,
     slots: createSlots(options.slots ?? 32),
     workTimer: createSharedTimer(clock, 5000),
     indexTimer: createSharedTimer(clock, 250),
@@ -99,17 +121,16 @@ export function createWorker(options: WorkerOptions): Worker {
     approvals: options.approvals ?? { wipes: "anybody", fleet: "anybody" },
     replay: options.replay ?? false,
     log,
-    worker: () => lease.worker(),
+    worker: lease.worker,
   };
   const runs = createRuns(store);
   const runtime: RuntimeContext = { ...shared, guards: options.guards({ runtime: shared, runs }) };
-  const lease = createWorkerLease({ store, clock, times: leases, log, onLost: () => lost() });
+  const orphans = createOrphanScan(clock);
+  const active = createActiveRuns(runtime, runs, orphans);
   const lost = () => {
     log.note("error", "this worker lost its lease, because it was frozen or could not reach the store: it stops working on all its runs");
     active.drop();
   };
-  const orphans = createOrphanScan(clock);
-  const active = createActiveRuns(runtime, runs, orphans);
   const signals = createRunSignals(runtime, active, orphans);
   const halted = new AbortController();
   const parts: WorkerParts = { runtime, runs, active, signals, orphans, leased: lease.held, halted: halted.signal };
@@ -119,7 +140,7 @@ export function createWorker(options: WorkerOptions): Worker {
     runtime,
     runs,
     async start() {
-      await lease.begin();
+      await lease.begin(lost);
       await runtime.settings.migrateHolds();
       const from = await runtime.bus.position();
       const deliver = (item: StoredEvent) => {
@@ -144,7 +165,7 @@ export function createWorker(options: WorkerOptions): Worker {
       await lease.end();
       await runtime.picture.stop();
     },
-    accept: (incoming) => accept(runtime, incoming, { check: options.check, prepare: options.prepare, freshId: randomUUID }),
+    accept: base.accept,
     idle: active.idle,
   };
 }

@@ -1,5 +1,6 @@
 import { onTestFinished } from "vitest";
 import {
+  type BaseOptions,
   createMemoryStore,
   createWorker,
   type Entry,
@@ -36,7 +37,7 @@ export interface Rig {
   untilLine(spec: FunctionSpec, eventId: string, part: string): Promise<void>;
 }
 
-interface Spawned extends Partial<Omit<WorkerOptions, "clock" | "functions" | "guards">> {
+interface Spawned extends Partial<Omit<BaseOptions & WorkerOptions, "clock" | "functions" | "guards">> {
   readonly functions: readonly FunctionSpec[];
   readonly guards?: readonly Guard[];
   readonly clock?: FakeClock;

@@ -1,14 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  createLedger,
-  createMemoryStore,
-  createRuns,
-  createWorker,
-  type EventStore,
-  type FunctionSpec,
-  type GuardSources,
-  type RuntimeContext,
-} from "#events";
+import { createLedger, createMemoryStore, createRuns, createWorker, type EventStore, type FunctionSpec, type GuardSources } from "#events";
 import { createChildRuns } from "#functions/child-runs.ts";
 import scaleUp from "#functions/scale-up.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
@@ -27,11 +18,8 @@ function partsOf(world: FakeWorld, store: EventStore, clock: FakeClock) {
   const childRuns = createChildRuns({ site: "test", runs: createRuns(store), store, functionOf: () => "wake", now: () => clock.now() });
   const ports = { ...world.ports, childRuns, capacity: { ...world.ports.capacity } };
   const guards = ({ runtime }: Pick<GuardSources, "runtime">) => {
-    const sources = { runtime: runtime as RuntimeContext, ports, stopFile: () => undefined };
-    Object.assign(
-      ports.capacity,
-      createCapacity(() => sources, { store: runtime.store, clock, needsDrills: false }),
-    );
+    const sources = { runtime, ports, stopFile: () => undefined };
+    Object.assign(ports.capacity, createCapacity(sources, { needsDrills: false }));
     return guardsOf(runtime, { ports });
   };
   return { ports, guards };

@@ -170,7 +170,7 @@ test("requests that wait share one reading of the fleet", async () => {
     return undefined;
   };
   const sources = { runtime: site.runtime, ports: site.ports, stopFile };
-  const planner = createPlanner(() => sources, createScaleRecords(site.runtime.store));
+  const planner = createPlanner(sources, createScaleRecords(site.runtime.store));
   for (const cause of causes) expect(await planner.outcomeOf(cause)).toBeUndefined();
   expect(readings).toBe(1);
   await site.clock.sleep(5 * minutes);
