@@ -40,10 +40,10 @@ const sabotages = [
     happenings: [happening(600, "revive, agreed", "worker-3")],
   },
   {
-    does: "takes a cluster that is away for one without the Node",
+    does: "finds no Node, and so neither cordons nor drains",
     invariant: "a revival shuts down no machine that takes pods",
     sabotage: misled("revive", ({ ports }) => ({
-      ports: { ...ports, cluster: { ...ports.cluster, node: (name, signal) => ports.cluster.node(name, signal).catch(() => undefined) } },
+      ports: { ...ports, cluster: { ...ports.cluster, node: async () => undefined } },
     })),
     happenings: [happening(600, "revive, and the API is away", "worker-5")],
   },
