@@ -69,8 +69,8 @@ export async function startServing(
   let refused: RefusedConfig | undefined;
   const shared: SharedResources = { store, listeners: createListeners(), tally: createTally(), refused: () => refused };
   const open = (config: Config) => compose(config, { ...options, shared });
-  const keep = ({ written }: InventoryFile) =>
-    keepInventory(store, written).catch((error) =>
+  const keep = (inventory: InventoryFile) =>
+    keepInventory(store, inventory).catch((error) =>
       log.note("warn", `the machines could not be saved for the next start: ${explain(error)}`),
     );
   const begin = async () => {

@@ -1,10 +1,9 @@
 import { randomUUID } from "node:crypto";
 import { userInfo } from "node:os";
 import { builtinEvents, createBus, type EventStore, explain, inventoryAccepted, LightsoutError, type RuntimeLog } from "#events";
-import { judgeMissing, lastInventory, machinesMissing } from "./last-inventory.ts";
+import { judgeMissing, lastInventory, machinesMissing, namesIn } from "./last-inventory.ts";
 import type { Start } from "./live-reload.ts";
 import { ConfigError, type LoadedConfig, loadConfig } from "./load.ts";
-import { isRawMap } from "./schema/document.ts";
 import type { Config } from "./schema.ts";
 
 /**
@@ -25,8 +24,7 @@ export function loadForStart(
     async choose(store) {
       if (accept !== undefined) await acceptAtStart(store, accept, loaded);
       const before = await lastInventory(store);
-      const names = { machines: before?.machines.map((machine) => ({ name: String(isRawMap(machine) && machine.name) })) ?? [] };
-      const why = broken ?? (await judgeMissing(store, names, config, inventory));
+      const why = broken ?? (await judgeMissing(store, namesIn(before), config, inventory));
       if (!why) return { config, inventory };
       if (!before) throw why;
       const refused = { why: explain(why), ...(!broken && { accept: inventory.id }) };

@@ -41,6 +41,9 @@ export function readMachinesCsv(file: string, bytes: Uint8Array): Document {
   const columns = header && readHeader(header, refuse);
   const nameAt = columns?.findIndex((column) => column?.path[0] === "name") ?? -1;
   const machines = columns ? written.map((row) => readRow(row, columns, row.cells[nameAt], refuse)) : [];
+  // Exports that were joined have it again, and its words are valid as name, pool and rack.
+  const again = written.find(({ cells }) => cells.length > 1 && cells.join() === header?.cells.join());
+  if (again) refuse(again.starts[0] ?? 0, "", "The first line is repeated here", "Remove this line");
   const last = written.at(-1);
   if (broken) refuse(broken.at, "", broken.message, broken.fix);
   else if (!header && problems.length === 0) refuse(0, "", "The file is empty", firstLine);

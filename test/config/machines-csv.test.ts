@@ -135,6 +135,7 @@ gpu-04,,,b0:7b:25:00:06:01,10.0.0.3,
     expect(first("Hall 2\nname,pool\na,b\n")).toBe("machines.csv:1:1 : There is no column with the name `name`");
     expect(first('name,pool\na,b\n"c,d\ne,f\n')).toBe("machines.csv:3:1 : The quote that begins here is never closed");
     expect(first('name,pool\n"a"b,c\n')).toBe("machines.csv:2:4 : There is text after a closing quote");
+    expect(first("name,pool\na,b\nname,pool\nc,d\n")).toBe("machines.csv:3:1 : The first line is repeated here");
     expect(first(`name,pool,rack\na,b,c\nd,e`)).toBe("machines.csv:3:1 : The file ends in the middle of this line");
     expect(first(Buffer.from("name,rack\na,b\xfcro\n", "latin1"))).toBe("machines.csv:1:1 : The file is not UTF-8");
     expect(first(Buffer.from("89504e470d0a1a0a0000000d", "hex"))).toBe("machines.csv:1:1 : The file is not UTF-8");

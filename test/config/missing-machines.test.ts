@@ -2,9 +2,11 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { judgeMissing, keepInventory } from "#config/last-inventory.ts";
 import { startServing } from "#config/live-reload.ts";
 import { loadForStart } from "#config/start.ts";
 import { noteVersions, watchConfig } from "#config/watch-config.ts";
+import { builtinEvents, createBus, createMemoryStore, inventoryAccepted, systemClock } from "#events";
 import { eventually } from "#test/contracts/store/opened.ts";
 
 const yaml = `store: { embedded: { path: ./l.db } }
@@ -91,6 +93,35 @@ test("a file that lacks more than 5 % of the machines is used when a person acce
   site.write(machines(10));
   await site.says("40 of the 50 machines in use are missing");
   expect(count()).toBe(50);
+});
+
+test("small steps add up, also across a restart, and an acceptance does not outlast the next file", { timeout: 120_000 }, async () => {
+  const site = await createSite(machines(100));
+  await site.start();
+  const restartWith = (count: number) => {
+    site.write(machines(count));
+    return site.restart();
+  };
+  expect((await restartWith(96)).count()).toBe(96);
+  const { call, count } = await restartWith(92);
+  const { refused } = await call("GET", "/v1/config/check");
+  expect([count(), refused]).toEqual([96, expect.stringContaining("gpu-095, after 4 were removed in the last 12 hours")]);
+  expect((await site.restart(idIn(refused))).count()).toBe(92);
+  expect((await restartWith(88)).count()).toBe(88);
+
+  expect((await restartWith(100)).count()).toBe(100);
+  expect((await restartWith(92)).count()).toBe(100);
+});
+
+test("a second worker uses a file that was accepted while it had the previous one", async () => {
+  const store = createMemoryStore({ clock: systemClock });
+  const hall = (count: number) => ({ machines: Array.from({ length: count }, (_, index) => ({ name: `m${index}` })), pools: {} });
+  const file = { file: "machines.csv", id: "0123456789ab", written: hall(50) };
+  await keepInventory(store, { id: "ba9876543210", written: hall(100) });
+  expect(await judgeMissing(store, hall(100), hall(50), file)).toMatchObject({ code: "LO_MACHINES_MISSING" });
+  await createBus(store, builtinEvents).publish(inventoryAccepted, { id: file.id }, { id: "yes", source: "test" });
+  await keepInventory(store, file);
+  expect(await judgeMissing(store, hall(100), hall(50), file)).toBeUndefined();
 });
 
 test("in a small rack a few machines may be removed at once, but not all", { timeout: 120_000 }, async () => {

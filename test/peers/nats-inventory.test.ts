@@ -26,16 +26,16 @@ describe.skipIf(!program)("the last inventory, stored on NATS", { timeout: 120_0
     const [one, other] = [await open(), await open()];
     expect(await lastInventory(one)).toBeUndefined();
     const large = hall(20_000);
-    await keepInventory(one, large);
+    await keepInventory(one, { id: "large", written: large });
     expect(await lastInventory(other)).toEqual(large);
     const small = hall(3);
-    await keepInventory(other, small);
+    await keepInventory(other, { id: "small", written: small });
     expect(await lastInventory(one)).toEqual(small);
     // Nothing is left of the one before.
     expect(await one.kv.list("inventory")).toHaveLength(2);
 
     const { signer: _, ...forger } = one;
-    await keepInventory({ ...forger, signer: createSigner("hall", ["another secret"]) }, hall(2));
+    await keepInventory({ ...forger, signer: createSigner("hall", ["another secret"]) }, { id: "forged", written: hall(2) });
     expect(await lastInventory(other)).toBeUndefined();
   });
 });
