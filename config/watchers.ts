@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import { findInCluster } from "#adapters/cluster/attention.ts";
 import { createIsCovered } from "#adapters/cluster/covered.ts";
 import { watchKubeletCertificates } from "#adapters/cluster/kubelet-certificate-watcher.ts";
@@ -114,24 +115,28 @@ async function startClusterWatchers(
 /** Watches the power of the machines, and their Talos. */
 function startMachineWatchers(
   config: Config,
-  { intervalsMs, ports, started, watchesTalos, worker: { runtime } }: WatcherOptions,
+  { intervalsMs, ports, started, stopAfterWorker, watchesTalos, worker: { runtime } }: WatcherOptions,
 ): PowerWatcher {
   const machines = () => config.machines.filter(({ bmc, mains }) => bmc ?? mains).map((machine) => machine.name);
   const isMetered = (machine: string) => config.watts !== undefined || ports.policy.scale.has(ports.inventory.machine(machine).pool);
+  const bmcs = new Map(config.machines.map(({ bmc, name }) => [name, bmc ?? {}]));
   const powerWatcher = watchPower({
     power: ports.power,
     mains: ports.mains,
     machines,
     isMetered,
+    // Secrets are hidden in JSON, so a new password changes nothing.
+    bmcOf: (machine) => hash("sha256", JSON.stringify(bmcs.get(machine))).slice(0, 8),
     runtime,
     ...(intervalsMs && { everyMs: intervalsMs.power }),
   });
-  started(powerWatcher);
+  // A stopping worker keeps its share of the machines for as long as it has its lease.
+  stopAfterWorker(powerWatcher);
   started(watchAttested({ power: ports.power, runtime, ...(intervalsMs && { everyMs: intervalsMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;
     const names = () => inventory.machines().map(({ name }) => name);
-    started(watchTalos({ talos, machines: names, runtime, configs, ...(intervalsMs && { everyMs: intervalsMs.talos }) }));
+    stopAfterWorker(watchTalos({ talos, machines: names, runtime, configs, ...(intervalsMs && { everyMs: intervalsMs.talos }) }));
     started(watchPendingUpgrades(talos, runtime));
   }
   return powerWatcher;

@@ -31,8 +31,11 @@ export interface PowerSeen {
   readonly untold?: true;
   /** Set while the BMC does not respond: since when, and the error. */
   readonly silent?: { readonly since: string; readonly why: string };
-  /** The identity that the BMC reports, and its capabilities. Read rarely, because it takes many requests. `at` is ISO 8601. */
-  readonly bmc?: { readonly at: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
+  /**
+   * The identity that the BMC reports, and its capabilities. Read rarely, because it takes many requests. `at` is ISO 8601, and `from`
+   * stands for the BMC that was configured then.
+   */
+  readonly bmc?: { readonly at: string; readonly from?: string; readonly identity: BmcIdentity; readonly can: readonly string[] };
 }
 
 const prefix = "power.";
@@ -66,12 +69,15 @@ type Rounds = Readonly<Record<string, string>>;
 const roundsIn = ({ kv }: Pick<EventStore, "kv">) => createRecords<Rounds>(kv, "seen");
 /** Encoded machine names contain no dots, so this key cannot collide with one. */
 const roundsKey = "power-rounds.now";
+/** Stands for the time of a worker that has not ended its first round. It sorts before every time. */
+const never = "";
+const oldestOf = (rounds: Rounds = {}): string | undefined => Object.values(rounds).toSorted()[0];
 
 /**
  * Records that a worker has read all its machines since `began` (ISO 8601). That shows how old the records are, although they are written
  * only when they change.
  *
- * @param workers the live workers; what others have recorded is removed
+ * @param workers the workers that shared the machines in this round; what others have recorded is removed
  */
 export async function notePowerRound(
   store: Pick<EventStore, "kv">,
@@ -79,15 +85,17 @@ export async function notePowerRound(
   began: string,
   workers: readonly string[],
 ): Promise<void> {
-  await roundsIn(store).change(roundsKey, (now = {}) => ({
-    ...Object.fromEntries(Object.entries(now).filter(([other]) => workers.includes(other))),
-    [worker]: began,
-  }));
+  await roundsIn(store).change(roundsKey, (now = {}) => {
+    // When a worker has come or gone, the others have machines that they may not have read yet. So they all get the oldest time.
+    const isSame = Object.keys(now).length === workers.length && workers.every((other) => other in now);
+    const oldest = oldestOf(now) ?? never;
+    return { ...Object.fromEntries(workers.map((other) => [other, (isSame && now[other]) || oldest])), [worker]: began };
+  });
 }
 
-/** The power of every machine has been read after this time; ISO 8601. `undefined` if no round has ended yet. */
+/** The power of every machine has been read after this time; ISO 8601. `undefined` until each has been read once. */
 export async function powerReadSince(store: Pick<EventStore, "kv">): Promise<string | undefined> {
-  return Object.values((await roundsIn(store).get(roundsKey))?.value ?? {}).toSorted()[0];
+  return oldestOf((await roundsIn(store).get(roundsKey))?.value) || undefined;
 }
 
 /** What a machine draws, in watts, as its BMC reports it. Kept in the bucket `capacity`. What is unknown is absent, never 0. */

@@ -80,6 +80,10 @@ export function createSeen({ kv }: RuntimeContext["store"]) {
       if (!known.has(machine)) await read(machine);
       return known.get(machine)?.seen;
     },
+    /** Removes the other machines from the cache. Another worker changes their records, and has published those changes. */
+    forgetAllBut(machines: ReadonlySet<string>): void {
+      for (const machine of known.keys()) if (!machines.has(machine)) known.delete(machine);
+    },
     /** If another worker has written a record in the meantime, reads that record instead. The next check compares with it. */
     async keep(machine: string, seen: Seen): Promise<void> {
       const now = known.get(machine);

@@ -9,6 +9,8 @@ import {
   type RuntimeContext,
   type Stop,
   startPolling,
+  watcherOf,
+  workersOf,
 } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
@@ -19,12 +21,13 @@ const atOnce = 16;
 /**
  * Checks the Talos of every machine regularly and publishes what has changed: `machine-booted`, `upgrade-rolled-back`,
  * `maintenance-entered`, and `drift-check-requested` if the running configuration has changed. The last state is kept in the store, so that
- * a change is published even if it happened while no watcher ran. Nothing is published for a machine that does not respond.
+ * a change is published even if it happened while no watcher ran. Nothing is published for a machine that does not respond. The live
+ * workers share the machines between them.
  */
 export function watchTalos(options: {
   talos: TalosMachines;
   machines: () => readonly string[];
-  runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "picture" | "site" | "store">;
+  runtime: Pick<RuntimeContext, "bus" | "claims" | "clock" | "log" | "picture" | "site" | "store" | "worker">;
   /** Machines with a declared configuration. Their running configuration is checked for changes too, which needs os:admin. */
   configs?: { has(machine: string): boolean };
   /** Default 30 seconds. */
@@ -82,15 +85,18 @@ export function watchTalos(options: {
     }
   };
 
-  /** Leaves out sleeping machines, because each would delay the round by a timeout. */
-  const awake = async () => {
+  /** The machines of this worker. Leaves out those that sleep, because each would delay the round by a timeout. */
+  const mine = async () => {
+    const workers = await workersOf(runtime.store).catch(() => []);
     const ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
-    return machines().filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);
+    const watched = new Set(machines().filter((machine) => watcherOf(machine, workers) === runtime.worker()));
+    seen.forgetAllBut(watched);
+    return [...watched].filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);
   };
 
   const round = async (signal: AbortSignal) =>
     forEachConcurrently(
-      await awake(),
+      await mine(),
       atOnce,
       (machine) =>
         poll(machine, signal).catch((error) => {

@@ -69,6 +69,8 @@ export function watchPower(options: {
   runtime: RuntimeContext;
   /** Whether the watts of a machine are read too, if its BMC or its outlets can measure them. Default: of none. */
   isMetered?: (machine: string) => boolean;
+  /** A text that changes when another BMC is configured for the machine. Its identity is then read again. */
+  bmcOf?: (machine: string) => string;
   /** Default 1 minute. */
   everyMs?: number;
 }): PowerWatcher {
@@ -125,7 +127,7 @@ export function watchPower(options: {
   };
 
   const isKnown = ({ bmc, machine }: PowerSeen): boolean =>
-    (bmc !== undefined && clock.now() - Date.parse(bmc.at) < knownMs) ||
+    (bmc !== undefined && bmc.from === options.bmcOf?.(machine) && clock.now() - Date.parse(bmc.at) < knownMs) ||
     clock.mono() - (identityFailedAt.get(machine) ?? Number.NEGATIVE_INFINITY) < identityRetryMs;
 
   const readBmc = async (machine: string, signal: AbortSignal): Promise<PowerSeen["bmc"]> => {
@@ -133,7 +135,8 @@ export function watchPower(options: {
       const { capabilities, identity } = power.of(machine);
       const [is, can] = [await identity(signal), await capabilities(signal)];
       identityFailedAt.delete(machine);
-      return { at: new Date(clock.now()).toISOString(), identity: is, can: [...can] };
+      const from = options.bmcOf?.(machine);
+      return { at: new Date(clock.now()).toISOString(), ...(from !== undefined && { from }), identity: is, can: [...can] };
     } catch {
       identityFailedAt.set(machine, clock.mono());
       return undefined;
@@ -195,7 +198,8 @@ export function watchPower(options: {
     const [known, workers] = await Promise.all([picture.records<PowerSeen>("seen"), workersOf(store)]).catch(
       (error: unknown) => [onStoreError(error), []] as const,
     );
-    const mine = known ? options.machines().filter((machine) => watcherOf(machine, workers) === runtime.worker()) : [];
+    const worker = runtime.worker();
+    const mine = known ? options.machines().filter((machine) => watcherOf(machine, workers) === worker) : [];
     const groups = Math.ceil(mine.length / groupSize);
     const pace = createPace(clock, (1000 * atOnce) / (groups * perSecond), signal);
     for (const [index, machine] of mine.entries()) {
@@ -210,7 +214,9 @@ export function watchPower(options: {
     }
     rounds += 1;
     await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
-    if (known && !signal.aborted) await notePowerRound(store, runtime.worker(), began, workers).catch(onStoreError);
+    // A worker without a lease has read nothing. If a change could not be stored, the records are as old as before.
+    const isComplete = workers.some((one) => one === worker) && !failed && !signal.aborted;
+    if (isComplete) await notePowerRound(store, worker, began, workers).catch(onStoreError);
     storeUnreachable = failed;
   };
   const stop = startPolling(clock, round, jittered(everyMs));

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { watchTalos } from "#adapters/os/watcher.ts";
-import { type CloudEvent, createMemoryStore, createWorker, DeviceError, type EventStore } from "#events";
+import { type CloudEvent, createMemoryStore, createWorker, DeviceError, type EventStore, type RuntimeContext, watcherOf } from "#events";
 import { createFakeTime, createFakeWorld, type FakeClock } from "#functions/testing/mod.ts";
 import { createRig, until } from "./talos/rig.ts";
 
@@ -11,6 +11,12 @@ const inWords = async (store: EventStore) =>
     [type, data.machine, data.bootId ?? data.seen, data.version ?? data.running].filter(Boolean).join(" "),
   );
 
+/** The runtime of a worker that holds a lease. */
+function leased(runtime: RuntimeContext, name = "worker-1"): RuntimeContext {
+  void runtime.store.kv.put("leases", name, {}, 0);
+  return { ...runtime, worker: () => name };
+}
+
 function watching(options: { configs?: boolean } = {}) {
   const clock: FakeClock = createFakeTime().clock();
   const store = createMemoryStore({ clock });
@@ -20,7 +26,12 @@ function watching(options: { configs?: boolean } = {}) {
   const { runtime } = createWorker({ site: "test", store, clock, functions: [], ports: {}, guards: () => [], log });
   const start = () => {
     const { configs, talos } = world.ports;
-    const stop = watchTalos({ talos, machines: () => ["gpu-01", "gpu-02"], runtime, ...(options.configs ? { configs } : {}) });
+    const stop = watchTalos({
+      talos,
+      machines: () => ["gpu-01", "gpu-02"],
+      runtime: leased(runtime),
+      ...(options.configs ? { configs } : {}),
+    });
     onTestFinished(stop);
     return stop;
   };
@@ -58,6 +69,23 @@ test("does not ask a machine that is asleep", async () => {
   await runtime.ledger.change("gpu-02", (now) => ({ ...now, want: "off", asleep: true }));
   await restarted();
   expect(await told()).toEqual([]);
+});
+
+test("a machine is asked by one worker, and one that gets it back does not publish again what the other has seen", async () => {
+  const { clock, restarted, runtime, start, store, told, world } = watching();
+  start();
+  await clock.sleep(120_000);
+  const other =
+    Array.from({ length: 100 }, (_, index) => `w${index}`).find((name) => watcherOf("gpu-02", [name, "worker-1"]) === name) ?? "";
+  const its = leased(runtime, other);
+  await restarted();
+  expect(await told()).toEqual([]);
+  const stop = watchTalos({ talos: world.ports.talos, machines: () => ["gpu-02"], runtime: its });
+  await clock.sleep(600_000);
+  await stop();
+  await store.kv.delete("leases", other, (await store.kv.get("leases", other))?.revision ?? 0);
+  await clock.sleep(600_000);
+  expect(await told()).toEqual(["machine-booted gpu-02 gpu-02-boot-2 v1.13.9"]);
 });
 
 test("publishes one event when a machine boots, with what it runs", async () => {
@@ -204,7 +232,7 @@ describe("with a real connection", () => {
     const rig = await createRig({ version });
     const store = createMemoryStore({ clock: rig.clock });
     const { runtime } = createWorker({ site: "test", store, clock: rig.clock, functions: [], ports: {}, guards: () => [] });
-    const stop = watchTalos({ talos: rig.talos, machines: () => ["m1"], runtime, everyMs: 2000 });
+    const stop = watchTalos({ talos: rig.talos, machines: () => ["m1"], runtime: leased(runtime), everyMs: 2000 });
     onTestFinished(stop);
     await until(async () => expect(await store.kv.list("seen")).toHaveLength(1));
     return { ...rig, told: () => toldBy(store), seen: async () => (await store.kv.list("seen"))[0]?.value };

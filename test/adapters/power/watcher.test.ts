@@ -25,9 +25,9 @@ async function watching(
   });
   const { runtime } = worker;
   /** Watches as the worker with this name, which has a lease from then on. */
-  const watch = (name = "worker-1", { power } = world.ports) => {
+  const watch = (name = "worker-1", { power } = world.ports, bmc = "first") => {
     void memory.kv.put("leases", name, {}, 0);
-    return watchPower({ power, machines: () => machines, runtime: { ...runtime, worker: () => name } });
+    return watchPower({ power, machines: () => machines, bmcOf: () => bmc, runtime: { ...runtime, worker: () => name } });
   };
   const stop = watch();
   onTestFinished(async () => {
@@ -217,6 +217,68 @@ test("stores the identity that the BMC reports, and when it was read", async () 
   expect(seen).toMatchObject({ state: "on", bmc: { identity: await world.ports.power.of("gpu-01").identity() } });
   expect(seen.bmc?.can).toContain("prove-off");
   expect(clock.now() - Date.parse((await powerReadSince(memory)) ?? "")).toBeLessThan(100_000);
+});
+
+test("reads the identity again when another BMC is configured for the machine, but not after every restart", async () => {
+  const { clock, memory, stop, watch, world } = await watching();
+  await clock.sleep(10_000);
+  await stop();
+  const swapped = { ...world.ports, power: { of: () => world.ports.power.of("gpu-02") } };
+  const identityWith = async (bmc: string) => {
+    const stop = watch("worker-1", swapped, bmc);
+    await clock.sleep(10_000);
+    await stop();
+    return ((await memory.kv.get("seen", powerKey("gpu-01")))?.value as PowerSeen | undefined)?.bmc?.identity;
+  };
+  expect(await identityWith("first")).toEqual(await world.ports.power.of("gpu-01").identity());
+  expect(await identityWith("second")).toEqual(await world.ports.power.of("gpu-02").identity());
+});
+
+test("the readings do not count as fresh while a change cannot be stored, or while a worker has not read its machines", async () => {
+  let isFull = false;
+  const { clock, memory, world } = await watching(undefined, (store) => ({
+    ...store,
+    kv: {
+      ...store.kv,
+      put: (...put) => (isFull && put[1] === powerKey("gpu-02") ? Promise.reject(new Error("full")) : store.kv.put(...put)),
+    },
+  }));
+  const ageAfter = async (ms: number) => {
+    await clock.sleep(ms);
+    return clock.now() - Date.parse((await powerReadSince(memory)) ?? "");
+  };
+  await clock.sleep(100_000);
+  isFull = true;
+  world.machine("gpu-02").press("off");
+  expect(await ageAfter(600_000)).toBeGreaterThanOrEqual(600_000);
+  isFull = false;
+  expect(await ageAfter(100_000)).toBeLessThan(100_000);
+
+  const revision = (await memory.kv.put("leases", "hangs", {}, 0)) ?? 0;
+  expect(await ageAfter(600_000)).toBeGreaterThanOrEqual(600_000);
+  await memory.kv.delete("leases", "hangs", revision);
+  expect(await ageAfter(100_000)).toBeLessThan(100_000);
+  await memory.kv.delete("leases", "worker-1", (await memory.kv.get("leases", "worker-1"))?.revision ?? 0);
+  expect(await ageAfter(600_000)).toBeGreaterThanOrEqual(600_000);
+});
+
+test("a hundred BMCs that never answer delay no other, and none is asked twice at a time", async () => {
+  const machines = Array.from({ length: 101 }, (_, index) => `m${index}`);
+  const { clock, stop, told, watch, world } = await watching(undefined, undefined, machines);
+  await clock.sleep(10_000);
+  await stop();
+  let asked = 0;
+  const state = async (signal?: AbortSignal) => {
+    asked += 1;
+    await clock.sleep(3_600_000, signal);
+    throw new Error("no answer");
+  };
+  const of = (machine: string) => ({ ...world.ports.power.of(machine), ...(machine !== "m100" && { state }) });
+  onTestFinished(watch("worker-1", { ...world.ports, power: { of } }));
+  await clock.sleep(300_000);
+  world.machine("m100").press("off");
+  await clock.sleep(70_000);
+  expect([asked, await told()]).toEqual([100, ["power-changed m100 off", "machine-found-off m100"]]);
 });
 
 test("a large fleet has its power read in the first round and its identities in the next ones, with one write for each", async () => {
