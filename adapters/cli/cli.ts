@@ -102,6 +102,7 @@ function assemble(hooks: CliHooks, leave: (code: number) => void): Command {
   }
   program.helpCommand(true);
   for (const command of program.commands) nameInErrors(command, command.name());
+  refuseSecondGroup(program);
   program.hook("preAction", (_, command) => checkOptions(command));
   return program;
 }
@@ -131,6 +132,18 @@ function nameInErrors(command: Command, about: string): void {
     throw Object.assign(error, { about });
   });
   for (const part of command.commands) nameInErrors(part, `${about} ${part.name()}`);
+}
+
+/** Commander keeps only the last value of an option. Without this, `hold --rack a --rack b` would hold one rack and report success. */
+function refuseSecondGroup(command: Command): void {
+  for (const group of ["pool", "rack"]) {
+    let isGiven = false;
+    command.on(`option:${group}`, () => {
+      if (isGiven) throw new Failure("usage", `--${group} is given twice`, { hint: `Run the command once for each ${group}` });
+      isGiven = true;
+    });
+  }
+  for (const part of command.commands) refuseSecondGroup(part);
 }
 
 /** Refuses an option whose value is empty or is another option: the value was forgotten. */

@@ -42,6 +42,11 @@ export async function chooseMachines(shell: Shell, names: readonly string[], opt
   });
 }
 
+/** Throws if no machine is in the pool or the rack. Otherwise a list would answer a typo with "nothing is wrong". */
+export async function checkGroup(shell: Shell, options: GroupOptions): Promise<void> {
+  if ((options.pool ?? options.rack) !== undefined) await chooseMachines(shell, [], options);
+}
+
 /**
  * Returns what a setting applies to: the named machines, or one pool or rack as a whole, which includes machines that join it later.
  *
@@ -104,12 +109,14 @@ export async function askEach<Answer extends object>(
       ends[index] = { result: { machine, ...answer }, line: lineOf(machine, answer), exit: "ok" };
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
-      ends[index] = { result: { machine, error: error.message }, line: `${machine}: ${error.message}`, exit: error.exit };
+      ends[index] = { result: { machine, error: error.message }, line: aboutMachine(machine, error.message), exit: error.exit };
     }
   });
   shell.show({ results: ends.map(({ result }) => result) }, () => ends.map(({ line }) => line));
   return ends.find(({ exit }) => exit !== "ok")?.exit ?? "ok";
 }
+
+const aboutMachine = (machine: string, message: string) => (message.startsWith(`${machine}: `) ? message : `${machine}: ${message}`);
 
 /** A scope as people type it, such as `pool gpu`. */
 export const scopeText = ({ scope, name }: Scope): string => `${scope} ${name}`;

@@ -9,6 +9,7 @@ import {
   DeviceError,
   type DeviceErrorCode,
   type EventStore,
+  forEachConcurrently,
   memoize,
   type PowerSeen,
   powerKey,
@@ -39,6 +40,8 @@ export interface FleetView extends FleetSources {
 
 /** A person is waiting for the output, so whatever has not answered by then is shown as silent. */
 const patienceMs = 5000;
+/** How many BMCs `live` asks at the same time. Thousands at once would flood their network, and many would then seem silent. */
+const liveAtOnce = 250;
 /** Which pods run on a machine takes a request for each machine, so it is read only if no more are shown. */
 const few = 20;
 
@@ -73,12 +76,13 @@ export async function viewFleet(
     if (seen.get(powerKey(machine))?.value.silent) powerOf(machine);
     return silent.has(machine);
   };
-  const asking = (live ? machines : []).map(async (machine) => {
+  const began = new Date(clock.now()).toISOString();
+  const asking = forEachConcurrently(live ? machines : [], liveAtOnce, async (machine) => {
     const { capabilities, identity, state } = powerOf(machine);
     await Promise.allSettled([state(), identity(), capabilities()]);
   });
   const all = await nodesOf(ports.cluster, live);
-  await Promise.allSettled(asking);
+  await asking;
   const nodes = all && byMachine(all);
   const noAnswer = (target: string, operation: string) =>
     withoutStack(() => new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation, effect: "none" }, "no answer"));
@@ -88,7 +92,7 @@ export async function viewFleet(
   return {
     nodes,
     silent: { has: isSilent },
-    readAt: live ? new Date(clock.now()).toISOString() : await powerReadSince(store),
+    readAt: live ? began : await powerReadSince(store),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
     ports: {

@@ -140,7 +140,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     if (!definition) throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${incoming.type}"`);
     const parsed = definition.schema.safeParse(incoming.data);
     if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);
-    if (definition.intends) ports.inventory.machine(definition.key(parsed.data));
+    worker.check?.(definition, parsed.data);
     const plans = await planEvent(runtime, incoming);
     const key = definition.key(parsed.data);
     const switches = ({ function: id }: PlannedRun) =>

@@ -46,6 +46,9 @@ describe.concurrent("the rack that a person approves", { timeout: 300_000 }, () 
       objections: context.expect.arrayContaining([context.expect.objectContaining({ guard: "bmc", says: "refuse" })]),
     });
 
+    const mistyped = scene.call("POST", "/v1/events?plan=true", { type: "rollout-requested", data: { pool: "gpuu" } });
+    await context.expect(mistyped).rejects.toThrow("there is no pool gpuu");
+
     scene.host("gpu").faults.reports = { uuid: "4c4c4544-0043-3010-8052-b4c04f564231" };
     context.expect(await rowOf(scene, "gpu")).toMatchObject({
       identity: "contradicts",

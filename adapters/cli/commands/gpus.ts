@@ -4,6 +4,7 @@ import { gpuFaultsDismissed, humanDuration } from "#events";
 import { segment } from "../client.ts";
 import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
 import type { GroupOptions } from "../scope.ts";
+import { checkGroup } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint, table } from "../text.ts";
 import { showList } from "../watch.ts";
@@ -33,6 +34,7 @@ export function gpusCommand(program: Command, shell: Shell): void {
     .addHelpText("after", columnsHelp)
     .action(
       shell.action(async (names: readonly string[], { watch, wide = false, ...only }: Options) => {
+        await checkGroup(shell, only);
         const filters = Object.entries({ ...only, ...(names.length > 0 && { name: names.join(",") }) });
         const query = filters.map(([name, value]) => `${name}=${segment(String(value))}`);
         const none = only.faults

@@ -1,8 +1,10 @@
 import type { Command } from "commander";
 import type { MachineList, MachineRow, OperatorApi } from "#adapters/operator/port.ts";
-import { type AttentionEntry, humanDuration } from "#events";
+import { type AttentionEntry, humanDuration, listed } from "#events";
 import { segment } from "../client.ts";
+import { Failure } from "../failure.ts";
 import { machineTable } from "../machine-table.ts";
+import { checkGroup } from "../scope.ts";
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 import { poll } from "../watch.ts";
@@ -30,6 +32,9 @@ Columns:
 /** Readings that are older than this are pointed out. */
 const oldMs = 3 * 60_000;
 
+/** How many machines one request with `--live` asks, so that it ends in time even if none of their BMCs answers. */
+const livePage = 1000;
+
 /** `machines`: lists the machines, and the objections to acting on them. */
 export function machinesCommand(program: Command, shell: Shell): void {
   program
@@ -44,9 +49,15 @@ export function machinesCommand(program: Command, shell: Shell): void {
     .addHelpText("after", columnsHelp)
     .action(
       shell.action(async (names: readonly string[], { watch = false, wide = false, ...only }: Options) => {
+        if (watch && only.live && names.length === 0) {
+          throw new Failure("usage", "--live with --watch would ask all these BMCs every few seconds", {
+            hint: "Name the machines, or leave out --live",
+          });
+        }
+        await checkGroup(shell, only);
         const filters = { ...only, ...(names.length > 0 && { name: names.join(",") }) };
         const query = Object.entries(filters).map(([name, value]) => `${name}=${segment(String(value))}`);
-        const read = () => shell.client.get<MachineList>(`/v1/machines?${query.join("&")}`);
+        const read = () => readMachines(shell.client, only.live ? [...query, `limit=${livePage}`] : query);
         const [list, { frozen }, { attention }] = await Promise.all([
           read(),
           shell.client.get<{ frozen: Frozen }>("/v1/freeze"),
@@ -60,10 +71,21 @@ export function machinesCommand(program: Command, shell: Shell): void {
             ? ["No machine matches"]
             : machineTable(list.machines, { wide, columns: shell.columns })),
         ]);
-        if (watch) await printChanges(shell, list.machines, async () => (await read()).machines, wide);
+        if (watch) await printChanges(shell, list, read, wide);
         return "ok";
       }),
     );
+}
+
+/** Reads every page of a list. Its readings are as old as those of the first page. */
+async function readMachines(client: Shell["client"], query: readonly string[]): Promise<MachineList> {
+  const read = (...more: string[]) => client.get<MachineList>(`/v1/machines?${[...query, ...more].join("&")}`);
+  let list = await read();
+  while (list.more) {
+    const { machines, more } = await read(`after=${segment(list.machines.at(-1)?.name ?? "")}`);
+    list = { ...list, machines: [...list.machines, ...machines], more };
+  }
+  return list;
 }
 
 function ageLines({ now, readAt }: MachineList): string[] {
@@ -72,18 +94,19 @@ function ageLines({ now, readAt }: MachineList): string[] {
   return age < oldMs ? [] : [paint("yellow", `The BMCs were last asked ${humanDuration(age)} ago`)];
 }
 
-/** Prints each machine that changes, until the program is ended. */
-async function printChanges(
-  shell: Shell,
-  machines: readonly MachineRow[],
-  read: () => Promise<readonly MachineRow[]>,
-  wide: boolean,
-): Promise<void> {
+/** Prints each machine that changes or leaves the list, and when the readings become old, until the program is ended. */
+async function printChanges(shell: Shell, first: MachineList, read: () => Promise<MachineList>, wide: boolean): Promise<void> {
   const textOf = (machine: MachineRow) => JSON.stringify(shell.json ? machine : machineTable([machine], { wide }));
-  const shown = new Map(machines.map((machine) => [machine.name, textOf(machine)]));
-  for await (const now of poll(shell, read)) {
-    const changed = now.filter((machine) => shown.get(machine.name) !== textOf(machine));
-    for (const machine of changed) shown.set(machine.name, textOf(machine));
+  const textsOf = ({ machines }: MachineList) => new Map(machines.map((machine) => [machine.name, textOf(machine)]));
+  let shown = textsOf(first);
+  let wasOld = ageLines(first).length > 0;
+  for await (const list of poll(shell, read)) {
+    const [texts, [old]] = [textsOf(list), ageLines(list)];
+    const changed = list.machines.filter(({ name }) => shown.get(name) !== texts.get(name));
+    const gone = [...shown.keys()].filter((name) => !texts.has(name));
+    if (wasOld !== (old !== undefined)) shell.hooks.err(old ?? "The readings of the BMCs are up to date");
+    if (gone.length > 0) shell.hooks.err(`No longer in this list: ${listed(gone)}`);
+    [shown, wasOld] = [texts, old !== undefined];
     if (shell.json) for (const machine of changed) shell.hooks.out(JSON.stringify(machine));
     else if (changed.length > 0) shell.say("", ...machineTable(changed, { wide, columns: shell.columns }));
   }

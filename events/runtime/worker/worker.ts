@@ -64,6 +64,8 @@ export interface GuardSources {
 /** The part of a worker that needs no ports. Ports that read the fleet picture or send events are created over it. */
 export interface WorkerBase {
   readonly runtime: BaseContext;
+  /** Throws if `accept` would refuse an event because of what it names. */
+  readonly check: BaseOptions["check"];
   accept(incoming: Incoming): Promise<Accepted>;
 }
 
@@ -100,7 +102,7 @@ export function createWorkerBase(options: BaseOptions): WorkerBase {
     specs: functions,
     precedence: options.precedence ?? (() => false),
   };
-  return { runtime, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
+  return { runtime, check, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
 }
 
 /** Creates a worker whose ports need nothing of it. */
@@ -166,6 +168,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
       await runtime.picture.stop();
     },
     accept: base.accept,
+    check: base.check,
     idle: active.idle,
   };
 }

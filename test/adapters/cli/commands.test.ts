@@ -315,7 +315,7 @@ describe("what is shown", () => {
   it("an empty inventory shows no machines", async () => {
     const { run, operator } = await createRig();
     operator.machines = async () => ({ machines: [], more: false, now: "2026-01-01T00:00:00Z", readAt: "2026-01-01T00:00:00Z" });
-    expect((await run("machines", "--rack", "z")).out).toContain("No machine matches");
+    expect((await run("machines", "cp-01", "--rack", "a")).out).toContain("No machine matches");
     expect((await run("machines")).out).toContain("The inventory is empty");
   });
 

@@ -160,6 +160,33 @@ test("machines --watch shows each change once, and keeps trying while the server
   expect(err).toContain("the test is over");
 });
 
+test("machines --watch says when its readings become old, and when a machine leaves the list", async () => {
+  const later = { machines: [], more: false, now: "2026-01-01T00:10:00.000Z", readAt: "2026-01-01T00:00:00.000Z" };
+  const pauses = [() => Object.assign(rig.operator, { machines: async () => later }), () => undefined];
+  const sleep = async () => (pauses.length > 0 ? void pauses.shift()?.() : Promise.reject(new Error("the test is over")));
+  const rig = await createRig({ hooks: { clock: { ...systemClock, sleep } } });
+  expect((await rig.run("machines", "--watch")).err).toMatch(
+    /^The BMCs were last asked 10.* ago\nNo longer in this list: r740-01\nlightsout/,
+  );
+});
+
+test("machines --live asks a large fleet in pages, and not again and again", async () => {
+  const { operator, run } = await rack();
+  const page = (name: string, more: boolean) => ({ machines: [{ ...machineRow, name }], more, now: "2026-01-01T00:02:00.000Z" });
+  operator.machines = async ({ after, limit } = {}) => (after === "a1" ? page("a2", false) : page("a1", limit !== undefined));
+  expect(JSON.parse((await run("machines", "--live", "--json")).out)).toMatchObject({ more: false, machines: [{}, { name: "a2" }] });
+  expect(await run("machines", "--live", "--watch")).toMatchObject({ exit: 2, err: expect.stringContaining("Name the machines") });
+});
+
+test.each([
+  ["hold --rack a --rack b --reason fans", 2, "--rack is given twice"],
+  ["gpus release --pool gpu --pool control --yes", 2, "--pool is given twice"],
+  ["gpus --faults --rack z", 1, "No machine is in rack z"],
+  ["machines --pool gpuu", 1, "No machine is in pool gpuu"],
+])("%s does not look like a success", async (command, exit, message) => {
+  expect(await (await rack()).run(...command.split(" "))).toMatchObject({ exit, out: "", err: expect.stringContaining(message) });
+});
+
 test("machines whose BMCs fail in the same way share one line", async () => {
   const { operator, run } = await rack();
   const machines = ["a1", "a2"].map((name) => ({ ...machineRow, name, bmc: `redfish ${name}.bmc`, incident: `${name}.bmc is silent` }));

@@ -76,3 +76,18 @@ test("a hundred people who list the machines at the same time cause no more BMC 
   expect(asked()).toEqual(byOne);
   expect(rows.map(({ machines: [row] }) => row?.powerState)).toEqual(Array(100).fill("on"));
 });
+
+test("a live list of a large fleet asks every BMC, but only 250 at a time", async () => {
+  const { clock, ports, runtime, worker } = await startRig({ machines: Array.from({ length: 300 }, (_, index) => `m${index}`) });
+  const asked = { now: 0, most: 0, all: 0 };
+  const state = async () => {
+    Object.assign(asked, { now: asked.now + 1, most: Math.max(asked.most, asked.now + 1), all: asked.all + 1 });
+    await clock.sleep(100);
+    asked.now -= 1;
+    return { state: "on", raw: "On" } as const;
+  };
+  const power = { of: (machine: string) => ({ ...ports.power.of(machine), state }) };
+  const options = { runtime, runs: worker.runs, ports: { ...ports, power }, drills: false, pinOf: async () => undefined };
+  await listMachines({ ...options, guardsOver: () => [] }, { live: true });
+  expect(asked).toEqual({ now: 0, most: 250, all: 300 });
+});
