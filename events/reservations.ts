@@ -62,13 +62,13 @@ export interface Slot {
 }
 
 /** Creates a slot that is reserved by compare-and-set. A run that has finished no longer has it. */
-export function createSlot(name: string, options: { reservations: Reservations; runs: Pick<Runs, "get">; now: () => number }): Slot {
+export function createSlot(name: string, options: { reservations: Reservations; runs: Pick<Runs, "unfinished">; now: () => number }): Slot {
   const { now, reservations, runs } = options;
   return {
     async take(run) {
       for (const use of await reservations.uses(name)) {
         if (use.run === run) continue;
-        const summary = await runs.get(use.run);
+        const summary = await runs.unfinished(use.run);
         if (summary === undefined || summary.status === "finished") await reservations.giveBack(name, use.run);
       }
       if (await reservations.reserve(name, run, now(), (used) => used.length === 0)) return undefined;

@@ -73,12 +73,12 @@ export function createChildRuns(options: {
       const last = (await readJournal(store, summary.subject)).entries.at(-1);
       return last?.is === "finished" ? { run, status: last.status, reason: last.reason ?? last.status } : undefined;
     },
-    heldBy: async (run) => (await runs.get(run))?.guard,
+    heldBy: async (run) => (await runs.unfinished(run))?.guard,
     isTurnOf: async (run, queue) => (await createSlot(queue, { reservations, runs, now }).take(run)) === undefined,
     async agreed({ source, id }, given) {
       const by = runOfSource(site, source);
       if (by === undefined || id !== stableId(by, given.emitted)) return undefined;
-      const summary = await runs.get(by);
+      const summary = await runs.unfinished(by);
       if (summary?.function !== given.function) return undefined;
       const { entries } = await readJournal(store, summary.subject);
       if (isFinished(entries)) return undefined;

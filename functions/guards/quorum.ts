@@ -78,7 +78,7 @@ export function quorumGuard(options: QuorumOptions): Guard {
    */
   async function oneAtATime(holder: string | undefined): Promise<Answer | undefined> {
     if (holder === undefined) return undefined;
-    const run = await runs.get(holder);
+    const run = await runs.unfinished(holder);
     if (run?.status !== "parked" && run?.status !== "asking")
       return wait(`run ${holder} is working on a control plane, and only one may be down at a time`, holder);
     return wait(

@@ -4,7 +4,7 @@ import { runSuperseded } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { type Entry, readJournal, runOfSource, sourceOfRun } from "../../journal.ts";
 import { lastDisruption, openObligations } from "../../journal-queries.ts";
-import type { RunSummary } from "../../runs.ts";
+import { createRuns, type RunSummary } from "../../runs.ts";
 import { encodeToken } from "../../store.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import type { End } from "../control.ts";
@@ -36,7 +36,9 @@ function mustBringBack(entries: readonly Entry[]): boolean {
 async function parentCancelled({ event, journal, runtime: { site, store } }: RunContext): Promise<End | undefined> {
   const by = runOfSource(site, event.source);
   if (by === undefined || mustBringBack(journal.entries)) return undefined;
-  const [subject] = await store.log.subjects("journal", `*.${encodeToken(by)}`);
+  // This runs before every act, so the journals of all runs are searched only if the parent is not among the open runs.
+  const open = await createRuns(store).unfinished(by);
+  const [subject] = open ? [open.subject] : await store.log.subjects("journal", `*.${encodeToken(by)}`);
   const last = subject === undefined ? undefined : ((await store.log.last("journal", subject))?.data as Entry | undefined);
   if (last?.is !== "finished" || last.status !== "cancelled") return undefined;
   return { kind: "finish", status: "cancelled", reason: `run ${by}, which ordered it, was cancelled ${last.reason ?? ""}`.trim() };
