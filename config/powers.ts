@@ -43,7 +43,8 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
   const powers = new Map<string, Power & SelfDescribing>();
   const shown = new Map<string, Power>();
   const consoles = new Map<string, Power["openConsole"]>();
-  for (const { bmc, ...machine } of options.machines) {
+  for (const machine of options.machines) {
+    const { bmc } = machine;
     if (!bmc) continue;
     const { openConsole, ...power } = open(bmc.kind).create(machine, { ...bmc, port: portOf(bmc) });
     powers.set(machine.name, power);

@@ -85,6 +85,12 @@ const byteOrders = [printed, mixed(printed), printed.toReversed(), mixed(printed
   bytes.flatMap((at, index) => ([4, 6, 8, 10].includes(index) ? [firstDash, at, at + 1] : [at, at + 1])),
 );
 
+/** A number that all byte orders of a uuid have in common, and few other uuids. 0 if the text is not a uuid. */
+export function uuidChecksum(uuid: string): number {
+  const own = normaliseUuid(uuid);
+  return own === undefined ? 0 : printed.reduce((sum, at) => sum + (own.charCodeAt(at) * 128 + own.charCodeAt(at + 1)) ** 3, 0);
+}
+
 /** Whether `uuid` begins with `text` in any byte order. Creates no strings, because a list compares dozens of uuids for each machine. */
 function beginsWith(uuid: string, text: string): boolean {
   for (const order of byteOrders) {

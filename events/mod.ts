@@ -48,6 +48,7 @@ export {
   sameSerial,
   sameUuid,
   uuidByteOrders,
+  uuidChecksum,
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";

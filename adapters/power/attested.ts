@@ -52,17 +52,13 @@ export function attestedPowers({ powers, attestation, life, end }: AttestedOptio
     },
   });
 
-  /** Caches the wrappers, because watchers ask for the same machines all day. */
-  const wrappers = new WeakMap<Power, Power>();
   return {
     of(machine, why) {
       const real = () => powers.of(machine, why);
       if (why === "bmc-only") return real();
       try {
-        const power = real();
-        const wrapper = wrappers.get(power) ?? { ...power, ...attestedReads(machine, real) };
-        wrappers.set(power, wrapper);
-        return wrapper;
+        const { activity, state } = attestedReads(machine, real);
+        return { ...real(), activity, state };
       } catch (error) {
         if (!(error instanceof UnsupportedError)) throw error;
         return { ...unsupportedPower(machine, () => error), ...attestedReads(machine, real) };

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
-import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, uuidByteOrders } from "#events";
+import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, uuidByteOrders, uuidChecksum } from "#events";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -83,16 +83,19 @@ export function witnessesThatAgree(
 }
 
 /** Cached, because an inventory never changes and every act needs the result. */
-const knownTwins = new WeakMap<readonly Machine[], ReadonlyMap<string, string>>();
+const knownTwins = new WeakMap<object, ReadonlyMap<string, string>>();
 
 /** Machines that share their uuid with another machine, in any byte order, each with the name of that other machine. */
-export function twinsIn(machines: readonly Machine[]): ReadonlyMap<string, string> {
+export function twinsIn(machines: readonly Pick<Machine, "name" | "uuid">[]): ReadonlyMap<string, string> {
   const known = knownTwins.get(machines);
   if (known) return known;
+  const identified = machines.flatMap(({ name, uuid }) => (uuid === undefined ? [] : [{ name, uuid }]));
+  // Writing out the byte orders of 10,000 uuids takes a tenth of a second, so only those with the same checksum are compared.
+  const suspects = [...Map.groupBy(identified, ({ uuid }) => uuidChecksum(uuid)).values()].filter(({ length }) => length > 1).flat();
   const twins = new Map<string, string>();
   const owners = new Map<string, string>();
-  for (const { name, uuid } of machines) {
-    if (uuid === undefined || isPlaceholderUuid(uuid)) continue;
+  for (const { name, uuid } of suspects) {
+    if (isPlaceholderUuid(uuid)) continue;
     const orders = uuidByteOrders(uuid);
     const twin = orders.map((order) => owners.get(order)).find((owner) => owner !== undefined);
     if (twin !== undefined) twins.set(name, twin).set(twin, name);

@@ -5,7 +5,7 @@ import { isPlaceholderSerial, isPlaceholderUuid, parseRate, type Rate, type Stor
 import nodeLost from "#functions/node-lost.ts";
 import { freeAgain } from "#functions/rules/budget.ts";
 import { judgeLedger } from "#functions/rules/holds.ts";
-import { judgeIdentity } from "#functions/rules/identity.ts";
+import { judgeIdentity, twinsIn } from "#functions/rules/identity.ts";
 import { nextStorms, stormsIn } from "#functions/rules/storms.ts";
 
 const minute = 60_000;
@@ -134,6 +134,18 @@ describe("judgeIdentity", () => {
         const orders = uuidByteOrders(id);
         const [bmc = id, os = id] = [orders[a % orders.length], orders[b % orders.length]];
         expect(judge({ uuid: id }, { uuids: [bmc] }, node(os)).says).toBe("allow");
+      }),
+    );
+  });
+
+  test("finds two machines of the inventory with one uuid, in any byte order", () => {
+    const two = fc.tuple(uuid, uuid).filter(([a, b]) => !sameUuid(a, b));
+    fc.assert(
+      fc.property(two, fc.nat(), ([id, other], pick) => {
+        const orders = uuidByteOrders(id);
+        const uuids = [id, other, orders[pick % orders.length], undefined, "Not Settable", "Not Settable"];
+        const machines = uuids.map((one, index) => ({ name: `m${index}`, ...(one && { uuid: one }) }));
+        expect(Object.fromEntries(twinsIn(machines))).toEqual({ m0: "m2", m2: "m0" });
       }),
     );
   });

@@ -50,42 +50,33 @@ export function contradiction(expect: Expectation, uuids: readonly string[], fru
 
 const fruChunkBytes = 16;
 
-/** Reads the identity that the BMC reports: the GUID every time, the FRU once per session (it takes dozens of requests). */
-export interface IdentityReader {
-  uuids(bmc: Conversation): Promise<string[]>;
-  fru(bmc: Conversation): Promise<Fru>;
-  /** Throws `LO_BMC_IDENTITY`, effect none, when this BMC belongs to another machine. */
-  check(bmc: Conversation): Promise<void>;
+/** The uuids that the BMC's GUID can mean, read now. */
+export async function readUuids(bmc: Conversation): Promise<string[]> {
+  const guid = await bmc.ask(getSystemGuid);
+  return readGuid(guid.ok ? guid.value : bmc.session.guid);
 }
 
-/** Creates the reader for one BMC, which should report `expect`. */
-export function createIdentityReader(expect: Expectation): IdentityReader {
-  const read = new WeakMap<Session, Fru>();
+const frus = new WeakMap<Session, Fru>();
 
-  const identity: IdentityReader = {
-    async uuids(bmc) {
-      const guid = await bmc.ask(getSystemGuid);
-      return readGuid(guid.ok ? guid.value : bmc.session.guid);
-    },
-    async fru(bmc) {
-      const fru = read.get(bmc.session) ?? (await readWholeFru(bmc));
-      read.set(bmc.session, fru);
-      return fru;
-    },
-    async check(bmc) {
-      const serials = expect.serial === undefined ? [] : (await identity.fru(bmc)).serials;
-      const uuids = expect.uuid === undefined ? [] : await identity.uuids(bmc);
-      const why = contradiction(expect, uuids, { serials });
-      if (why === undefined) return;
-      throw bmc.fail(
-        "LO_BMC_IDENTITY",
-        "none",
-        `nothing was sent: ${why}`,
-        "Correct the BMC address or the machine's identity in the inventory",
-      );
-    },
-  };
-  return identity;
+/** The BMC's FRU. It is read once per session, because that takes dozens of requests. */
+export async function fruOf(bmc: Conversation): Promise<Fru> {
+  const fru = frus.get(bmc.session) ?? (await readWholeFru(bmc));
+  frus.set(bmc.session, fru);
+  return fru;
+}
+
+/** Throws `LO_BMC_IDENTITY`, effect none, when this BMC belongs to another machine. */
+export async function checkIdentity(bmc: Conversation, expect: Expectation): Promise<void> {
+  const serials = expect.serial === undefined ? [] : (await fruOf(bmc)).serials;
+  const uuids = expect.uuid === undefined ? [] : await readUuids(bmc);
+  const why = contradiction(expect, uuids, { serials });
+  if (why === undefined) return;
+  throw bmc.fail(
+    "LO_BMC_IDENTITY",
+    "none",
+    `nothing was sent: ${why}`,
+    "Correct the BMC address or the machine's identity in the inventory",
+  );
 }
 
 async function readWholeFru(bmc: Conversation): Promise<Fru> {

@@ -36,7 +36,9 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
   const clock: Clock = options.clock;
   const governor = createGovernor({ machine, clock, spacingMs });
   const connect = createConnect({ ...options, rejected: () => governor.rejected() });
-  const closing = new AbortController();
+  let isClosed = false;
+  /** Aborts the work whose turn it is. */
+  let running: AbortController | undefined;
   let session: Session | undefined;
   let usedAt = 0;
   let notIdle: (() => void) | undefined;
@@ -70,7 +72,7 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
 
   const closeWhenIdle = () => {
     used();
-    if (!session || closing.signal.aborted) return;
+    if (!session || isClosed) return;
     const mine = transport.after(timeouts.idleMs, () => {
       governor.turn("close idle session", () => (notIdle === mine ? drop() : Promise.resolve())).catch(() => undefined);
     });
@@ -83,6 +85,7 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
     signal: AbortSignal,
     work: (bmc: Conversation) => Promise<T>,
   ): Promise<T> => {
+    used();
     for (let round = 0; ; round += 1) {
       const fresh = await current(operation, privilege, signal);
       try {
@@ -105,46 +108,54 @@ export function createLink(options: Omit<ConnectOptions, "rejected"> & { spacing
     }
   };
 
-  const givenUp = (operation: string, signal: AbortSignal) => {
-    const ended = closing.signal.aborted;
+  const givenUp = (operation: string, cause: unknown) => {
     const about = { target: machine, operation, effect: "none" } as const;
-    const message = ended ? `${host}:${port}: the connection was closed` : `${host}:${port}: cancelled`;
-    return new DeviceError(ended ? "LO_BMC_UNREACHABLE" : "LO_BMC_TIMEOUT", about, message, { cause: signal.reason });
+    const message = isClosed ? `${host}:${port}: the connection was closed` : `${host}:${port}: cancelled`;
+    return new DeviceError(isClosed ? "LO_BMC_UNREACHABLE" : "LO_BMC_TIMEOUT", about, message, { cause });
   };
 
-  const turn = <T>(
+  /**
+   * Runs `work` in its turn, until the caller aborts or the link is closed. It does without `AbortSignal.any`, whose weak references make
+   * garbage collections longer when hundreds of BMCs are read in a second.
+   */
+  const inTurn = <T>(
     operation: string,
-    privilege: number,
-    callerSignal: AbortSignal | undefined,
-    work: (bmc: Conversation) => Promise<T>,
-    afterwards: () => unknown,
-  ): Promise<T> => {
-    const signal = callerSignal ? AbortSignal.any([callerSignal, closing.signal]) : closing.signal;
-    return governor.turn(operation, async () => {
-      if (signal.aborted) throw givenUp(operation, signal);
-      used();
+    caller: AbortSignal | undefined,
+    work: (signal: AbortSignal) => Promise<T>,
+    afterwards?: () => unknown,
+  ): Promise<T> =>
+    governor.turn(operation, async () => {
+      if (caller?.aborted || isClosed) throw givenUp(operation, caller?.reason ?? closed);
+      const mine = new AbortController();
+      const abort = () => mine.abort(caller?.reason);
+      running = mine;
+      caller?.addEventListener("abort", abort);
       try {
-        return await converse(operation, privilege, signal, work);
+        return await work(mine.signal);
       } catch (error) {
-        throw signal.aborted && !(error instanceof DeviceError) ? givenUp(operation, signal) : error;
+        throw mine.signal.aborted && !(error instanceof DeviceError) ? givenUp(operation, mine.signal.reason) : error;
       } finally {
-        await afterwards();
+        caller?.removeEventListener("abort", abort);
+        running = undefined;
+        await afterwards?.();
       }
     });
-  };
 
   return {
-    use: (operation, privilege, signal, work) => turn(operation, privilege, signal, work, closeWhenIdle),
-    act: (operation, privilege, signal, work) => turn(operation, privilege, signal, work, () => drop(timeouts.tries)),
-    ownSession(operation, privilege, callerSignal) {
-      const signal = AbortSignal.any([callerSignal, closing.signal]);
-      return governor
-        .turn(operation, () => connect.open(operation, privilege, signal))
-        .catch((error: unknown) => Promise.reject(error instanceof DeviceError ? error : givenUp(operation, signal)));
-    },
+    use: (operation, privilege, caller, work) =>
+      inTurn(operation, caller, (signal) => converse(operation, privilege, signal, work), closeWhenIdle),
+    act: (operation, privilege, caller, work) =>
+      inTurn(
+        operation,
+        caller,
+        (signal) => converse(operation, privilege, signal, work),
+        () => drop(timeouts.tries),
+      ),
+    ownSession: (operation, privilege, caller) => inTurn(operation, caller, (signal) => connect.open(operation, privilege, signal)),
     forget: () => void drop(),
     async close() {
-      closing.abort(closed);
+      isClosed = true;
+      running?.abort(closed);
       used();
       await governor.turn("close", () => drop()).catch(() => drop());
     },

@@ -11,7 +11,7 @@ import { lastPowerEvent, readSelRecord } from "./commands/sel.ts";
 import { completionText, firmwareUpdating, insufficientPrivilege, isUnavailable } from "./completion.ts";
 import type { Conversation } from "./conversation.ts";
 import { readNewest } from "./eventlog.ts";
-import { createIdentityReader, type Expectation } from "./identity.ts";
+import { checkIdentity, type Expectation, fruOf, readUuids } from "./identity.ts";
 import { createLink } from "./link.ts";
 import { createSol } from "./sol.ts";
 import { defaultTimeouts, type IpmiTimeouts } from "./timing.ts";
@@ -63,7 +63,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
   const user = bounded(machine, "the user name", options.user, 16);
   const password = secretKey(bounded(machine, "the password", options.password, 20));
   const kg = options.kg === undefined ? {} : { kg: secretKey(bounded(machine, "K_g", options.kg, 20)) };
-  const timeouts = { ...defaultTimeouts, ...options.timeouts };
+  const timeouts = options.timeouts ? { ...defaultTimeouts, ...options.timeouts } : defaultTimeouts;
   const link = createLink({
     machine,
     host,
@@ -76,8 +76,9 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     transport,
     spacingMs: options.spacingMs ?? 0,
   });
-  const identity = createIdentityReader(expect);
-  const sol = createSol({ machine, port, link, level, timeouts, clock, checkIdentity: identity.check });
+  const check = (bmc: Conversation) => checkIdentity(bmc, expect);
+  /** Created on first use, because most consoles are never opened. */
+  let sol: ReturnType<typeof createSol> | undefined;
   const read = <T>(operation: string, signal: AbortSignal | undefined, work: (bmc: Conversation) => Promise<T>) =>
     link.use(operation, level, signal, work);
   /**
@@ -113,16 +114,16 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     },
     async on(permit) {
       admit(permit, machine, "power-on");
-      return link.act("power on", level, permit.signal, (bmc) => switchPower(bmc, permit, "on", identity.check));
+      return link.act("power on", level, permit.signal, (bmc) => switchPower(bmc, permit, "on", check));
     },
     async off(permit, how) {
       admit(permit, machine, how === "hard" ? "force-off" : "power-off");
       const what = how === "hard" ? "off" : "soft";
-      return link.act(`${how} power off`, level, permit.signal, (bmc) => switchPower(bmc, permit, what, identity.check));
+      return link.act(`${how} power off`, level, permit.signal, (bmc) => switchPower(bmc, permit, what, check));
     },
     async reset(permit) {
       admit(permit, machine, "reset");
-      return link.act("reset", level, permit.signal, (bmc) => resetOnce(bmc, permit, identity.check));
+      return link.act("reset", level, permit.signal, (bmc) => resetOnce(bmc, permit, check));
     },
     async bootOnce(permit, target, uri) {
       admit(permit, machine, "boot-once");
@@ -130,14 +131,14 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
         const capability = target === "http" ? "boot-http" : "virtual-media";
         throw new UnsupportedError(machine, capability, "IPMI cannot pass an address to boot from", { hint: "Use netboot: pxe" });
       }
-      return link.act(`boot once from ${target}`, level, permit.signal, (bmc) => bootNext(bmc, permit, target, efi, identity.check));
+      return link.act(`boot once from ${target}`, level, permit.signal, (bmc) => bootNext(bmc, permit, target, efi, check));
     },
     bootOverride: (signal) => read("read boot override", signal, async (bmc) => inForce(await bmc.need(getBootFlags))),
     identity: (signal) =>
       read("read identity", signal, async (bmc) => {
         const device = await bmc.need(getDeviceId);
-        const uuids = await identity.uuids(bmc);
-        const { manufacturer = `IANA enterprise ${device.manufacturer}`, product, serials } = await identity.fru(bmc);
+        const uuids = await readUuids(bmc);
+        const { manufacturer = `IANA enterprise ${device.manufacturer}`, product, serials } = await fruOf(bmc);
         const [serial] = serials;
         return { uuids, manufacturer, firmware: device.firmware, ...(serial && { serial }), ...(product && { model: product }) };
       }),
@@ -174,7 +175,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     async resetController(permit) {
       admit(permit, machine, "reset-controller");
       return link.use("reset the BMC", levels.administrator, permit.signal, async (bmc) => {
-        const receipt = await resetBmc(bmc, permit, identity.check);
+        const receipt = await resetBmc(bmc, permit, check);
         link.forget();
         return receipt;
       });
@@ -192,8 +193,11 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
         throw bmc.fail("LO_BMC_REFUSED", "none", raw);
       }),
     about: (signal) => read("read account", signal, (bmc) => readAbout(bmc, options.user)),
-    openConsole: sol.openConsole,
-    close: async () => void (await Promise.all([link.close(), sol.close()])),
+    openConsole(listener, how) {
+      sol ??= createSol({ machine, port, link, level, timeouts, clock, checkIdentity: check });
+      return sol.openConsole(listener, how);
+    },
+    close: async () => void (await Promise.all([link.close(), sol?.close()])),
   };
   return limitReads(power, options.readMs);
 }
