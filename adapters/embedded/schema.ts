@@ -48,6 +48,8 @@ export function openDatabase(path: string, site: string, note: (text: string) =>
     // Lock the file first: while another process writes to it, it must not even be checked.
     lockDatabase(db, path);
     db.exec("PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216");
+    // A large write would otherwise need a temporary file. In a read-only container there is no folder for it, and the commit would fail.
+    db.exec("PRAGMA temp_store = MEMORY");
     if (existed) checkPages(db, path);
     migrate(db, path);
     checkSite(db, path, site);

@@ -1,4 +1,4 @@
-import { chmod, open, readdir, stat, writeFile } from "node:fs/promises";
+import { chmod, open, readdir, readlink, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { expect, test } from "vitest";
@@ -110,4 +110,19 @@ test("removes the access of other users to a store and logs that, but does not c
   await chmod(foreign, 0o644);
   await expect(openAt(foreign)).rejects.toMatchObject({ code: "LO_STORE_FOREIGN" });
   expect(await modes(foreign)).toMatchObject({ "store.db": 0o644 });
+});
+
+test.skipIf(process.platform !== "linux")("needs no temporary file, which a read-only container could not create", async () => {
+  // SQLite keeps such a file open, without a name.
+  const nameless = async () => {
+    const opened = await Promise.all((await readdir("/proc/self/fd")).map((fd) => readlink(`/proc/self/fd/${fd}`).catch(() => "")));
+    return opened.filter((path) => path.endsWith("(deleted)"));
+  };
+  const before = await nameless();
+  const store = await openAt(await newPlace());
+  await Promise.all(range(2000).map((index) => store.log.append("dead", `a.${index}`, "x".repeat(300))));
+  await store.log.trim("dead", 1500);
+  const after = await nameless();
+  await store.close();
+  expect(after.filter((path) => !before.includes(path))).toEqual([]);
 });
