@@ -1,16 +1,18 @@
 # An image of Lightsout, made in the checkout with: docker build --file deploy/Dockerfile --tag lightsout .
-# docs/service.md says how to run it. BASE is any image with Node 22.19 or newer, npm and tar.
+# docs/container.md says how to run it. BASE is any image with Node 22.19 or newer, npm and tar.
 ARG BASE=docker.io/library/node:24-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
 COPY . .
-# The package as `npm pack` makes it, with the other packages in the versions of package-lock.json.
+# Unpack what `npm pack` makes, and add its dependencies in the versions of package-lock.json.
+# The files keep the modes of the checkout, which may be private, so let every user read them.
 RUN npm pack \
   && mkdir -p /image/opt/lightsout /image/usr/local/bin /state \
   && tar -xzf lightsout-*.tgz --strip-components=1 -C /image/opt/lightsout \
   && npm prune --omit=dev \
   && cp -r node_modules /image/opt/lightsout/ \
+  && chmod -R a+rX /image \
   && ln -s /opt/lightsout/config/bin.js /image/usr/local/bin/lightsout
 
 FROM ${BASE}

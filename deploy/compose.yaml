@@ -1,12 +1,12 @@
-# Lightsout on one box, from the image that deploy/Dockerfile makes. Lies beside lightsout.yaml, as docs/container.md says.
+# Lightsout on one box, from the image that deploy/Dockerfile makes. Put this file next to lightsout.yaml: see docs/container.md.
 services:
   lightsout:
     image: lightsout
     # An image with this name in a registry would be somebody else's.
     pull_policy: never
-    # BMCs, the API at 127.0.0.1:7480 and the boot server are where they would be if it ran on the host itself.
+    # Lightsout reaches BMCs from the host's address, and its API and boot server listen on the host's ports.
     network_mode: host
-    # Passwords for ${env:NAME} in lightsout.yaml, one NAME=value a line.
+    # Passwords for ${env:NAME} in lightsout.yaml, one NAME='value' per line. Without the quotes, Compose replaces a $ in the value.
     env_file: secrets.env
     volumes:
       - ./:/etc/lightsout:ro

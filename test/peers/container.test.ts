@@ -37,7 +37,8 @@ cat > ${folder}/bin/docker <<'END'
 command=$1
 shift
 case $command in
-  compose) exec ${compose} "$@" ;;
+  # Docker gives a read-only container no writable /tmp; podman would.
+  compose) exec ${compose} --podman-run-args=--read-only-tmpfs=false "$@" ;;
   # The packages of this checkout are there already, but for the Node that may be among them.
   build) exec podman build --isolation chroot --network host --format docker --layers=false --build-arg BASE=localhost/base \\
     --volume ${folder}/packages:/src/node_modules --volume ${folder}/none:/src/node_modules/.node "$@" ;;
@@ -57,7 +58,7 @@ chmod +x ${folder}/bin/docker
 /** The image that ours is built on: this Node, npm, and the few programs that the build needs. */
 const base = `node=${process.execPath}
 npm=$(dirname "$(dirname "$(realpath "$(command -v npm)")")")
-programs="/bin/sh $(command -v cp env gzip ln mkdir rm tar touch) $node"
+programs="/bin/sh $(command -v chmod cp env gzip ln mkdir rm tar touch) $node"
 mkdir ${folder}/base
 cp -rL --parents $(printf '%s\\n' $programs $(ldd $programs | grep -o '/[^ :]*') | sort -u) $npm ${folder}/base
 printf '#!/bin/sh\\nexec node %s/bin/npm-cli.js "$@"\\n' $npm > ${folder}/base/usr/bin/npm
@@ -87,7 +88,7 @@ site: home
 snapshots: { to: ./snapshots }
 machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }
 END
-export BMC_PASSWORD=secret
+export BMC_PASSWORD='se$cr #et'
 { ${build}
 ${start}
 container=$(podman ps --quiet)
@@ -95,14 +96,14 @@ until podman healthcheck run $container; do sleep 1; done
 } >&2
 ${use}
 podman exec $container sh -c 'touch /var/lib/lightsout/mine && ! touch /opt/lightsout/mine /etc/lightsout/mine' 2>&1
-podman exec $container node -p 'process.getuid()'
+podman exec $container node -p 'process.getuid() + " " + process.env.BMC_PASSWORD'
 docker compose down >&2
 podman image inspect lightsout localhost/base --format 'size {{.Size}}'
 `);
     expect(said).toMatch(/^desk-01 +no Node/m);
     expect(said).toContain("Lightsout 0.1.0 runs at http://127.0.0.1:7480 and is healthy");
     expect(said.match(/Read-only file system/g)).toHaveLength(2);
-    expect(said).toMatch(/^1000$/m);
+    expect(said).toMatch(/^1000 se\$cr #et$/m);
     const [whole = 0, before = 0] = [...said.matchAll(/^size (\d+)$/gm)].map(([, size]) => Number(size));
     expect(whole - before).toBeLessThan(160e6);
   },

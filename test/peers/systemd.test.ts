@@ -48,7 +48,7 @@ END
 /** The page's commands, each with what it says and how it ends, but for those that copy and install the program, which is there. */
 const typed = [...read("docs/service.md").matchAll(/^```sh\n(.*?)^```$/gms)]
   .flatMap(([, block = ""]) => block.replaceAll("\\\n", "").trim().split("\n"))
-  .filter((command) => !/^(cp -r \.|npm) /.test(command));
+  .filter((command) => !/^(cp -r \.|npm|chmod -R) /.test(command));
 const transcript = typed.map(
   (command) =>
     `{ ${command}; } >> /out/typed 2>&1; echo "exit $?: "${JSON.stringify(command.slice(0, 40)).replaceAll("$", "\\$")} >> /out/exits`,
