@@ -101,23 +101,40 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
   registerPublicModules();
   const own: FunctionSpec[] = [];
   for (const file of readdirSync(folder)
-    .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.ts$/.test(name))
+    .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
     .sort()) {
     const path = join(folder, file);
-    const fail = (why: string, cause?: unknown): never => {
-      throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint: 'Export default defineFunction(…) from "lightsout"', cause });
-    };
     // Node caches modules by URL. The time in the URL makes it load a changed file again.
-    const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) =>
-      fail(`cannot be loaded: ${String(error)}`, error),
-    );
+    const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) => {
+      throw notLoaded(path, error);
+    });
+    const fail = (why: string, hint: string): never => {
+      throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
+    };
     const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
     if (typeof spec?.id !== "string" || typeof spec.handler !== "function" || !spec.on)
-      fail("its default export is not a Lightsout function");
-    else if (own.some((other) => other.id === spec.id)) fail(`the id "${spec.id}" is used twice in this folder`);
+      fail("its default export is not a Lightsout function", "Write export default defineFunction(…), or move shared code to a subfolder");
+    else if (own.some((other) => other.id === spec.id)) fail(`the id "${spec.id}" is used twice in this folder`, "Give it another id");
     else own.push(spec as FunctionSpec);
   }
   return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
+}
+
+/** What to do about the errors that Node reports for code that a compiler accepts. */
+const loadHints: readonly (readonly [RegExp, string])[] = [
+  [/outside a module/, 'Write "type": "module" in the package.json above it'],
+  [/does not provide an export/, "Check the name. If it is a type, import it with `import type`"],
+  [/ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX/, "Node only removes types: use no enums, namespaces or parameter properties"],
+  [/ERR_MODULE_NOT_FOUND/, "Import your own files with their endings (./shared/link.ts), and install other packages in the folder above"],
+];
+
+/** Names the line of the file, which Node puts only into the error's stack. */
+function notLoaded(path: string, cause: unknown): LightsoutError {
+  const stack = (cause instanceof Error && cause.stack) || "";
+  const after = stack.split(pathToFileURL(path).href)[1] ?? stack.split(path)[1] ?? "";
+  const line = /^(?:\?at=[\d.]+)?(:\d+)/.exec(after)?.[1] ?? "";
+  const hint = loadHints.find(([pattern]) => pattern.test(String(cause)))?.[1] ?? "Correct the file, or move it out of the folder";
+  return new LightsoutError("LO_FUNCTION", `${path}${line}: cannot be loaded: ${String(cause)}`, { hint, cause });
 }
 
 /**

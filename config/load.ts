@@ -52,7 +52,7 @@ export function loadConfig(path: string, options: LoadOptions): LoadedConfig {
   options.onFile?.(file);
   const read = readTrusted(file, {
     name: path,
-    whenAbsent: "Copy config/example.yaml to lightsout.yaml, or name another file with --config",
+    whenAbsent: "Create it with: lightsout init; or name yours with --config",
   });
   if ("message" in read) throw new ConfigError(path, [{ file: path, line: 1, column: 1, path: "", ...read }]);
   return { file, ...parse(read.bytes, { ...options, file: path, folder: dirname(file) }) };

@@ -1,5 +1,6 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { listed } from "#events";
+import { isBuiltin, loadFunctions } from "../functions.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { stopFile } from "../policy.ts";
 import { ConfigError } from "../schema/problem.ts";
@@ -21,7 +22,7 @@ export function readConfig(file: string, env: Environment): LoadedConfig | { rea
         name: absent ? file : `${where}:${line}:${column}`,
         result: "failure",
         seen: path === "" ? message : `${path}: ${message}`,
-        todo: absent ? "Create it with: lightsout init <address of a BMC>; or copy config/example.yaml" : fix,
+        todo: absent ? "Create it with: lightsout init; or name yours with --config" : fix,
       })),
     };
   }
@@ -36,8 +37,16 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
     ...checkWatts(config),
     ok("trust", trustOf(config)),
     ...(await findings("files", withinMs, async () => checkFiles(loaded))),
+    ...(await findings("functions", withinMs, () => checkFunctions(config))),
     checkStop(stopFile(config)() ?? config.stopFile),
   ];
+}
+
+/** Loads the site's own functions as `serve` does, which does not start if one of them cannot be loaded. */
+async function checkFunctions({ functions: folder }: Config): Promise<Finding[]> {
+  if (folder === undefined) return [];
+  const own = (await loadFunctions(folder)).flatMap((spec) => (isBuiltin(spec) ? [] : spec.id));
+  return [ok("functions", `${folder} has ${own.length === 0 ? "none" : listed(own)}`)];
 }
 
 function checkMachines({ machines }: Config): Finding {

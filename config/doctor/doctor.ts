@@ -1,3 +1,4 @@
+import { fileURLToPath } from "node:url";
 import type { Check } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import { type Inventory, isIn } from "#adapters/inventory/port.ts";
@@ -53,7 +54,13 @@ export interface DoctorOptions {
 /** How many machines are checked at the same time. A silent BMC takes half a minute, and a hall may have a hundred of them. */
 const atOnce = 64;
 
-const host: readonly Finding[] = [ok("Node.js", `${process.versions.node}, at ${process.execPath}`)];
+/** The checkout, or the installed package, whose code is in dist/. Many messages name files in it. */
+const home = fileURLToPath(new URL(import.meta.url.endsWith(".ts") ? "../../" : "../../../", import.meta.url));
+
+const host: readonly Finding[] = [
+  ok("Node.js", `${process.versions.node}, at ${process.execPath}`),
+  ok("Lightsout", `docs/, deploy/ and config/example.yaml are in ${home}`),
+];
 
 /**
  * Checks everything that a configuration names: the configuration itself, this host, the store, the cluster and every machine. Changes

@@ -16,7 +16,7 @@ export function checkFiles({ config, secretFiles }: Pick<LoadedConfig, "config" 
   const troubles = all.flatMap((named) => judge(named) ?? []);
   if (troubles.length > 0) return troubles;
   const there = all.filter(({ path }) => existsSync(path));
-  if (there.length === 0) return [ok("files", "none of the files that it names exists yet")];
+  if (there.length === 0) return [ok("files", "it needs no other file to start")];
   const secret = there.filter((named) => named.secret).length;
   return [
     ok("files", `${there.length} of the files that it names can be read; ${secret} of them are secret, and protected from other users`),

@@ -473,7 +473,7 @@ machines:
     expect(() => loadConfig("no/such.yaml", { env })).toThrowErrorMatchingInlineSnapshot(`
       [ConfigError: no/such.yaml has a problem:
         no/such.yaml:1:1 The file does not exist
-          → Copy config/example.yaml to lightsout.yaml, or name another file with --config]
+          → Create it with: lightsout init; or name yours with --config]
     `);
     expect(() => loadConfig(tmpdir(), { env })).toThrow("This is a folder");
   });

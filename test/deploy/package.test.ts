@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -17,8 +17,8 @@ const files = [...page.matchAll(/^```ts\n\/\/ (own\/\S+)\n([\s\S]*?)^```$/gm)].m
 const oldest = /[\d.]+/.exec(JSON.parse(read("package.json")).engines.node)?.[0];
 const node = process.env.NODE_OLDEST ?? missing(`Node ${oldest}`, "conda-forge has it: name it in NODE_OLDEST") ?? process.execPath;
 
-/** A folder outside of the checkout with what `npm pack` made installed in it, and with the function of the page on functions. */
-const home = mkdtempSync(join(tmpdir(), "lightsout-package-"));
+/** The package is installed here: outside of the checkout, with a space in the path, and next to the function of the page on functions. */
+const home = mkdtempSync(join(tmpdir(), "lightsout package-"));
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 
 const execute = promisify(execFile);
@@ -82,23 +82,21 @@ test("it takes less than 160 MB with all packages that it needs", async () => {
 
 test("the function and the tests on the page about functions compile with the types of the package", { timeout: 300_000 }, async () => {
   expect(files.map(({ name }) => name)).toEqual(["own/link-down.ts", "own/link-down.test.ts"]);
-  const options = {
-    extends: join(root, "tsconfig.json"),
-    compilerOptions: { typeRoots: [join(root, "node_modules/@types")] },
-    include: ["own"],
-  };
-  writeFileSync(join(home, "tsconfig.json"), JSON.stringify(options));
-  await run(join(root, "node_modules/.bin/tsc"), []);
+  const options = /^node_modules\/\.bin\/tsc (.+)$/m.exec(page)?.[1];
+  await run("sh", ["-c", `"${root}node_modules/.bin/tsc" --typeRoots "${root}node_modules/@types" ${options}`]);
 });
 
 test("the tests of that function pass", { timeout: 300_000 }, async () => {
   expect((await run(node, ["--test", "own/link-down.test.ts"])).stdout).toMatch(/pass 3\b[\s\S]*fail 0\b/);
 });
 
-test("an installed Lightsout loads it next to the built-in functions", { timeout: 300_000 }, async () => {
-  const code = `const { loadFunctions } = await import("./node_modules/lightsout/dist/config/functions.js");
-    for (const { id, on } of await loadFunctions("${home}/own")) console.log(id, on.type);`;
-  const { stdout } = await run(node, ["--input-type=module", "-e", code]);
-  expect(stdout).toContain("link-down link-down\n");
-  expect(stdout).toContain("node-lost node-lost\n");
+test("doctor loads it, reports a function that would stop serve, and says where the docs are", { timeout: 300_000 }, async () => {
+  const machines = "machines: { desk-01: { serial: CZC8257XNL, bmc: { kind: none } } }";
+  writeFileSync(join(home, "lightsout.yaml"), `functions: ./own\nhttp: { listen: "127.0.0.1:0" }\n${machines}\n`);
+  const doctor = () => run(node, ["node_modules/.bin/lightsout", "doctor"]);
+  const { stdout } = await doctor();
+  expect(stdout).toMatch(/functions: .*own has link-down$/m);
+  expect(stdout).toContain(`config/example.yaml are in ${realpathSync(home)}/node_modules/lightsout/\n`);
+  writeFileSync(join(home, "own/broken.ts"), "\nexport default {;");
+  await expect(doctor()).rejects.toThrow(/✘ functions: .*broken\.ts:2: cannot be loaded/);
 });

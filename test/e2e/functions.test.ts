@@ -49,12 +49,17 @@ export default defineFunction(
 );
 `;
 
-const broken = {
-  "that is not TypeScript": { "broken.ts": "export default {{{" },
-  "without a function in it": { "broken.ts": "export const nothing = 1;" },
-  "that imports a missing package": { "broken.ts": 'import "no-such-package"; export default 1;' },
-  "with the id of another function": { "a.ts": inventoryWalk, "broken.ts": inventoryWalk },
-} as const;
+/** The files of a folder, and what the error says after the name of `broken.ts`. */
+const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
+  [{ "broken.ts": "\nexport default {;" }, /^:2: cannot be loaded: SyntaxError/],
+  [{ "broken.ts": 'export {};\n\nthrow new Error("out of order");' }, /^:3: cannot be loaded: Error: out of order/],
+  [{ "broken.ts": "export const nothing = 1;" }, /^: its default export is not.*subfolder/],
+  [{ "broken.ts": 'import "no-such-package"; export default 1;' }, /no-such-package.*install other packages/],
+  [{ "broken.ts": 'import { Ports } from "lightsout";' }, /^:1: .*import type/],
+  [{ "broken.ts": "export enum Color { red }" }, /use no enums/],
+  [{ "broken.ts": inventoryWalk, "package.json": '{ "type": "commonjs" }' }, /"type": "module"/],
+  [{ "a.ts": inventoryWalk, "broken.ts": inventoryWalk }, /is used twice/],
+];
 
 describe.concurrent("a user's functions in their own folder", { timeout: 300_000 }, () => {
   test("are loaded, run on their own events, and can replace a built-in function", async (context) => {
@@ -62,6 +67,7 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
       "walk.ts": inventoryWalk,
       "power-on.mjs": ownPowerOn,
       "walk.test.ts": "a test that is no function, and not even TypeScript",
+      "power-on.test.mjs": "nor is this",
       "notes.txt": "not a function",
     });
     const site = await createSite(context, { change: (config) => Object.assign(config, { functions }) });
@@ -86,13 +92,14 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
     context.expect(refusal).toContain("LO_FUNCTION");
   });
 
-  test("are refused by name for every other way in which a file can be wrong", async (context) => {
-    const folders = Object.values(broken).map((files) => folderOf(context, files));
+  test("are refused with file, line and advice for every other way in which a file can be wrong", async (context) => {
+    const folders = broken.map(([files]) => folderOf(context, files));
     // In a process of its own, because loading a folder changes how the process resolves modules.
     const code = `const { loadFunctions } = await import("${import.meta.resolve("#config/functions.ts")}");
       for (const folder of process.argv.slice(1))
-        console.log(await loadFunctions(folder).then(() => "loaded", ({ code, message }) => \`\${code} \${message.split(": ")[0]}\`));`;
+        console.log(await loadFunctions(folder).then(() => "loaded", ({ code, message, hint }) => [code, message, hint].join(" ")));`;
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", code, ...folders]);
-    context.expect(stdout.trim().split("\n")).toEqual(folders.map((folder) => `LO_FUNCTION ${join(folder, "broken.ts")}`));
+    const errors = stdout.split(/^LO_FUNCTION \S+broken\.ts/m).slice(1);
+    context.expect(errors).toEqual(broken.map(([, error]) => context.expect.stringMatching(error)));
   });
 });
