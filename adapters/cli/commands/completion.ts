@@ -2,22 +2,31 @@ import { Argument, type Command, type Option } from "commander";
 import type { CapacityView } from "#adapters/operator/port.ts";
 import { readInventory } from "../scope.ts";
 import type { Shell } from "../shell.ts";
+import { trustLevels } from "./trust.ts";
 
-/** What each shell needs to ask `lightsout complete` for the words that fit. */
+/** Each script asks `lightsout complete` for the words that fit, and completes file names if there are none. */
 const scripts = {
   bash: `_lightsout() { local IFS=$'\\n'; COMPREPLY=($(lightsout complete -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)); }
 complete -o default -F _lightsout lightsout`,
-  zsh: `_lightsout() { compadd -- \${(f)"$(lightsout complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"}; }
+  zsh: `(( $+functions[compdef] )) || { autoload -Uz compinit && compinit; }
+_lightsout() { compadd -- \${(f)"$(lightsout complete -- "\${(@)words[2,CURRENT]}" 2>/dev/null)"} || _files; }
 compdef _lightsout lightsout`,
-  fish: `complete -c lightsout -f -a '(lightsout complete -- (commandline -opc)[2..] (commandline -ct) 2>/dev/null)'`,
+  fish: `function __lightsout
+  set -l last (commandline -ct)
+  lightsout complete -- (commandline -opc)[2..] "$last" 2>/dev/null | string match -r '.+'; or __fish_complete_path "$last"
+end
+complete -c lightsout -f -a '(__lightsout)'`,
 };
+
+const howToLoad =
+  "your shell; load the script with `source <(lightsout completion bash)`, in fish with `lightsout completion fish | source`";
 
 /** `completion`: lets a shell complete commands, options and the names of machines, pools and racks. */
 export function completionCommands(program: Command, shell: Shell): void {
   program
     .command("completion")
-    .description("print a script with which your shell completes commands and the names of machines: source <(lightsout completion bash)")
-    .addArgument(new Argument("<shell>", "your shell").choices(Object.keys(scripts)))
+    .description("print a script with which your shell completes commands and the names of machines")
+    .addArgument(new Argument("<shell>", howToLoad).choices(Object.keys(scripts)))
     .action(
       shell.action(async (name: keyof typeof scripts) => {
         shell.show({ script: scripts[name] }, () => scripts[name].split("\n"));
@@ -29,10 +38,13 @@ export function completionCommands(program: Command, shell: Shell): void {
     .argument("[words...]")
     .action(
       shell.action(async (typed: readonly string[]) => {
-        const words = rejoin(typed);
+        // Bash splits `--pool=g` into three words. Zsh and fish pass it as one, and replace all of it.
+        const [start = "", option = ""] = /^(--[\w-]+)=/.exec(typed.at(-1) ?? "") ?? [];
+        const words = rejoin(start ? [...typed.slice(0, -1), option, typed.at(-1)?.slice(start.length) ?? ""] : typed);
         if (words.slice(0, -2).includes("--site")) program.setOptionValue("site", words[words.indexOf("--site") + 1]);
         const last = words.at(-1) ?? "";
-        const fitting = (await candidates(program, words.slice(0, -1), last, shell)).filter((word) => word.startsWith(last));
+        const all = await candidates(program, words.slice(0, -1), last, shell);
+        const fitting = all.flatMap((word) => (word.startsWith(last) ? start + word : []));
         shell.show({ words: fitting }, () => fitting);
         return "ok";
       }),
@@ -72,7 +84,9 @@ async function candidates(program: Command, before: readonly string[], last: str
   if (group === "pool" || group === "rack") return names(group, shell);
   const all = command.registeredArguments;
   const argument = all[given] ?? (all.at(-1)?.variadic ? all.at(-1) : undefined);
-  return argument ? (argument.argChoices ?? names(argument.name(), shell)) : [];
+  const found = argument ? (argument.argChoices ?? (await names(argument.name(), shell))) : [];
+  // The level of `trust` follows any number of machines, so it is not an argument of its own.
+  return command.name() === "trust" && before.at(-1) !== "trust" ? [...trustLevels, ...found] : found;
 }
 
 /** `gpus gpu-01` means `gpus list gpu-01`. */

@@ -8,7 +8,8 @@ import { applyToEach, chooseMachines, chooseScopes, type GroupOptions, readMachi
 import type { Shell } from "../shell.ts";
 import { paint } from "../text.ts";
 
-const levels = ["observe", "ask", "auto"];
+/** What `trust` accepts as its last word. */
+export const trustLevels = ["observe", "ask", "auto"];
 
 /** `trust`: sets or shows how much a machine or a pool lets Lightsout do. */
 export function trustCommand(program: Command, shell: Shell): void {
@@ -27,8 +28,8 @@ export function trustCommand(program: Command, shell: Shell): void {
         const trust = words.at(-1);
         if (trust === undefined) throw new Failure("usage", "A machine or a level is missing", { hint: "See: lightsout trust --help" });
         if (words.length === 1 && (group.pool ?? group.rack) === undefined) return show(shell, readMachine(trust));
-        if (!levels.includes(trust))
-          throw new Failure("usage", `"${trust}" is not one of ${levels.join(", ")}`, { hint: "Write the level last" });
+        if (!trustLevels.includes(trust))
+          throw new Failure("usage", `"${trust}" is not one of ${trustLevels.join(", ")}`, { hint: "Write the level last" });
         const scopes = await scopesOf(shell, words.slice(0, -1), group);
         return applyToEach(shell, scopes, async (about) => {
           const accepted = await shell.client.post<Accepted>("/v1/trust", { ...about, trust });

@@ -232,6 +232,8 @@ test.each([
   [["--url", "http://127.0.0.1:1", "why", "cp"], ["cp-01"]],
   [["--url", "http", ":", "//127.0.0.1", ":", "1", "why", "cp"], ["cp-01"]],
   [["machines", "--pool", "=", "c"], ["control"]],
+  [["machines", "--pool=c"], ["--pool=control"]],
+  [["trust", "cp-01", "as"], ["ask"]],
   [["hold", "pool", "c"], ["control"]],
   [["hold", "c"], ["cp-01"]],
   [["gpus", "cp"], ["cp-01"]],
