@@ -127,3 +127,30 @@ test("the STOP file works while the store is down, and without it no act is allo
   file = undefined;
   await expect(guard.check(intent)).rejects.toThrow("the store is down");
 });
+
+const lateObjections: readonly (readonly [string, (rig: Rig) => unknown])[] = [
+  ["a freeze", (rig) => rig.say("freeze-requested", { reason: "hands in the rack" })],
+  ["a STOP file", (rig) => Object.assign(rig, { stopFile: "/run/STOP" })],
+  ["a hold", (rig) => rig.say("hold-requested", { scope: "machine", name: "gpu-02", reason: "hands in it" })],
+  ["an annotation", (rig) => rig.runtime.settings.keepNodeHolds(new Map([["gpu-02", { reason: "hands in it" }]]))],
+  ["off on purpose", (rig) => rig.runtime.ledger.change("gpu-02", (entry) => ({ ...entry, want: "off" }))],
+];
+for (const [name, object] of lateObjections) {
+  test(`promise 10: a freeze, a hold or another desired power that comes while the BMC gets ready stops the request (${name})`, async () => {
+    const rig = await startRig({ machines: rack });
+    const box = rig.world.machine("gpu-02");
+    box.press("off");
+    await rig.clock.sleep(10_000);
+    const power = rig.world.ports.power.of("gpu-02");
+    const { on } = power;
+    let asked = false;
+    power.on = async (permit) => {
+      asked = true;
+      await object(rig);
+      return on(permit);
+    };
+    await rig.say("power-on-requested", { machine: "gpu-02" });
+    await rig.clock.sleep(minutes);
+    expect([asked, box.writes]).toEqual([true, []]);
+  });
+}

@@ -50,7 +50,7 @@ test("promise 12: a request that changed nothing is retried only after a full se
   expect((second?.at ?? 0) - (first?.at ?? 0)).toBeGreaterThanOrEqual(15_000);
 });
 
-test("promise 12: a device that ignores every attempt parks the run, with its undo commands", async () => {
+test("promise 9 and 12: a device that ignores every attempt parks the run, with its undo commands", async () => {
   const { time, box, ports } = world({ ignores: 99 });
   const run = await testRun(cycle, { data: { machine: "box" }, ports, time });
   expect(run.status).toBe("parked");

@@ -242,7 +242,7 @@ test("promise 15: an act in progress is followed to its outcome before another r
   expect(rig.box.did).toEqual({ on: 1, off: 1 });
 });
 
-test("promise 15: after an act with an unknown outcome, the next run on the machine waits until the effect must be visible", async () => {
+test("promise 15 and 21: after an act with an unknown outcome, the next run on the machine waits until the effect must be visible", async () => {
   const rig = createRig({ faults: { latencyMs: 5000 } });
   const first = await rig.spawn(both);
   const id = await rig.send(pressed, { machine: "box" });

@@ -281,7 +281,7 @@ for (const [what, end, intents] of [
   });
 }
 
-test("promise 7: a virtual machine that is paused while its intent is written sends nothing after its successor has finished", async () => {
+test("promise 7 and 10: a virtual machine that is paused while its intent is written sends nothing after its successor has finished", async () => {
   const rig = createRig();
   let life: Life | undefined;
   const store = storeThrough(rig.store, async (_, data, work) => {
