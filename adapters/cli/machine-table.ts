@@ -138,7 +138,11 @@ function remarks({ asleep, drill, identity, identityDetail, incident, left, obje
   ];
 }
 
-const verbs: Readonly<Record<string, string>> = { refuse: "refused", wait: "waits", ask: "asks first" };
+const prospects = { recovery: "recovery", off: "power off", on: "power on" } as const;
 
-const objectionText = ({ against: acts, guard, reason, says }: Objection): string =>
-  `${acts.length === 3 ? "everything" : acts.join(" and ")} ${verbs[says] ?? says} (${guard}): ${reason}`;
+function objectionText({ against, guard, reason, says }: Objection): string {
+  const acts = against.length === 3 ? "everything" : against.map((one) => prospects[one]).join(" and ");
+  const s = against.length === 2 ? "" : "s";
+  const verbs: Readonly<Record<string, string>> = { refuse: "refused", wait: `wait${s}`, ask: `ask${s} first` };
+  return `${acts} ${verbs[says] ?? says} (${guard}): ${reason}`;
+}

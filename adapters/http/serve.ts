@@ -81,7 +81,10 @@ const begin = (server: Server, host: string, port: number): Promise<void> =>
     server.once("error", (error: NodeJS.ErrnoException) =>
       reject(
         new LightsoutError("LO_HTTP_PORT", `cannot listen on ${host}:${port} (${error.code ?? error.message})`, {
-          hint: error.code === "EADDRINUSE" ? "Another program has the port; is Lightsout running already?" : "Check http.listen",
+          hint:
+            error.code === "EADDRINUSE"
+              ? "Another program has the port; is Lightsout or its lab running already? Choose another in http.listen, or with LIGHTSOUT_LISTEN=127.0.0.1:<port>"
+              : "Check http.listen",
         }),
       ),
     );

@@ -117,11 +117,13 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
   }
 }
 
-/** What to type next. After a start with npm there may be no `lightsout` on the path, but npx finds it in the same folder. */
+/**
+ * What to type next. After a start with npm in the checkout there may be no `lightsout` on the path, but npx finds it there. In any other
+ * folder, npx would download another project's program.
+ */
 function next(story: DemoOptions["story"]): string[] {
-  const [where, command] = process.env.npm_command
-    ? ["another terminal in this folder", "npx lightsout"]
-    : ["another terminal", "lightsout"];
+  const [where, command] =
+    process.env.npm_package_name === "lightsout" ? ["another terminal in this folder", "npx lightsout"] : ["another terminal", "lightsout"];
   const tries =
     story === "scale"
       ? ["capacity", "scale pool gpu +1", `why ${machine}`]

@@ -162,7 +162,7 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
     throw new TerminalError(
       `${machine} rolled back: ${target.version} did not come up, so it runs ${seen} again. Lightsout does not try that version again by itself`,
       {
-        hint: `talosctl -n ${machine} dmesg, and the release notes of ${target.version}`,
+        hint: `Look for the cause in \`talosctl -n ${machine} dmesg\` and in the release notes of ${target.version}`,
       },
     );
   }

@@ -108,7 +108,10 @@ async function rowOf(
     objections: [
       ...(needsDrill ? [ofUnprovenOutlets(machine)] : []),
       ...ofBmc(machine, isRead && !seen.canProveOff && !isConfigured),
-      ...(bmc || machine.mains ? against : against.filter(({ guard }) => guard !== "identity")),
+      // The lines above already say what these two guards would ask.
+      ...against.filter(({ guard, says }) =>
+        bmc || machine.mains ? !(needsDrill && guard === "mains" && says === "ask") : guard !== "identity",
+      ),
     ],
   };
 }

@@ -69,7 +69,7 @@ function startScript(test: Ending, command: string, folder: string) {
   const [, file = "", ...args] = [...words(scripts[name] ?? ""), ...words(rest)];
   const child = spawn(process.execPath, [fileURLToPath(new URL(file, root)), ...args], {
     cwd: folder,
-    env: { ...process.env, LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1", npm_command: "run-script" },
+    env: { ...process.env, LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1", npm_package_name: "lightsout" },
   });
   test.onTestFinished(() => void child.kill("SIGKILL"));
   const said: string[] = [];

@@ -83,11 +83,11 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
         return planned;
       }
       const result = await work(signal);
-      steps.push({ step: name, what: `reads ${result === undefined ? "" : JSON.stringify(brief ? Boolean(result) : result)}`.trim() });
+      steps.push({ step: name, what: result === undefined ? "checked" : `reads ${JSON.stringify(brief ? Boolean(result) : result)}` });
       return result;
     },
     async run(name, _, { clears, leaves, planned } = {}) {
-      steps.push({ step: name, what: leaves ? `sets ${leaves.kind}` : clears ? `removes ${clears}` : "does" });
+      steps.push({ step: name, what: leaves ? `sets ${leaves.kind}` : clears ? `removes ${clears}` : "would be done" });
       if (clears) left.delete(clears);
       return planned as never;
     },

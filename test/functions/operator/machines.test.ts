@@ -2,6 +2,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { withAttestations } from "#config/attested.ts";
 import { parseConfig } from "#config/load.ts";
 import { createPowers } from "#config/powers.ts";
+import { mainsGuard } from "#functions/guards/mains.ts";
 import { listMachines } from "#functions/operator/machines.ts";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";
 import { pi, startFed } from "#test/functions/mains-site.ts";
@@ -59,7 +60,7 @@ test("a machine with only a plug cannot prove off, and asks before a cut, until 
   const site = await startFed(pi);
   const { ports, runtime, worker } = site;
   const options = { runtime, runs: worker.runs, ports, drills: false, pinOf: async () => undefined };
-  const list = listMachines({ ...options, guardsOver: () => [] }, { names: ["box"], live: true });
+  const list = listMachines({ ...options, guardsOver: () => [mainsGuard(ports)] }, { names: ["box"], live: true });
   expect((await list).machines).toMatchObject([
     { canProveOff: false, noLight: true, objections: [{ against: ["recovery", "off"], guard: "mains", says: "ask" }] },
   ]);
