@@ -1,5 +1,5 @@
 import { hostname } from "node:os";
-import { explain, type Json, LightsoutError, type RuntimeLog, type Stop, type Worker } from "#events";
+import { explain, isObject, type Json, LightsoutError, type RuntimeLog, type Stop, type Worker } from "#events";
 import { keepRefused } from "#functions/operator/dead-letters.ts";
 import type { StoreConfig } from "./schema.ts";
 import { natsAddress } from "./stores.ts";
@@ -39,8 +39,7 @@ export async function openNatsIngress(
 
   /** Adds the machine from the subject if the body names none, as in `…in.node-lost.gpu-02` with an empty body. */
   function named(key: string, body: Json): Json {
-    const plain = typeof body === "object" && body !== null && !Array.isArray(body);
-    return plain && key !== "" && !("machine" in body) ? { machine: key, ...body } : body;
+    return isObject(body) && key !== "" && !("machine" in body) ? { machine: key, ...body } : body;
   }
 }
 

@@ -117,5 +117,8 @@ export function effectOf(error: unknown): Effect {
 /** A thrown value as one line for a person: its message and its hint. */
 export function explain(error: unknown): string {
   if (error instanceof LightsoutError) return error.hint === undefined ? error.message : `${error.message}. ${error.hint}`;
-  return error instanceof Error ? error.message : String(error);
+  return messageOf(error);
 }
+
+/** The message of anything that was thrown, without a hint. */
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -27,6 +27,10 @@ function isCopy(one: unknown, other: unknown): boolean {
   return true;
 }
 
+/** Whether the value is an object, and neither `null` nor an array. */
+export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
 /** Whether the value is a plain object, and not an instance of a class. */
 export const isPlain = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value?.constructor === Object;
@@ -36,4 +40,13 @@ export function present<T extends object>(given: T): { [Key in keyof T]: Exclude
   return Object.fromEntries(Object.entries(given).filter(([, item]) => item !== undefined)) as {
     [Key in keyof T]: Exclude<T[Key], undefined>;
   };
+}
+
+/** Parses JSON; `undefined` if it is not valid. The parser's error would quote the text, which may repeat a secret. */
+export function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
 }

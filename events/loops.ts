@@ -62,3 +62,16 @@ export async function forEachConcurrently<Item>(
   };
   await Promise.all(items.slice(0, atOnce).map(next));
 }
+
+/** Returns a function that runs `work` when `defer` calls back. More calls before then have no further effect. */
+export function coalesced(defer: (later: () => void) => unknown, work: () => void): () => void {
+  let asked = false;
+  return () => {
+    if (asked) return;
+    asked = true;
+    defer(() => {
+      asked = false;
+      work();
+    });
+  };
+}

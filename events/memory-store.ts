@@ -1,6 +1,7 @@
 import type { Clock } from "./clock.ts";
 import { systemClock } from "./clock.ts";
 import { LightsoutError } from "./errors.ts";
+import { coalesced } from "./loops.ts";
 import { type MemoryBucket, memoryKv, written } from "./memory-kv.ts";
 import type { Appended, Bucket, EventStore, Log, LogRecord, Stop, Stream, Subject } from "./store.ts";
 import { checkName, matches } from "./store.ts";
@@ -109,7 +110,7 @@ export function createMemoryStore(options: { clock?: Clock } = {}): EventStore {
       const state = stateOf(stream);
       let cursor = after;
       let stopped = false;
-      const wake = coalesced(() => {
+      const wake = coalesced(queueMicrotask, () => {
         for (let at = indexAfter(state.kept, cursor); at < state.kept.length && !stopped && !closing.signal.aborted; at += 1) {
           const kept = state.kept[at];
           if (!kept) continue;
@@ -128,7 +129,7 @@ export function createMemoryStore(options: { clock?: Clock } = {}): EventStore {
       const state = stateOf(stream);
       const group = take(state.groups, name, () => ({ filter, cursor: 0, again: [], tries: new Map(), workers: [] }));
       group.filter = filter;
-      const dispatch = coalesced(() => deliver(state, group));
+      const dispatch = coalesced(queueMicrotask, () => deliver(state, group));
       const workers = Array.from({ length: atOnce }, (): Worker => ({ handle, busy: false, stopped: false, giveBack: () => {} }));
       group.workers.push(...workers);
       state.listeners.add(dispatch);
@@ -241,19 +242,6 @@ function indexAfter(kept: readonly LogRecord[], seq: number): number {
     else low = middle + 1;
   }
   return low;
-}
-
-/** Returns a function that runs `work` in a later microtask. Several calls before that microtask run it only once. */
-function coalesced(work: () => void): () => void {
-  let asked = false;
-  return () => {
-    if (asked) return;
-    asked = true;
-    queueMicrotask(() => {
-      asked = false;
-      work();
-    });
-  };
 }
 
 function take<K, V>(map: Map<K, V>, key: K, make: () => V): V {

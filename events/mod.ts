@@ -31,6 +31,7 @@ export {
   explain,
   GateClosedError,
   LightsoutError,
+  messageOf,
   RefusedError,
   TerminalError,
   UnsupportedError,
@@ -56,7 +57,7 @@ export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
-export { canonical, isSameJson, present } from "./json.ts";
+export { canonical, isObject, isSameJson, jsonOf, present } from "./json.ts";
 export { isLeader, whileLeading } from "./leader.ts";
 export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
@@ -71,7 +72,7 @@ export {
   setShed,
   switchedOffBy,
 } from "./ledger.ts";
-export { createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
+export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
 export {
@@ -131,5 +132,5 @@ export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } f
 export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, settingsOf } from "./settings.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
-export { checkName, decodeToken, encodeToken, matches, type Signer } from "./store.ts";
+export { checkName, decodeToken, encodeToken, hasWildcard, matches, type Signer } from "./store.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";

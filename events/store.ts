@@ -168,6 +168,9 @@ export function checkName(name: string): void {
   });
 }
 
+/** Whether a filter may match more than one subject. */
+export const hasWildcard = (filter: Subject): boolean => /(^|\.)[*>](\.|$)/.test(filter);
+
 const tokensOf = memoize((filter: Subject): readonly string[] => filter.split("."), 100);
 
 /** Whether `subject` matches `filter`. */

@@ -1,7 +1,6 @@
 import { Agent, type Dispatcher, request } from "undici";
 import type { z } from "zod";
-import { type Clock, harmless, LightsoutError } from "#events";
-import { jsonOf } from "../json-of.ts";
+import { type Clock, harmless, jsonOf, LightsoutError } from "#events";
 import type { Secret } from "../values.ts";
 import { isConfidential } from "./keys.ts";
 

@@ -2,8 +2,7 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { on } from "node:events";
 import { Agent, ping, WebSocket } from "undici";
 import { z } from "zod";
-import type { Clock } from "#events";
-import { jsonOf } from "../json-of.ts";
+import { type Clock, jsonOf } from "#events";
 import { isConfidential } from "./keys.ts";
 
 /** Reads the URL of a WebSocket that may carry a token. */

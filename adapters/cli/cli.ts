@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { Command, CommanderError } from "commander";
-import { LightsoutError, systemClock } from "#events";
+import { LightsoutError, messageOf, systemClock } from "#events";
 import { createClient } from "./client.ts";
 import { approveCommand, questionsCommand } from "./commands/approve.ts";
 import { attentionCommand } from "./commands/attention.ts";
@@ -222,7 +222,7 @@ function describe(error: unknown): { code: string; message: string; hint?: strin
     const exit = exitCodes[error instanceof Failure ? error.exit : "failed"].code;
     return { code: error.code, message: error.message, hint: error.hint, exit };
   }
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   const hint = "This is a bug in Lightsout; please report it with the command that you gave";
   return { code: "LO_CLI_DEFECT", message: `unexpected: ${message}`, hint, exit: exitCodes.failed.code };
 }

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { forEachConcurrently, listed } from "#events";
+import { forEachConcurrently, listed, present } from "#events";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { addGroupOptions, chooseMachines, type GroupOptions } from "./scope.ts";
@@ -42,9 +42,6 @@ export async function send(
   const accepted = await shell.client.post<Accepted>("/v1/events", body);
   return showAccepted(shell, what, accepted, { wait, type, ...(asks !== undefined && { asks }) });
 }
-
-const present = (data: Readonly<Record<string, unknown>>) =>
-  Object.fromEntries(Object.entries(data).filter(([, value]) => value !== undefined));
 
 /** The version with a leading `v`; throws if `given` is not a version. */
 export function readVersion(given: string, example: string): string {

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
-import { LightsoutError } from "#events";
+import { LightsoutError, messageOf } from "#events";
 import type { DiskSpace } from "./disk-space.ts";
 
 const SQLITE_FULL = 13;
@@ -104,7 +104,7 @@ export function createCommits(db: DatabaseSync, path: string, space: DiskSpace):
    * After a failed sync, the content of the disk is unknown. No more writes are accepted until the file has been opened and checked again.
    */
   function fail(jobs: readonly Job[], error: unknown): void {
-    failure = new LightsoutError("LO_STORE_FAILED", `${path}: a commit failed: ${error instanceof Error ? error.message : String(error)}`, {
+    failure = new LightsoutError("LO_STORE_FAILED", `${path}: a commit failed: ${messageOf(error)}`, {
       hint: "Look at the disk and the kernel log, then restart: the file is checked when it is opened",
       cause: error,
     });

@@ -1,8 +1,8 @@
 import type { DatabaseSync } from "node:sqlite";
-import type { Clock, LogRecord, Stop, Subject } from "#events";
+import { type Clock, coalesced, type LogRecord, type Stop, type Subject } from "#events";
 import type { Commits } from "./commit.ts";
 import type { StreamTable } from "./stream-table.ts";
-import { BATCH, coalesced } from "./stream-table.ts";
+import { BATCH } from "./stream-table.ts";
 
 const RETRY_FIRST = 1_000;
 const RETRY_MAX = 30_000;
@@ -78,7 +78,7 @@ export function createConsumers({ db, commits, clock, closing }: ConsumersOption
       workers: [],
       noted: new Set(unsettled),
       settling: undefined,
-      wake: coalesced(() => deliver(group)),
+      wake: coalesced(setImmediate, () => deliver(group)),
     };
     table.listeners.add(group.wake);
     groups.set(key, group);

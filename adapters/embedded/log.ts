@@ -1,10 +1,20 @@
 import type { DatabaseSync } from "node:sqlite";
-import type { Appended, Clock, Log, LogRecord, Stop, Stream, Subject } from "#events";
-import { checkName } from "#events";
+import {
+  type Appended,
+  type Clock,
+  checkName,
+  coalesced,
+  hasWildcard,
+  type Log,
+  type LogRecord,
+  type Stop,
+  type Stream,
+  type Subject,
+} from "#events";
 import type { Commits } from "./commit.ts";
 import { createConsumers } from "./consumers.ts";
 import type { StreamTable } from "./stream-table.ts";
-import { BATCH, coalesced, prepareStatements } from "./stream-table.ts";
+import { BATCH, prepareStatements } from "./stream-table.ts";
 
 const STREAMS: readonly Stream[] = ["events", "journal", "dead", "runs"];
 /** The `Log` port requires at least two minutes. Older ids are deleted from time to time. */
@@ -74,7 +84,7 @@ export function createLog({ db, commits, clock, closing, keepEvents }: LogOption
     },
     async read(stream, filter, { after = 0, limit = Number.POSITIVE_INFINITY } = {}) {
       const { records } = tableOf(stream);
-      if (isExact(filter)) return records.of(filter, after, limit === Number.POSITIVE_INFINITY ? -1 : limit);
+      if (!hasWildcard(filter)) return records.of(filter, after, limit === Number.POSITIVE_INFINITY ? -1 : limit);
       if (startsExact(filter)) return records.below(filter, after, limit);
       const found: LogRecord[] = [];
       for (let cursor = after, more = true; more && found.length < limit; ) {
@@ -116,7 +126,7 @@ export function createLog({ db, commits, clock, closing, keepEvents }: LogOption
 function follow(table: StreamTable, filter: Subject, after: number, onRecord: (record: LogRecord) => void, closing: AbortSignal): Stop {
   let cursor = after;
   let stopped = false;
-  const wake = coalesced(() => {
+  const wake = coalesced(setImmediate, () => {
     if (stopped || closing.aborted) return;
     const { found, last, more } = table.records.scan(filter, cursor, BATCH);
     cursor = last;
@@ -136,7 +146,3 @@ function follow(table: StreamTable, filter: Subject, after: number, onRecord: (r
 
 /** Whether the matching subjects are adjacent in the index. */
 const startsExact = (filter: Subject): boolean => !/^[*>](\.|$)/.test(filter);
-
-function isExact(filter: Subject): boolean {
-  return !/(^|\.)[*>](\.|$)/.test(filter);
-}

@@ -109,16 +109,3 @@ export interface StreamTable {
 
 /** How many records are read in one turn of the event loop. */
 export const BATCH = 256;
-
-/** Returns a function that runs `work` in a later turn of the event loop. Calls before then have no further effect. */
-export function coalesced(work: () => void): () => void {
-  let asked = false;
-  return () => {
-    if (asked) return;
-    asked = true;
-    setImmediate(() => {
-      asked = false;
-      work();
-    });
-  };
-}

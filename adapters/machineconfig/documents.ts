@@ -1,5 +1,5 @@
 import { isScalar, LineCounter, type ParsedNode, parseAllDocuments, type Scalar, type ScalarTag, visit, Document as Yaml } from "yaml";
-import { LightsoutError } from "#events";
+import { isObject, LightsoutError } from "#events";
 import { meaningOf, needsQuotes, readScalar, textOf, Unquoted } from "./scalars.ts";
 
 /** One document of a machine configuration. The document without a `kind` is the v1alpha1 configuration. */
@@ -151,8 +151,7 @@ export function at(value: unknown, ...keys: readonly (string | number)[]): unkno
   }, value);
 }
 
-export const isMap = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Unquoted);
+export const isMap = (value: unknown): value is Readonly<Record<string, unknown>> => isObject(value) && !(value instanceof Unquoted);
 
 /** The map without one key. */
 export const without = (map: Document, key: string): Document => Object.fromEntries(Object.entries(map).filter(([name]) => name !== key));

@@ -1,7 +1,6 @@
 import type { Authenticator, NatsConnection, NodeConnectionOptions } from "@nats-io/transport-node";
 import { connect, credsAuthenticator, nkeyAuthenticator, nkeys } from "@nats-io/transport-node";
-import type { Clock } from "#events";
-import { LightsoutError, systemClock } from "#events";
+import { type Clock, LightsoutError, messageOf, systemClock } from "#events";
 
 /** The addresses of the servers, and how to log in. */
 export interface NatsAddress {
@@ -71,7 +70,7 @@ async function attempt(address: NatsAddress, name: string, where: string, timeou
     });
   } catch (error) {
     if (error instanceof LightsoutError) throw error;
-    const why = error instanceof Error ? error.message : String(error);
+    const why = messageOf(error);
     if (/authoriz|authenti/i.test(`${(error as Error).name} ${why}`)) {
       throw new LightsoutError("LO_STORE_AUTH", `${where} refused the login: ${why}`, {
         hint: "Check the user, token, nkey or creds file",

@@ -2,8 +2,7 @@ import type { JetStreamClient, JetStreamManager } from "@nats-io/jetstream";
 import { JetStreamApiError, jetstream } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
 import { NoRespondersError } from "@nats-io/transport-node";
-import type { Clock } from "#events";
-import { LightsoutError, RefusedError, systemClock } from "#events";
+import { type Clock, LightsoutError, messageOf, RefusedError, systemClock } from "#events";
 import type { NatsAddress } from "./dial.ts";
 import { DEFAULT_TIMEOUT, describeServers, dial } from "./dial.ts";
 
@@ -140,7 +139,7 @@ function refusal(where: string, what: string, error: JetStreamApiError): Refused
 }
 
 function unanswered(where: string, what: string, cause: unknown): LightsoutError {
-  const why = cause instanceof Error ? cause.message : String(cause);
+  const why = messageOf(cause);
   return new LightsoutError("LO_STORE_UNREACHABLE", `${where}: ${what}: no answer: ${why}`, {
     hint: "The request may have taken effect. Check that a majority of the servers run, with JetStream on",
     cause,

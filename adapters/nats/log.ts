@@ -1,8 +1,17 @@
 import type { JsMsg, NextMsgRequest, SeqMsgRequest } from "@nats-io/jetstream";
 import { JetStreamApiCodes, JetStreamApiError, PubHeaders } from "@nats-io/jetstream";
-import type { Appended, Json, Log, LogRecord, Stream, Subject } from "#events";
-import { checkName, RefusedError } from "#events";
-import { jsonOf } from "../json-of.ts";
+import {
+  type Appended,
+  checkName,
+  hasWildcard,
+  type Json,
+  jsonOf,
+  type Log,
+  type LogRecord,
+  RefusedError,
+  type Stream,
+  type Subject,
+} from "#events";
 import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { consumeStream } from "./consume.ts";
@@ -124,10 +133,6 @@ export async function subjectsOf(link: Link, stream: string, filter: string): Pr
   const look = () => link.jsm.streams.info(stream, { subjects_filter: filter });
   const { state } = await link.request(`list ${filter}`, look, { repeatable: true });
   return { subjects: Object.keys(state.subjects ?? {}).toSorted(), last: state.last_seq };
-}
-
-function hasWildcard(filter: Subject): boolean {
-  return /(^|\.)[*>](\.|$)/.test(filter);
 }
 
 /** Encodes data as JSON. Throws if it is so large that the server would close the connection. */

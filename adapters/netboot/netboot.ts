@@ -2,7 +2,7 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { HttpBindings } from "@hono/node-server";
 import { Hono } from "hono";
-import { LightsoutError, type RuntimeLog } from "#events";
+import { LightsoutError, messageOf, type RuntimeLog } from "#events";
 import { type Assets, isAssetPath } from "./assets.ts";
 import type { ClientCheck } from "./clients.ts";
 import { createIdentifier, type Seen } from "./identify.ts";
@@ -75,7 +75,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
   /** Returns a file from the cache. A missing file is fetched once, however many machines request it. */
   const fetched = (c: RequestContext, path: string, about: { machine?: string; run?: string } = {}): Promise<CachedAsset | undefined> =>
     assets.ensure(path).catch((error: unknown) => {
-      notice("asset-missing", c, reason(error), about);
+      notice("asset-missing", c, messageOf(error), about);
       return undefined;
     });
 
@@ -104,7 +104,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
   app.get("/ipxe", async (c) =>
     c.text(
       await decide(c).catch((error: unknown) => {
-        log?.note("error", `netboot: a machine boots from its disk, because an error occurred: ${reason(error)}`);
+        log?.note("error", `netboot: a machine boots from its disk, because an error occurred: ${messageOf(error)}`);
         notice("script-disk", c, "an error occurred");
         return diskScript("auto", "the boot server failed, booting the disk");
       }),
@@ -122,7 +122,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     return sendFile(c, asset, async () => {
       const { machine, run } = arm;
       await arms.sent(token, stage, `to ${peerOf(c)}`).catch((error: unknown) => {
-        log?.note("error", `netboot: ${machine}: ${stage} could not be recorded: ${reason(error)}`);
+        log?.note("error", `netboot: ${machine}: ${stage} could not be recorded: ${messageOf(error)}`);
       });
       notice(stage, c, asset.sha256, { machine, run });
     });
@@ -181,4 +181,3 @@ function baseOf(url: string): string {
 const isToken = (text: string) => /^[A-Za-z0-9_-]{1,400}\.[A-Za-z0-9_-]{1,100}$/.test(text);
 const peerOf = (c: RequestContext) => c.env?.incoming?.socket.remoteAddress?.replace(/^::ffff:/, "") ?? "unknown";
 const notFound = (c: RequestContext) => c.text("There is nothing here\n", 404);
-const reason = (error: unknown) => (error instanceof Error ? error.message : String(error));

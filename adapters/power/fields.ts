@@ -1,3 +1,5 @@
+import { isObject } from "#events";
+
 /** All values from BMC responses are read with these functions. They limit the length of texts and lists, so that callers need not. */
 
 /** The longest text to read, in characters; longer text is cut. Messages and boot addresses have hundreds. */
@@ -11,22 +13,17 @@ const maxEntries = 1000;
 /** A JSON object from a BMC. Its members can be missing or have any type. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** Whether `value` is a JSON object. */
-export function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 /** The value at `path`, or `undefined`. Reads own properties only, so that a name such as `constructor` finds nothing. */
 export function at(value: unknown, ...path: readonly string[]): unknown {
   let here = value;
-  for (const name of path) here = isFields(here) && Object.hasOwn(here, name) ? here[name] : undefined;
+  for (const name of path) here = isObject(here) && Object.hasOwn(here, name) ? here[name] : undefined;
   return here;
 }
 
 /** The object at `path`, or an empty object. */
 export function fields(value: unknown, ...path: readonly string[]): Fields {
   const found = at(value, ...path);
-  return isFields(found) ? found : {};
+  return isObject(found) ? found : {};
 }
 
 /** The text at `path`, trimmed and cut to 2,000 characters; `undefined` if it is missing, empty or not text. */
@@ -50,7 +47,7 @@ export function numeric(value: unknown, ...path: readonly string[]): number | un
 export function list(value: unknown, ...path: readonly string[]): readonly unknown[] {
   const found = at(value, ...path);
   if (Array.isArray(found)) return found.length > maxEntries ? found.slice(0, maxEntries) : found;
-  return isFields(found) ? [found] : [];
+  return isObject(found) ? [found] : [];
 }
 
 /** The texts in the list at `path`. Ignores all other entries. */

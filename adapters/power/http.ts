@@ -1,6 +1,6 @@
-import { Readable } from "node:stream";
 import { Client } from "undici";
-import { type Clock, DeviceError, type DeviceErrorCode, type Duration, milliseconds, readAll, TooLongError } from "#events";
+import { type Clock, DeviceError, type DeviceErrorCode, type Duration, messageOf, milliseconds, readAll, TooLongError } from "#events";
+import { gatedBody } from "../gated-body.ts";
 import { hostInUrl } from "../url-host.ts";
 import type { Secret } from "../values.ts";
 import { type BmcTls, createConnector, type Pins, type TlsCheck, tlsCheck } from "./tls.ts";
@@ -134,27 +134,14 @@ export function createConnection(options: {
       if (bound.aborted) throw new DeviceError("LO_BMC_TIMEOUT", about(false), "the time ran out before the request was sent");
       const mine = { reached: true };
       current = mine;
-      let closed: { readonly error: unknown } | undefined;
-      let sent = false;
       const payload = body === undefined ? undefined : Buffer.from(body);
-      // This body is read once the connection is open, and is sent together with the request's headers. So nothing is sent before the gate
-      // allows it.
-      async function* gated() {
-        try {
-          await gate?.();
-        } catch (error) {
-          closed = { error };
-          throw error;
-        }
-        sent = true;
-        yield payload;
-      }
+      const gated = payload && gate ? gatedBody(payload, gate) : undefined;
       try {
         const response = await client.request({
           method,
           path,
           headers: { ...(payload && { "content-length": String(payload.length) }), ...headers },
-          body: payload && gate ? Readable.from(gated(), { objectMode: false }) : (payload ?? null),
+          body: gated?.stream() ?? payload ?? null,
           signal: bound,
           reset: breaksReused,
         });
@@ -162,9 +149,9 @@ export function createConnection(options: {
         const text = await read(response.body, maxBytes, changes);
         return { status: response.statusCode, reason: response.statusText, header: (name) => [response.headers[name]].flat()[0], text };
       } catch (error) {
-        if (closed) throw closed.error;
+        gated?.throwIfRefused();
         if (error instanceof DeviceError) throw error;
-        if (gate && !sent) mine.reached = false;
+        if (gate && !gated?.wasSent()) mine.reached = false;
         // HPE resets connections that are used again (libredfish network.rs): from then on each request gets one of its own.
         if (answered > 0 && broken.has(codeOf(error))) breaksReused = true;
         const { code, message, hint } = judge(error, mine.reached, whenSilent);
@@ -202,7 +189,7 @@ function codeOf(error: unknown): string {
 
 function judge(error: unknown, reached: boolean, whenSilent: string): { code: DeviceErrorCode; message: string; hint?: string } {
   const code = codeOf(error);
-  const detail = error instanceof Error ? error.message : String(error);
+  const detail = messageOf(error);
   const name = error instanceof Error ? error.name : "";
   if (code.startsWith("ERR_SSL_")) {
     return { code: "LO_BMC_UNREACHABLE", message: `TLS failed: ${detail}`, hint: "An old BMC may need tls.legacy for this machine" };

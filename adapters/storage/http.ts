@@ -1,7 +1,7 @@
 import { request } from "undici";
 import { z } from "zod";
+import { jsonOf } from "#events";
 import { authorizationOf } from "../authorization.ts";
-import { jsonOf } from "../json-of.ts";
 import type { Secret } from "../values.ts";
 import { clientOf, type Use } from "./gates.ts";
 import { badAnswer, type GateServer, line, readFrom } from "./server.ts";

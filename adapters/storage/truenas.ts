@@ -1,6 +1,6 @@
 import { type Agent, WebSocket } from "undici";
 import { z } from "zod";
-import { jsonOf } from "../json-of.ts";
+import { jsonOf } from "#events";
 import { hostInUrl } from "../url-host.ts";
 import { type Secret, shown } from "../values.ts";
 import { ipOf, type Use } from "./gates.ts";

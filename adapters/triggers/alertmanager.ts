@@ -1,8 +1,7 @@
 import { Agent, type buildConnector, request } from "undici";
 import { z } from "zod";
-import { type Clock, explain, LightsoutError, type Stop } from "#events";
+import { type Clock, explain, jsonOf, LightsoutError, type Stop } from "#events";
 import { authorizationOf, type HttpLogin } from "../authorization.ts";
-import { jsonOf } from "../json-of.ts";
 import { type Silences, silenceMs } from "./port.ts";
 
 /** How to reach an Alertmanager. */

@@ -1,7 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { z } from "zod";
-import { type Clock, LightsoutError } from "#events";
-import { jsonOf } from "../json-of.ts";
+import { type Clock, jsonOf, LightsoutError } from "#events";
 import { Secret, shown } from "../values.ts";
 import { verifyWebhook } from "../webhook-signature.ts";
 import type { SendHint } from "./hints.ts";

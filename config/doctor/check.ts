@@ -1,5 +1,5 @@
 import type { Check } from "#adapters/cli/mod.ts";
-import { humanDuration, LightsoutError } from "#events";
+import { humanDuration, LightsoutError, messageOf } from "#events";
 
 /** The result of a check without its subject. */
 export type Finding = Omit<Check, "subject">;
@@ -10,7 +10,7 @@ export const failure = (name: string, seen: string, todo: string): Finding => ({
 
 /** Converts an error to a failure. The error's hint becomes the advice. */
 export function broken(name: string, error: unknown): Finding {
-  const seen = error instanceof Error ? error.message : String(error);
+  const seen = messageOf(error);
   const hint = error instanceof LightsoutError ? error.hint : undefined;
   return {
     name,

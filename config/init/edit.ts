@@ -1,5 +1,5 @@
 import { type Document, isAlias, isMap, isSeq, parseDocument, type YAMLMap } from "yaml";
-import { LightsoutError } from "#events";
+import { isObject, LightsoutError } from "#events";
 
 /** Keys for one machine, which is added if the file does not have it. */
 export interface Entry {
@@ -58,7 +58,7 @@ function merge(document: Document, map: YAMLMap, keys: object, machine: string):
       const list = isSeq(found) ? found : document.createNode([found]);
       for (const item of value.slice(list.items.length)) list.add(document.createNode(item));
       map.set(key, list);
-    } else if (typeof value === "object" && value !== null && !Array.isArray(value)) {
+    } else if (isObject(value)) {
       merge(document, mapAt(document, map, key, machine), value, machine);
     } else map.set(key, document.createNode(value));
   }

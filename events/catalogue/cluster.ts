@@ -1,8 +1,6 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
-
-const machine = z.string().min(1);
-const reason = z.string().optional();
+import { machine, reason } from "./fields.ts";
 
 /** Create a cluster from machines that are off: install them, start etcd once, and wait until every Node is Ready. */
 export const bootstrapRequested = defineEvent("bootstrap-requested", {

@@ -1,15 +1,16 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
+import { machine, machineOrder, reason } from "./fields.ts";
 
 /** Another program reports a fault of a GPU. This is only a hint: Lightsout looks at the machine itself. */
 export const gpuFault = defineEvent("gpu-fault", {
   origin: "external",
   schema: z.strictObject({
-    machine: z.string().min(1),
+    machine,
     /** The GPU's PCI address or uuid. */
     gpu: z.string().max(100).optional(),
     xid: z.int().nonnegative().optional(),
-    reason: z.string().optional(),
+    reason,
   }),
   key: (data) => data.machine,
 });
@@ -17,11 +18,9 @@ export const gpuFault = defineEvent("gpu-fault", {
 /** A person ends the open faults of a machine's GPUs. */
 export const gpuFaultsDismissed = defineEvent("gpu-faults-dismissed", {
   origin: "operator",
-  schema: z.strictObject({ machine: z.string().min(1), reason: z.string().max(500).optional() }),
+  schema: z.strictObject({ machine, reason: z.string().max(500).optional() }),
   key: (data) => data.machine,
 });
-
-const machine = z.string().min(1);
 
 /** A GPU has a fault that `gpuFaults` allows Lightsout to repair, or the machine's Node does not show the state of its GPUs. */
 export const gpuRepairDue = defineEvent("gpu-repair-due", {
@@ -32,19 +31,14 @@ export const gpuRepairDue = defineEvent("gpu-repair-due", {
 /** Repair the faulty GPUs of a machine, even if a storm or a used-up budget holds the repair back. */
 export const gpuRepairRequested = defineEvent("gpu-repair-requested", {
   origin: "operator",
-  schema: z.strictObject({
-    machine,
-    reason: z.string().optional(),
-    /** The machine's name again. Allows the act even if the machine runs Lightsout. */
-    confirm: z.string().optional(),
-  }),
+  schema: machineOrder,
   key: (data) => data.machine,
 });
 
 /** A person says that the GPUs of a machine work again: their faults end, and GPU pods may go there again. */
 export const gpuReleaseRequested = defineEvent("gpu-release-requested", {
   origin: "operator",
-  schema: z.strictObject({ machine, reason: z.string().optional() }),
+  schema: z.strictObject({ machine, reason }),
   key: (data) => data.machine,
 });
 

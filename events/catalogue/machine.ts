@@ -1,15 +1,11 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
-
-const machine = z.string().min(1);
-const reason = z.string().optional();
-/** The machine's name again. Allows the act even if the machine runs Lightsout or is the only control plane of the cluster. */
-const confirm = z.string().optional();
+import { machine, machineOrder } from "./fields.ts";
 
 /** Wipe a machine and reinstall it as declared. */
 export const rebuildRequested = defineEvent("rebuild-requested", {
   origin: "operator",
-  schema: z.strictObject({ machine, reason, confirm }),
+  schema: machineOrder,
   key: (data) => data.machine,
   intends: "on",
 });
@@ -17,7 +13,7 @@ export const rebuildRequested = defineEvent("rebuild-requested", {
 /** Install a machine as declared. The machine must be off or wait in maintenance mode, and must have no Node in the cluster. */
 export const installRequested = defineEvent("install-requested", {
   origin: "operator",
-  schema: z.strictObject({ machine, reason, confirm }),
+  schema: machineOrder,
   key: (data) => data.machine,
   intends: "on",
 });

@@ -1,7 +1,6 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
-
-const machine = z.string().min(1);
+import { machine, machineOrder, reason } from "./fields.ts";
 
 /**
  * A Node is no longer Ready and its lease is no longer renewed, or another program reports the machine as lost. This is only a hint: the
@@ -13,7 +12,7 @@ export const nodeLost = defineEvent("node-lost", {
     machine,
     incident: z.string().optional(),
     round: z.int().positive().optional(),
-    reason: z.string().optional(),
+    reason,
     /** When the loss was detected. */
     openedAt: z.iso.datetime().optional(),
   }),
@@ -42,31 +41,21 @@ export const nodeLostBefore = defineEvent("node-lost-before", {
 export const nodeRetired = defineEvent("node-retired", {
   origin: "operator",
   intends: "off",
-  schema: z.strictObject({
-    machine,
-    reason: z.string().optional(),
-    /** The machine's name again. Required if the machine would be left half installed. */
-    confirm: z.string().optional(),
-  }),
+  schema: machineOrder,
   key: (data) => data.machine,
 });
 
 /** Recover a lost machine, even if a storm or a used-up budget holds its recovery back. */
 export const recoveryRequested = defineEvent("recovery-requested", {
   origin: "operator",
-  schema: z.strictObject({
-    machine,
-    reason: z.string().optional(),
-    /** The machine's name again. Allows the act even if the machine runs Lightsout. */
-    confirm: z.string().optional(),
-  }),
+  schema: machineOrder,
   key: (data) => data.machine,
 });
 
 /** Recover several lost machines, one after the other, in the given order. */
 export const recoveriesRequested = defineEvent("recoveries-requested", {
   origin: "operator",
-  schema: z.strictObject({ machines: z.array(machine).min(1), reason: z.string().optional() }),
+  schema: z.strictObject({ machines: z.array(machine).min(1), reason }),
   key: () => "fleet",
 });
 

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
+import { confirm, machine, reason } from "./fields.ts";
 
 /** Release only what was set before this moment. For a release that may arrive late, such as from a button that was shown yesterday. */
 const asOf = z.iso.datetime().optional();
@@ -31,14 +32,14 @@ export const freezeRequested = defineEvent("freeze-requested", {
 /** End the freeze, so that acts continue. */
 export const freezeReleased = defineEvent("freeze-released", {
   origin: "operator",
-  schema: z.strictObject({ reason: z.string().optional(), asOf }),
+  schema: z.strictObject({ reason, asOf }),
   key: () => "fleet",
 });
 
 /** Replace a machine's measured peak draw, after a false reading or a change of hardware. A higher reading raises it again. */
 export const peakCorrected = defineEvent("peak-corrected", {
   origin: "operator",
-  schema: z.strictObject({ machine: z.string().min(1), watts: z.int().min(1).max(100_000) }),
+  schema: z.strictObject({ machine, watts: z.int().min(1).max(100_000) }),
   key: (data) => data.machine,
 });
 
@@ -59,7 +60,7 @@ export const inventoryAccepted = defineEvent("inventory-accepted", {
 /** Cancel a run at its next step. If this would leave the machine half installed, `confirm` must name the machine. */
 export const runCancelRequested = defineEvent("run-cancel-requested", {
   origin: "operator",
-  schema: z.strictObject({ run: z.string().min(1), reason: z.string().optional(), confirm: z.string().optional() }),
+  schema: z.strictObject({ run: z.string().min(1), reason, confirm }),
   key: (data) => data.run,
 });
 
@@ -70,7 +71,7 @@ export const runResumeRequested = defineEvent("run-resume-requested", {
     run: z.string().min(1),
     step: z.string(),
     word: z.enum(["happened", "did-not-happen", "abandon"]),
-    confirm: z.string().optional(),
+    confirm,
   }),
   key: (data) => data.run,
 });
@@ -81,14 +82,14 @@ export const runResumeRequested = defineEvent("run-resume-requested", {
  */
 export const offAttested = defineEvent("off-attested", {
   origin: "operator",
-  schema: z.strictObject({ machine: z.string().min(1), reason: z.string().min(1), until: z.iso.datetime() }),
+  schema: z.strictObject({ machine, reason: z.string().min(1), until: z.iso.datetime() }),
   key: (data) => data.machine,
 });
 
 /** An attestation that a machine is off has ended: the person withdrew it, or the machine showed a sign of life. */
 export const attestationEnded = defineEvent("attestation-ended", {
   origin: "operator",
-  schema: z.strictObject({ machine: z.string().min(1), reason: z.string().min(1) }),
+  schema: z.strictObject({ machine, reason: z.string().min(1) }),
   key: (data) => data.machine,
 });
 

@@ -1,17 +1,11 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
-
-const request = z.strictObject({
-  machine: z.string().min(1),
-  reason: z.string().optional(),
-  /** The machine's name again. Allows the act even if the machine runs Lightsout. */
-  confirm: z.string().optional(),
-});
+import { machineOrder } from "./fields.ts";
 
 /** Power a machine off, confirm that it is off, then power it on and confirm that it is on. */
 export const powerCycle = defineEvent("power-cycle", {
   origin: "operator",
-  schema: request.extend({ hard: z.boolean().default(false) }),
+  schema: machineOrder.extend({ hard: z.boolean().default(false) }),
   key: (data) => data.machine,
   intends: "on",
 });
@@ -19,7 +13,7 @@ export const powerCycle = defineEvent("power-cycle", {
 /** Power a machine on and bring it back into service. */
 export const powerOnRequested = defineEvent("power-on-requested", {
   origin: "operator",
-  schema: request,
+  schema: machineOrder,
   key: (data) => data.machine,
   intends: "on",
 });
@@ -27,7 +21,7 @@ export const powerOnRequested = defineEvent("power-on-requested", {
 /** Take a machine out of service and power it off. `hard` cuts the power; otherwise the operating system is asked to shut down. */
 export const powerOffRequested = defineEvent("power-off-requested", {
   origin: "operator",
-  schema: request.extend({ hard: z.boolean().default(false) }),
+  schema: machineOrder.extend({ hard: z.boolean().default(false) }),
   key: (data) => data.machine,
   intends: "off",
 });
@@ -35,7 +29,7 @@ export const powerOffRequested = defineEvent("power-off-requested", {
 /** Drain a machine, power it off and on, and measure how long that takes. Trust `auto` requires a passed drill. */
 export const drillRequested = defineEvent("drill-requested", {
   origin: "operator",
-  schema: request.extend({
+  schema: machineOrder.extend({
     /** Begin during quiet hours too. */
     now: z.boolean().optional(),
   }),
@@ -46,7 +40,7 @@ export const drillRequested = defineEvent("drill-requested", {
 /** Revive a silent BMC by cutting the mains of its machine. `hard` is for a machine that hangs while the cluster does not answer. */
 export const reviveRequested = defineEvent("revive-requested", {
   origin: "operator",
-  schema: request.extend({ hard: z.boolean().default(false) }),
+  schema: machineOrder.extend({ hard: z.boolean().default(false) }),
   key: (data) => data.machine,
 });
 

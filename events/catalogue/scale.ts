@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
 import { type Duration, durationPattern, isDuration, milliseconds } from "../duration.ts";
+import { machine, reason } from "./fields.ts";
 
 const awakeFor = z
   .string()
@@ -19,7 +20,7 @@ export const scaleUpRequested = defineEvent("scale-up-requested", {
   origin: "external",
   schema: z
     .strictObject({
-      machine: z.string().min(1).optional(),
+      machine: machine.optional(),
       pool: z.string().min(1).optional(),
       add: z.int().min(1).max(100_000).optional(),
       to: z.int().min(0).max(100_000).optional(),
@@ -40,7 +41,7 @@ export const wakeRequested = defineEvent("wake-requested", {
   origin: "operator",
   // Hundreds of wakes must not delay a person's order.
   lane: "std",
-  schema: z.strictObject({ machine: z.string().min(1), for: awakeFor.optional(), reason: z.string().optional(), planned }),
+  schema: z.strictObject({ machine, for: awakeFor.optional(), reason, planned }),
   key: (data) => data.machine,
 });
 
@@ -48,6 +49,6 @@ export const wakeRequested = defineEvent("wake-requested", {
 export const sleepRequested = defineEvent("sleep-requested", {
   origin: "operator",
   lane: "std",
-  schema: z.strictObject({ machine: z.string().min(1), drain: z.boolean().default(false), reason: z.string().optional(), planned }),
+  schema: z.strictObject({ machine, drain: z.boolean().default(false), reason, planned }),
   key: (data) => data.machine,
 });

@@ -1,8 +1,7 @@
 import { z } from "zod";
 import { defineEvent } from "../define-event.ts";
+import { confirm, machine, reason } from "./fields.ts";
 
-const machine = z.string().min(1);
-const reason = z.string().optional();
 /** Begin during quiet hours too. */
 const now = z.boolean().optional();
 const version = z.string().regex(/^v\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/, "write it with v, such as v1.13.9");
@@ -22,7 +21,7 @@ export const upgradeRequested = defineEvent("upgrade-requested", {
     cold: z.boolean().default(false),
     reason,
     now,
-    confirm: z.string().optional(),
+    confirm,
   }),
   key: (data) => data.machine,
 });

@@ -1,4 +1,4 @@
-import { type Step, TerminalError } from "#events";
+import { messageOf, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
 
@@ -53,7 +53,7 @@ async function healthOf(machine: string, ports: Copying, signal: AbortSignal): P
     if (corrupt) return `${machine}: its data is corrupt`;
     return leader === member ? "leads" : "follows";
   } catch (error) {
-    return `${machine}: ${error instanceof Error ? error.message : String(error)}`;
+    return `${machine}: ${messageOf(error)}`;
   }
 }
 

@@ -1,6 +1,5 @@
 import { z } from "zod";
-import type { Clock } from "#events";
-import { jsonOf } from "../../json-of.ts";
+import { type Clock, jsonOf } from "#events";
 import { chatError, createClient } from "../request.ts";
 import { type NtfyAddress, topicsOf } from "./address.ts";
 

@@ -1,5 +1,5 @@
 import { parseAllDocuments } from "yaml";
-import { type Clock, LightsoutError } from "#events";
+import { type Clock, LightsoutError, messageOf } from "#events";
 import type { KubeClient } from "./client.ts";
 import { refusal } from "./failures.ts";
 import { field, items, text } from "./json.ts";
@@ -102,7 +102,7 @@ function parseManifests(manifests: string): Manifest[] {
       object = document.toJS();
     } catch (cause) {
       // An alias without its anchor, or too many expanded aliases.
-      throw broken(cause instanceof Error ? cause.message : String(cause));
+      throw broken(messageOf(cause));
     }
     if (object === null || object === undefined) return [];
     return (field(object, "kind") === "List" ? items(field(object, "items")) : [object]).map((one) => manifestOf(one, index));

@@ -1,7 +1,6 @@
-import { Readable } from "node:stream";
 import { request as send } from "undici";
-import { type Clock, DeviceError, readAll, TooLongError } from "#events";
-import { jsonOf } from "../../json-of.ts";
+import { type Clock, DeviceError, jsonOf, readAll, TooLongError } from "#events";
+import { gatedBody } from "../../gated-body.ts";
 import { raceAbort } from "../../race-abort.ts";
 import { type ApiCall, protocolError, refusedError, transportError } from "./failures.ts";
 import { field, text as textOf } from "./json.ts";
@@ -79,20 +78,8 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
   };
 
   const exchange = async (call: ApiCall): Promise<{ body: unknown; date: unknown }> => {
-    let sent = false;
-    let closed: { readonly error: unknown } | undefined;
-    // undici reads the body only once the connection is open, and sends it together with the headers. So nothing is sent before `gate`.
     const payload = Buffer.from(JSON.stringify(call.body ?? {}));
-    async function* gated() {
-      try {
-        await call.gate?.();
-      } catch (error) {
-        closed = { error };
-        throw error;
-      }
-      sent = true;
-      yield payload;
-    }
+    const gated = gatedBody(payload, call.gate);
     const write = call.method !== "GET";
     try {
       return await withTimeout(call.signal, async (signal) => {
@@ -108,7 +95,7 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
             accept: "application/json",
             ...(write ? { "content-type": type, "content-length": String(payload.length) } : {}),
           },
-          ...(write ? { body: Readable.from(gated(), { objectMode: false }) } : {}),
+          ...(write ? { body: gated.stream() } : {}),
           signal,
           dispatcher,
         });
@@ -120,7 +107,8 @@ export function createKubeClient(options: { kubeconfig: KubeconfigSource; clock:
         return { body, date: answer.headers.date };
       });
     } catch (error) {
-      throw closed ? closed.error : transportError(call, error, write && sent);
+      gated.throwIfRefused();
+      throw transportError(call, error, write && gated.wasSent());
     }
   };
 

@@ -5,8 +5,7 @@ import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { promisify } from "node:util";
 import { Agent, type Dispatcher, ProxyAgent } from "undici";
 import { z } from "zod";
-import { LightsoutError } from "#events";
-import { jsonOf } from "../../json-of.ts";
+import { jsonOf, LightsoutError } from "#events";
 import { type KubeContext, readNamedFile, readPems } from "./kubeconfig.ts";
 
 /** What a request needs to be authenticated. */

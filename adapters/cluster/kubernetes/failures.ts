@@ -1,4 +1,4 @@
-import { DeviceError, type Effect, LightsoutError, TooLongError } from "#events";
+import { DeviceError, type Effect, LightsoutError, messageOf, TooLongError } from "#events";
 import { field, items, text } from "./json.ts";
 
 export interface ApiCall {
@@ -88,6 +88,6 @@ export function transportError(call: ApiCall, error: unknown, sent: boolean): De
 
 function seen(error: unknown): string {
   const code = field(error, "code") ?? field(error, "cause", "code");
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   return typeof code === "string" && !message.includes(code) ? `${code} ${message}` : message;
 }

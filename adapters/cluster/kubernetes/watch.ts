@@ -1,5 +1,4 @@
-import { type Clock, DeviceError } from "#events";
-import { jsonOf } from "../../json-of.ts";
+import { type Clock, DeviceError, jsonOf } from "#events";
 import type { KubeClient, ListOptions } from "./client.ts";
 import { field, text } from "./json.ts";
 

@@ -2,11 +2,10 @@ import { z } from "zod";
 import { gpuRemedies, gpuStates } from "../../operator/gpus.ts";
 import type { GpuList } from "../../operator/port.ts";
 import { jsonList, type Route, route } from "../route.ts";
-import { component } from "../schema/component.ts";
+import { component, rows } from "../schema/component.ts";
 import { timestamp } from "../schema/run.ts";
 
 const text = z.string().exactOptional();
-const rows = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.strictObject(shape));
 
 const faults = rows({
   id: z.string(),

@@ -1,12 +1,11 @@
 import { z } from "zod";
 import type { CapacityView, Saving, SleepShadow, WhyPod } from "../../operator/port.ts";
-import { component } from "./component.ts";
+import { component, rows } from "./component.ts";
 import { timestamp } from "./run.ts";
 
 const text = z.string().exactOptional();
 const number = z.number().exactOptional();
 const time = timestamp.exactOptional();
-const rows = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.strictObject(shape));
 
 const saved = component<Saving>()(
   "Saving",

@@ -1,4 +1,4 @@
-import type { z } from "zod";
+import { z } from "zod";
 
 /** The named response schemas of the OpenAPI document. */
 export const components = new Map<string, z.ZodType>();
@@ -26,3 +26,6 @@ export const component =
     components.set(id, schema);
     return schema;
   };
+
+/** A list of objects with exactly these fields. */
+export const rows = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.strictObject(shape));

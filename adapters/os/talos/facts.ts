@@ -1,9 +1,10 @@
+import { present } from "#events";
 import type { Extension, MachineStage, MachineStatus, SystemInformation, TalosMember, TalosNode } from "../port.ts";
 import { type Ask, checkedMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
 import { MachineService } from "./gen/machine_pb.ts";
 import { getResource, type Kind, listResources } from "./resources.ts";
-import { flag, items, present, record, strings, text } from "./spec.ts";
+import { flag, items, record, strings, text } from "./spec.ts";
 import { readVersion, since } from "./versions.ts";
 
 const runtime = (type: string, id: string): Required<Kind> => ({ namespace: "runtime", type: `${type}.runtime.talos.dev`, id });

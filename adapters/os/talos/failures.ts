@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { DeviceError, type DeviceErrorCode, type Effect, LightsoutError, TooLongError, UnsupportedError } from "#events";
+import { DeviceError, type DeviceErrorCode, type Effect, LightsoutError, messageOf, TooLongError, UnsupportedError } from "#events";
 import { PeerError } from "./handshake.ts";
 
 /** The operation that failed. */
@@ -96,7 +96,7 @@ const certificateAlert = /_ALERT_((?:NO|BAD|UNSUPPORTED|UNKNOWN)_(?:CERTIFICATE|
  */
 function brokenError(attempt: Attempt, error: unknown): DeviceError {
   const code = nodeCode(error);
-  const why = [code, error instanceof ConnectError ? error.rawMessage : error instanceof Error ? error.message : String(error)];
+  const why = [code, error instanceof ConnectError ? error.rawMessage : messageOf(error)];
   const detail = shorten([...new Set(why.filter(Boolean))].join(" "));
   const alert = certificateAlert
     .exec(code ?? "")?.[1]

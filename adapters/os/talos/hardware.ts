@@ -1,9 +1,10 @@
+import { present } from "#events";
 import type { DiskSignature, PciDevice, TalosDisk, TalosGpus } from "../port.ts";
 import type { Ask } from "./client.ts";
 import { readExtensions, readFileStart } from "./facts.ts";
 import { talosError } from "./failures.ts";
 import { getResource, listResources } from "./resources.ts";
-import { amount, flag, present, type Spec, text } from "./spec.ts";
+import { amount, flag, type Spec, text } from "./spec.ts";
 
 /** Labels of the partitions that Talos itself creates, and of the volumes that a configuration requests from Talos (`u-`, `r-`, `s-`). */
 const ownLabels = /^(EFI|BIOS|BOOT|META|STATE|EPHEMERAL|IMAGECACHE|[urs]-.+)$/;

@@ -1,4 +1,5 @@
 import { parse } from "yaml";
+import { isObject } from "#events";
 
 /** Functions that read what a machine sent. Each of them accepts any value, and none of them throws. */
 
@@ -29,7 +30,7 @@ export function parseSpec(yaml: string): Spec | undefined {
 }
 
 export function record(value: unknown): Spec | undefined {
-  return typeof value === "object" && value !== null && !Array.isArray(value) ? (value as Spec) : undefined;
+  return isObject(value) ? value : undefined;
 }
 
 /** A string that is not blank, trimmed. */
@@ -51,11 +52,4 @@ export const flag = (value: unknown): boolean => text(value) === "true";
 export function amount(value: unknown): number {
   const number = Number(text(value) ?? 0);
   return Number.isFinite(number) && number > 0 ? number : 0;
-}
-
-/** `part` without its undefined members, as optional properties require. */
-export function present<T extends Record<string, unknown>>(part: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
-  return Object.fromEntries(Object.entries(part).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]?: Exclude<T[K], undefined>;
-  };
 }

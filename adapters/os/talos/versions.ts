@@ -1,9 +1,9 @@
-import { UnsupportedError } from "#events";
+import { present, UnsupportedError } from "#events";
 import type { TalosVersion } from "../port.ts";
 import { type Ask, onlyMessage } from "./client.ts";
 import { talosError } from "./failures.ts";
 import { MachineService } from "./gen/machine_pb.ts";
-import { present, text } from "./spec.ts";
+import { text } from "./spec.ts";
 
 /** Major and minor of a tag such as `v1.14.0-rc.1`; `undefined` if it is not a version. */
 export function parseTag(tag: string): { readonly major: number; readonly minor: number } | undefined {

@@ -1,5 +1,4 @@
-import { DeviceError, type DeviceErrorCode, type Permit } from "#events";
-import { jsonOf } from "../../json-of.ts";
+import { DeviceError, type DeviceErrorCode, jsonOf, type Permit } from "#events";
 import { at, type Fields, text } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
 import { createConnection, type Exchange, type HttpDevice } from "../http.ts";

@@ -1,5 +1,5 @@
-import { DeviceError, UnsupportedError } from "#events";
-import { at, type Fields, isFields, link, list, text, texts } from "../fields.ts";
+import { DeviceError, isObject, UnsupportedError } from "#events";
+import { at, type Fields, link, list, text, texts } from "../fields.ts";
 import type { BmcEvent, BmcEvents, Subscription } from "../port.ts";
 import { members } from "./collection.ts";
 import { parse } from "./http.ts";
@@ -70,7 +70,7 @@ const subscriptionOf = (id: string, body: Fields): Subscription => ({
 /** Some firmware calls the list `Alerts` (ironcore's metal-operator). `MessageSeverity` has replaced `Severity`. */
 function parseEvents(sent: string): BmcEvent[] {
   const body = parse(sent);
-  return [...list(body, "Events"), ...list(body, "Alerts")].filter(isFields).map((event) => {
+  return [...list(body, "Events"), ...list(body, "Alerts")].filter(isObject).map((event) => {
     const code = text(event, "MessageId")?.slice(0, 200);
     const Message = text(event, "Message") ?? [code ?? "an event without a text", ...texts(event, "MessageArgs").slice(0, 10)].join(" ");
     const Severity = text(event, "MessageSeverity") ?? text(event, "Severity");

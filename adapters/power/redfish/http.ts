@@ -1,4 +1,4 @@
-import { jsonOf } from "../../json-of.ts";
+import { jsonOf } from "#events";
 import { type Connection, createConnection, type Exchange, type Timeouts } from "../http.ts";
 import type { TlsCheck } from "../tls.ts";
 import { type Reply, summarize } from "./reply.ts";

@@ -1,5 +1,5 @@
-import { DeviceError, type DeviceErrorCode } from "#events";
-import { at, isFields, list, text, texts } from "../fields.ts";
+import { DeviceError, type DeviceErrorCode, isObject } from "#events";
+import { at, list, text, texts } from "../fields.ts";
 
 /** One response of the BMC, whatever its status. */
 export interface Reply {
@@ -24,7 +24,7 @@ export interface Note {
 /** Every message in a body, wherever the firmware put it: under `error`, at the top, as a list or as one object. */
 export function notesOf(body: unknown): readonly Note[] {
   const entries = [...list(body, "error", "@Message.ExtendedInfo"), ...list(body, "@Message.ExtendedInfo"), ...list(body, "error")];
-  return entries.filter(isFields).flatMap((entry) => {
+  return entries.filter(isObject).flatMap((entry) => {
     const id = text(entry, "MessageId") ?? text(entry, "code") ?? "";
     const message = text(entry, "Message") ?? text(entry, "message") ?? "";
     if (id === "" && message === "") return [];
@@ -83,7 +83,7 @@ export function accepted(reply: Reply, about: About): Reply {
 /** The body as an object. Throws `LO_BMC_PROTOCOL` (effect none) if it is anything else. */
 export function objectOf(reply: Reply, about: Omit<About, "changes">): Readonly<Record<string, unknown>> {
   const body = at(reply, "body");
-  if (isFields(body)) return body;
+  if (isObject(body)) return body;
   throw new DeviceError("LO_BMC_PROTOCOL", { ...about, effect: "none" }, `the BMC answered ${reply.status} without a JSON object`, {
     hint: "Check that the Redfish service of the BMC answers at this address",
   });

@@ -1,10 +1,9 @@
 import type { Evidence, QuestionCard } from "#adapters/operator/port.ts";
-import { type Drill, type Entry, type FunctionSpec, isGpuRepair, isSameJson, type RunSummary, waitsFor } from "#events";
+import { type Drill, type Entry, type FunctionSpec, isGpuRepair, isObject, isSameJson, type RunSummary, waitsFor } from "#events";
 import type { Member } from "../../scaling/fleet.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */
-export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
-  typeof value === "object" && value !== null && !Array.isArray(value) ? { ...value } : {};
+export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (isObject(value) ? { ...value } : {});
 
 const resultOf = (journal: readonly Entry[], step: string) =>
   journal.filter((entry) => entry.is === "done").findLast((entry) => entry.step === step);
