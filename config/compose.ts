@@ -8,7 +8,7 @@ import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { type Clock, type EventStore, type RuntimeLog, systemClock, type Worker } from "#events";
+import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
@@ -35,7 +35,6 @@ import type { Listen } from "./schema/address.ts";
 import type { Config } from "./schema.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
-import { createStops, type Stops } from "./stops.ts";
 import { openStorage } from "./storage.ts";
 import { openStore } from "./stores.ts";
 import { createTokenUses, tokenRows } from "./token-uses.ts";
@@ -227,4 +226,28 @@ async function startWork(config: Config, parts: Parts & Interfaces, { started }:
     const { startMqtt } = await import("./mqtt.ts");
     stopAfterWorker(startMqtt(config.mqtt, { runtime, operator, dashboard: config.http.url }));
   }
+}
+
+/** What has been started, so that it can be stopped in the reverse order. */
+interface Stops {
+  started(stop: Stop): void;
+  /** Like `started`, for a part that has `close`. Returns the part. */
+  opened<Part extends { close(): Promise<void> }>(part: Part): Part;
+  /** A stop that fails is logged, and the others follow. */
+  stopAll(): Promise<void>;
+}
+
+/** Creates an empty list of stops. */
+function createStops(log: Pick<RuntimeLog, "note">): Stops {
+  const stops: Stop[] = [];
+  return {
+    started: (stop) => void stops.unshift(stop),
+    opened(part) {
+      stops.unshift(() => part.close());
+      return part;
+    },
+    async stopAll() {
+      for (const stop of stops) await stop().catch((error) => log.note("warn", `while stopping: ${String(error)}`));
+    },
+  };
 }

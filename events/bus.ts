@@ -1,3 +1,4 @@
+import * as catalogue from "./catalogue/mod.ts";
 import { type CloudEvent, type EventDefinition, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import type { Json } from "./json.ts";
@@ -167,3 +168,6 @@ function problemOf({ code, path, message, keys }: Issue): string {
   if (/received undefined$/.test(message)) return `${field} is missing`;
   return `${field}: ${message}`;
 }
+
+/** All built-in events. Users' own functions may add more when the runtime is created. */
+export const builtinEvents: readonly EventDefinition[] = Object.values(catalogue) as unknown as readonly EventDefinition[];

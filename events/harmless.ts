@@ -15,3 +15,6 @@ export const harmlessJson = (json: string): string =>
       ? found
       : [...Array(found.length).keys()].map((at) => `\\u${found.charCodeAt(at).toString(16).padStart(4, "0")}`).join(""),
   );
+
+/** Shortens a text to `most` characters. */
+export const cut = (text: string, most: number): string => (text.length > most ? `${text.slice(0, most - 1)}…` : text).toWellFormed();

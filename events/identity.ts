@@ -3,6 +3,7 @@
  * duplicated SMBIOS fields, and BMCs print the same 16 bytes in different orders.
  */
 
+import { isIP } from "node:net";
 import { memoize } from "./memoize.ts";
 
 const placeholderUuids = [
@@ -159,4 +160,10 @@ export function compareIdentity(inventory: Identity, reported: Identity): Identi
       : [{ same: same(is, meant), text: `${what} ${is}, the inventory says ${meant}` }],
   );
   return { matches: compared.some(({ same }) => same), differs: compared.find(({ same }) => !same)?.text };
+}
+
+/** An IP address as the host of a URL has it, so that two spellings are equal; `undefined` if the text is not an address. */
+export function plainAddress(text: string): string | undefined {
+  if (isIP(text) === 4) return text;
+  return isIP(text) === 6 && !text.includes("%") ? new URL(`http://[${text}]`).hostname : undefined;
 }

@@ -4,13 +4,12 @@ export { createAttention } from "./attention/list.ts";
 export { byPlace, type Found, listed, type Place, patienceMs } from "./attention/site.ts";
 export { orderInstead } from "./attention/waits.ts";
 export type { Bus, StoredEvent } from "./bus.ts";
-export { createBus, invalidEvent } from "./bus.ts";
+export { builtinEvents, createBus, invalidEvent } from "./bus.ts";
 export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
-export { builtinEvents } from "./catalogue/all.ts";
 export * from "./catalogue/mod.ts";
 export { type Claim, createClaims } from "./claims.ts";
-export type { Clock } from "./clock.ts";
-export { scaledClock, systemClock } from "./clock.ts";
+export type { Ages, Clock } from "./clock.ts";
+export { createAges, scaledClock, systemClock } from "./clock.ts";
 export type {
   CloudEvent,
   EventDefinition,
@@ -39,13 +38,14 @@ export {
 export { recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
 export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
-export { harmless, harmlessJson } from "./harmless.ts";
+export { cut, harmless, harmlessJson } from "./harmless.ts";
 export {
   compareIdentity,
   type Identity,
   isPlaceholderSerial,
   isPlaceholderUuid,
   normaliseUuid,
+  plainAddress,
   sameSerial,
   sameUuid,
   uuidByteOrders,
@@ -92,7 +92,6 @@ export {
 export { createRecords } from "./records.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
-export { refuseReserved, reservedField } from "./reserved-fields.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
@@ -122,7 +121,7 @@ export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { withTimeout } from "./runtime/run/waits.ts";
-export type { Accepted } from "./runtime/worker/accept.ts";
+export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";

@@ -1,6 +1,5 @@
-import { cut } from "#adapters/cut.ts";
 import type { Trusted } from "#adapters/operator/port.ts";
-import { type Entry, humanDuration, type RunSummary, type Verdict } from "#events";
+import { cut, type Entry, humanDuration, type RunSummary, type Verdict } from "#events";
 import { paint } from "./text.ts";
 
 /** A time of day in UTC, with the date if it is not the day of `now`. */

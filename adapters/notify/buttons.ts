@@ -1,5 +1,4 @@
-import { approvalDecided, explain, LightsoutError, stableId } from "#events";
-import { cut } from "../cut.ts";
+import { approvalDecided, cut, explain, LightsoutError, stableId } from "#events";
 import { type Caller, freeze, hold, type Send } from "./commands.ts";
 import type { NotifierContext } from "./context.ts";
 import { type AskedQuestion, isWithin, type Matter, type Matters, type Offer } from "./matter.ts";

@@ -1,5 +1,6 @@
 import {
   type Accepted,
+  cut,
   type Duration,
   freezeRequested,
   holdReleased,
@@ -11,7 +12,6 @@ import {
   wakeRequested,
 } from "#events";
 import { commands } from "../chat/port.ts";
-import { cut } from "../cut.ts";
 import type { Role } from "../operator/port.ts";
 import type { NotifierContext } from "./context.ts";
 import { stateOf, statesOf } from "./wording.ts";

@@ -1,5 +1,4 @@
-import { listed, type RunSummary } from "#events";
-import { cut } from "../cut.ts";
+import { cut, listed, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { type Matter, type Matters, newMatter } from "./matter.ts";
 

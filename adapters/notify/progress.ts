@@ -1,5 +1,4 @@
-import { covers, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
-import { cut } from "../cut.ts";
+import { covers, cut, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
 import type { Item } from "./grouping.ts";

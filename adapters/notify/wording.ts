@@ -1,6 +1,5 @@
-import { harmless, listed } from "#events";
+import { cut, harmless, listed } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
-import { cut } from "../cut.ts";
 import type { MachineRow } from "../operator/port.ts";
 import type { NotifyPolicy } from "./context.ts";
 import type { Item } from "./grouping.ts";

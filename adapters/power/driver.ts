@@ -1,6 +1,6 @@
 import type { z } from "zod";
 import type { Clock, Duration } from "#events";
-import type { Os } from "../os/port.ts";
+import type { Os, Probed } from "../os/port.ts";
 import { duration, host, secret, user, whole } from "../values.ts";
 import type { Capability, Power, SelfDescribing } from "./port.ts";
 import type { Pins, ShownCertificate } from "./tls.ts";
@@ -130,3 +130,18 @@ export const login = {
   user: user.describe("The user's name, itself or a reference; the operator role is enough for power."),
   password: secret.describe("Reference to the user's password."),
 };
+
+/** Asks whether anything on one machine answers. `undefined` if there is no address to ask; that does not mean that it is silent. */
+export type Life = (signal?: AbortSignal) => Promise<Probed | undefined>;
+
+/** Asks the machine's kubelet, its Talos and its `alive`, for devices that cannot read the power themselves. */
+export const lifeOf =
+  ({ alive, name }: DrivenMachine, os: Os | undefined): Life =>
+  async (signal) => {
+    if (!os) return undefined;
+    const [services, own] = await Promise.all([os.signsOfLife(name, signal), alive === undefined ? undefined : os.probe(alive, signal)]);
+    const signs = [...services, ...(own ? [{ ...own, service: alive }] : [])];
+    const answering = signs.find(({ answered }) => answered);
+    if (answering) return { answered: true, seen: `${answering.service} answers` };
+    return signs.length === 0 ? undefined : { answered: false, seen: "no sign of life" };
+  };

@@ -1,7 +1,7 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import { type Act, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { spareCapacity } from "../rules/spare-capacity.ts";
+import { spareCapacity } from "../rules/placement.ts";
 import { disarmEarlier } from "./arm.ts";
 import { requireAgreed } from "./disks.ts";
 import { type Checked, requireAccepted, requireNoNewRisk } from "./dry-run.ts";

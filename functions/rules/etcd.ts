@@ -1,6 +1,6 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { EtcdAlarm, EtcdMember, EtcdStatus } from "#adapters/os/port.ts";
-import { plainAddress } from "./addresses.ts";
+import { plainAddress } from "#events";
 
 /** `whole`: every voter serves. `majority`: more than half of the voters serve. `none`: etcd accepts no writes. */
 export interface EtcdHealth {

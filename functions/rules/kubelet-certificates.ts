@@ -1,5 +1,5 @@
 import type { ServingRequest } from "#adapters/cluster/port.ts";
-import { plainAddress } from "./addresses.ts";
+import { plainAddress } from "#events";
 
 /** What is known about a machine from sources other than the requester. */
 export interface ServingFacts {

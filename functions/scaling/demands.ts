@@ -1,7 +1,6 @@
 import type { Load, PendingPod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
-import { type Clock, forEachConcurrently, isSameJson } from "#events";
+import { type Ages, type Clock, createAges, forEachConcurrently, isSameJson } from "#events";
 import { whyNot } from "../rules/fit.ts";
-import { type Ages, createAges } from "./ages.ts";
 import { type Fleet, isAwake, type Member, takesPods } from "./fleet.ts";
 import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "./records.ts";
 import { airingAt, type Plan } from "./up.ts";

@@ -1,8 +1,7 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
-import { type Clock, cached, explain, humanDuration, milliseconds } from "#events";
+import { type Clock, cached, createAges, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
 import { whyLapsed } from "../rules/drill.ts";
-import { createAges } from "./ages.ts";
 import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "./fleet.ts";
 import { backoffOf, openRequests, wornBy } from "./records.ts";
 import { cheapestFirst, placeOnServing } from "./up.ts";

@@ -1,7 +1,6 @@
 import type { Template } from "#adapters/scheduling/port.ts";
-import { type Clock, forEachConcurrently } from "#events";
+import { type Clock, createAges, forEachConcurrently } from "#events";
 import type { Ports } from "../define.ts";
-import { createAges } from "./ages.ts";
 import type { IdleVerdict } from "./down.ts";
 import { type Fleet, isSwitchedOn, type Member } from "./fleet.ts";
 import { dayMs, type Learned, type ScaleRecords, withTemplate } from "./records.ts";

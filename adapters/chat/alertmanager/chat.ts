@@ -1,5 +1,5 @@
+import { cut } from "#events";
 import { authorizationOf, type HttpLogin } from "../../authorization.ts";
-import { cut } from "../../cut.ts";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";

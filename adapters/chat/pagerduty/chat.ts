@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { cut } from "../../cut.ts";
+import { cut } from "#events";
 import type { Secret } from "../../values.ts";
 import { perPerson } from "../addresses.ts";
 import type { Chat, Message } from "../port.ts";

@@ -1,4 +1,4 @@
-import { cut } from "../../cut.ts";
+import { cut } from "#events";
 import type { Button, Message } from "../port.ts";
 import { bodyOf, buttonsAndLinks, titleOf } from "../text.ts";
 

@@ -1,5 +1,5 @@
 import type { parseXml, XmlElement } from "@rgrove/parse-xml";
-import { cut } from "../../cut.ts";
+import { cut } from "#events";
 
 /** An XML element. Names have no prefix, because AMT's prefixes differ from one response to the next. */
 export interface Element {

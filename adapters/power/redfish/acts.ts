@@ -1,5 +1,5 @@
 import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
-import type { Life } from "../life.ts";
+import type { Life } from "../driver.ts";
 import type { BootTarget, Receipt } from "../port.ts";
 import type { Action, Service } from "./discovery.ts";
 import { assertIdentity, type Expected } from "./identity.ts";

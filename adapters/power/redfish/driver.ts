@@ -1,9 +1,8 @@
 import { hostInUrl } from "../../url-host.ts";
 import { choice, text } from "../../values.ts";
-import { login, network, powerDriver } from "../driver.ts";
+import { lifeOf, login, network, powerDriver } from "../driver.ts";
 import { httpDeviceOf } from "../http.ts";
 import { ipmi } from "../ipmi/driver.ts";
-import { lifeOf } from "../life.ts";
 import { fetchBmcCertificate, tls } from "../tls.ts";
 import { createRedfishPower, redfishCan } from "./power.ts";
 import { probeRedfish } from "./root.ts";

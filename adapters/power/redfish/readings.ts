@@ -1,6 +1,6 @@
 import { UnsupportedError } from "#events";
+import type { Life } from "../driver.ts";
 import { at, type Fields, link, links, list, numeric, text } from "../fields.ts";
-import type { Life } from "../life.ts";
 import type { Activity, PowerStatus } from "../port.ts";
 import { type Client, optional } from "./client.ts";
 import type { Service } from "./discovery.ts";

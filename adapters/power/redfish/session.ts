@@ -1,8 +1,8 @@
 import { DeviceError } from "#events";
+import type { Life } from "../driver.ts";
 import type { Fields } from "../fields.ts";
 import { createGovernor } from "../governor.ts";
 import type { HttpDevice } from "../http.ts";
-import type { Life } from "../life.ts";
 import type { Power } from "../port.ts";
 import { createAuth, type RedfishAuth } from "./auth.ts";
 import { type Client, createClient } from "./client.ts";

@@ -1,6 +1,5 @@
 import { type Secret, secret } from "../../values.ts";
-import { type Misfit, network, powerDriver } from "../driver.ts";
-import { lifeOf } from "../life.ts";
+import { lifeOf, type Misfit, network, powerDriver } from "../driver.ts";
 import { createWolPower, limitedBroadcast, wolCan } from "./power.ts";
 
 export const wol = powerDriver({

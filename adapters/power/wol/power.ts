@@ -2,7 +2,7 @@ import { createSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { admit, DeviceError, explain, type Permit, UnsupportedError } from "#events";
-import type { Life } from "../life.ts";
+import type { Life } from "../driver.ts";
 import type { BmcCheck, Capability, Power, PowerStatus, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
 

@@ -1,5 +1,4 @@
-import { type AttentionEntry, harmless } from "#events";
-import { cut } from "../../cut.ts";
+import { type AttentionEntry, cut, harmless } from "#events";
 import type { CapacityRow, CapacityView, Health, MachineRow } from "../../operator/port.ts";
 
 // What is unknown is `undefined`, so it is absent from the JSON.

@@ -1,6 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { createBus, type StoredEvent } from "../../bus.ts";
-import { builtinEvents } from "../../catalogue/all.ts";
+import { builtinEvents, createBus, type StoredEvent } from "../../bus.ts";
 import type { Clock } from "../../clock.ts";
 import { createSharedTimer } from "../../clock.ts";
 import type { EventDefinition, Incoming } from "../../define-event.ts";
