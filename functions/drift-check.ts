@@ -50,6 +50,6 @@ export default defineFunction(
       if (only !== undefined && found.unread.version !== undefined)
         throw new TerminalError(`${machine} could not be asked: ${found.unread.version}`);
     }
-    await step.run("what could not be read", () => unread, { planned: {} });
+    await step.read("what could not be read", () => unread);
   },
 );

@@ -45,9 +45,9 @@ export default defineFunction(
       throw new TerminalError(`${machine} is not on, so nothing can be measured`);
     await detachedOrAgreed(machine, step, ports);
     const before = await noteBefore(machine, step, ports);
-    const asked = await step.run("note when it is asked to go off", () => ports.history.now());
+    const asked = await step.read("note when it is asked to go off", () => ports.history.now());
     const cut = await switchOffForDrill(machine, step, ports);
-    const off = await step.run("note when it was off", () => ports.history.now());
+    const off = await step.read("note when it was off", () => ports.history.now());
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
     const whileOff = await probeWhileOff(machine, step, ports);
@@ -55,7 +55,7 @@ export default defineFunction(
     await switchOn(machine, step, ports);
     if (ports.cluster.absent) await proveAlive(machine, whileOff, step, ports);
     else await proveReturned(machine, step, ports, before.bootId, before.system);
-    const back = await step.run("note when it was back", () => ports.history.now());
+    const back = await step.read("note when it was back", () => ports.history.now());
     await uncordon(machine, step, ports);
     if (shown instanceof TerminalError) throw shown;
 

@@ -37,6 +37,6 @@ export default defineFunction(
       const data = { component, machine, version, now };
       await mustDispatch({ name, event: componentUpgradeRequested, data, within: "2h", pause: quietPause(step, ports) }, step, ports);
     }
-    await step.run("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }), { planned: {} });
+    await step.read("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }));
   },
 );

@@ -49,7 +49,7 @@ export default defineFunction(
     await cordon(machine, step, ports);
     const node = await orStayAwake(machine, step, ports, async () => {
       if (drain) await evict(event.data, step, ports);
-      await step.run("look again", unneeded);
+      await step.read("look again", unneeded, { assumed: true });
       const attached = await untilDetached(machine, step, ports);
       if (attached !== undefined) throw staysAwake(machine, attached);
       const about = { run: step.self.run, why, by: event.lsactor ?? "Lightsout" };

@@ -121,7 +121,7 @@ export interface Step {
    * step.
    */
   left(kind: Obligation["kind"]): Obligation | undefined;
-  /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` is given. */
+  /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` or `assumed` is given. */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   read<Result extends StepResult | void>(
     name: string,
@@ -129,6 +129,8 @@ export interface Step {
     options?: Pick<RunOptions<Result>, "attempts" | "timeout"> & {
       /** The result that a plan assumes, because the read depends on an earlier act. */
       readonly planned?: Result | undefined;
+      /** For a check without a result that depends on an earlier act: a plan assumes that it passes. */
+      readonly assumed?: undefined extends Result ? true : never;
       /** The result is long, so a plan shows only whether there is one. */
       readonly brief?: boolean;
     },

@@ -112,9 +112,9 @@ async function staysOff(machine: string, others: readonly string[] | undefined, 
     }));
   // Some BMCs report Off seconds before the power is gone. The taint detaches storage by force, so it must not come before that.
   await step.sleep("let it be off for a moment", ports.inventory.machine(machine).offFor);
-  const reading = await step.run("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal), {
-    // This is not marked as a read: a plan switches nothing off, so it must not run this step.
+  const reading = await step.read("read Off a second time", (signal) => offUnlessUnproven(machine, ports, signal), {
     attempts: untilItAnswers,
+    assumed: true,
   });
   if (others && !(renewals && (await onlyItWentSilent(machine, renewals, step, ports)))) return false;
   if (typeof reading === "string") return false;

@@ -81,7 +81,7 @@ export async function allReady({ machines }: ClusterPlan, step: Step, ports: Pic
  */
 export async function certifyKubelets(plan: ClusterPlan, step: Step, ports: Pick<Ports, "cluster" | "inventory" | "policy" | "childRuns">) {
   if (ports.policy.serving !== "approve") return;
-  const asking = await step.run("which kubelets ask for certificates", (signal) => askingKubelets(plan, ports, signal), { planned: [] });
+  const asking = await step.read("which kubelets ask for certificates", (signal) => askingKubelets(plan, ports, signal), { planned: [] });
   for (const data of asking) {
     await dispatch({ name: `certify ${data.machine}: ${data.request}`, event: servingRequested, data, within: "1h" }, step, ports);
   }

@@ -46,7 +46,7 @@ export async function readSilentDisks(
   };
 
   await switchOff("");
-  await step.run("see that it is really off", (signal) => mustBeOff(machine, ports, signal), { attempts: untilItAnswers });
+  await step.read("see that it is really off", (signal) => mustBeOff(machine, ports, signal), { attempts: untilItAnswers, assumed: true });
   await step.act("switch it on, to read its disks", powerOn(machine, ports));
   // An image wipes nothing. The disks are read when it has started.
   if ((await isRead("its disks can be read")) || ports.netboot.way(machine).by === "media") return;

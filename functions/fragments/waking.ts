@@ -88,7 +88,7 @@ async function askIfDisturbed(machine: string, step: Step, ports: Waking, isCold
     await step.approve(disturbedQuestion, { ask, plan: { machine, happened }, within: "24h" });
     await step.run("remember the answer", () => ports.capacity.excuse(machine, happened));
   }
-  const readAt = await step.run("note when it was untouched", () => (happened.length > 0 ? 0 : ports.history.now()));
+  const readAt = await step.read("note when it was untouched", () => (happened.length > 0 ? 0 : ports.history.now()));
   return async (signal) => {
     // A BMC may take seconds to read its log, and pods are waiting.
     if (Math.abs(ports.history.now() - readAt) < 5000) return;
@@ -162,7 +162,7 @@ async function startSleeper(machine: string, { by, sleep, untouched, why }: Star
   const result = await switchOn(machine, step, ports, (act) => ({ ...onlyIf(untouched, act), within: "2m" }));
   if (result === "left-undone")
     throw new TerminalError(`${machine} could not be switched on`, { hint: "`lightsout doctor` checks its BMC" });
-  const on = await step.run("note when it was on", () => history.now());
+  const on = await step.read("note when it was on", () => history.now());
   await proveAwake(machine, sleep, result === "done", step, ports);
   await step.run("it is awake", () => {
     const tookMs = history.now() - on;

@@ -118,6 +118,8 @@ test("a plan during a storm says what would be done, and does nothing", async ()
   expect(plan?.steps.map(({ step }) => step)).toEqual(
     expect.arrayContaining(["cordon", "power off", "taint it out of service", "power on"]),
   );
+  // The machine is still on, so this check would refuse if the plan made it.
+  expect(plan?.steps).toContainEqual({ step: "read Off a second time", what: "assumes that it passes" });
   expect(rig.world.machine("gpu-01").did).toEqual(untouched);
 });
 

@@ -77,10 +77,10 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const step: Step = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
     left: (kind) => left.get(kind),
-    async read(name, work, { brief, planned } = {}) {
-      if (planned !== undefined) {
-        steps.push({ step: name, what: `assumes ${JSON.stringify(planned)}` });
-        return planned;
+    async read(name, work, { assumed, brief, planned } = {}) {
+      if (assumed || planned !== undefined) {
+        steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}` });
+        return planned as never;
       }
       const result = await work(signal);
       steps.push({ step: name, what: result === undefined ? "checked" : `reads ${JSON.stringify(brief ? Boolean(result) : result)}` });
