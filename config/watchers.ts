@@ -15,6 +15,7 @@ import {
   jittered,
   keepAttention,
   milliseconds,
+  type RuntimeContext,
   type Source,
   type Stop,
   startPolling,
@@ -71,7 +72,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     // Ends the entries of a UPS that was removed from the configuration.
     ...(ports.supplies.length === 0 && { ups: async () => [] }),
   };
-  started(forgetRemoved(worker, ports));
+  started(forgetRemoved(runtime, ports));
   started(await startRounds(runtime, runs));
   if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options));
   const { readNow } = startMachineWatchers(config, options);
@@ -146,7 +147,10 @@ function startMachineWatchers(
  * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. Checks again every few minutes:
  * while the file is reloaded, a worker that still knows the machine may report it once more.
  */
-function forgetRemoved({ runtime: { clock, incidents, log, picture } }: Worker, { inventory }: Ports): Stop {
+function forgetRemoved(
+  { clock, incidents, log, picture }: Pick<RuntimeContext, "clock" | "incidents" | "log" | "picture">,
+  { inventory }: Pick<Ports, "inventory">,
+): Stop {
   const round = async () => {
     for (const { value } of (await picture.records<Incident>("incidents")).values()) {
       if (value.state === "closed" || inventory.has(value.machine)) continue;

@@ -22,7 +22,7 @@ const fingerprintOf = (labels: Labels) => stableId(canonical(labels));
  */
 export function createAlertReceiver(
   config: { readonly alerts: Readonly<Record<string, Rule>>; readonly match: Match },
-  { machines, runtime, send }: { machines: MachineLabels; runtime: RuntimeContext; send: SendHint },
+  { machines, runtime, send }: { machines: MachineLabels; runtime: Pick<RuntimeContext, "bus" | "clock" | "store">; send: SendHint },
 ): (group: AlertGroup) => Promise<readonly Handled[]> {
   const rules = Object.entries(config.alerts).map(([name, rule]) => {
     const event = runtime.bus.known.get(rule.event);

@@ -57,7 +57,7 @@ function createLastActs({ clock, store }: Pick<RuntimeContext, "clock" | "store"
  * whose run is parked, is not among them: its alerts must reach people.
  */
 export function createDowntimeFinder(
-  runtime: RuntimeContext,
+  runtime: Pick<RuntimeContext, "clock" | "picture" | "specs" | "store">,
   inventory: Inventory,
   readinessOf: ReadinessOf,
 ): () => Promise<ReadonlyMap<string, string>> {

@@ -89,7 +89,10 @@ export function createSilencer({ away, machines, silences }: Options, clock: Pic
  * Keeps the silences on one worker, beside the runs, so that no act waits for Alertmanager. `find` reports a failure that lasts. Stopping
  * leaves the silences to the next worker; without one they run out.
  */
-export function keepSilences(runtime: RuntimeContext, options: Options): { readonly stop: Stop; readonly find: Source } {
+export function keepSilences(
+  runtime: Pick<RuntimeContext, "clock" | "log" | "store" | "worker">,
+  options: Options,
+): { readonly stop: Stop; readonly find: Source } {
   const { clock, log } = runtime;
   const what = "Lightsout cannot keep silences in Alertmanager: machines that are away as planned may raise alerts";
   let why: string | undefined;

@@ -44,7 +44,7 @@ export function withdrawWakes(pool: Pool, count: number): Edit {
 export async function removeNodes(
   { fleet, pool }: Omit<PoolState, "orders">,
   nodes: readonly NodeName[],
-  { ports, runtime }: { readonly runtime: RuntimeContext; readonly ports: Scaling },
+  { ports, runtime }: { readonly runtime: Pick<RuntimeContext, "claims" | "site">; readonly ports: Scaling },
   signal: AbortSignal,
 ): Promise<Edit> {
   const members = membersNamed(nodes, pool, runtime.site);
@@ -67,7 +67,7 @@ export async function removeNodes(
 }
 
 /** Asks the store, because the fleet shows no incidents, and only the runs that switch power. */
-async function whyBusy(machine: string, { claims }: RuntimeContext, { history }: Scaling): Promise<string | undefined> {
+async function whyBusy(machine: string, { claims }: Pick<RuntimeContext, "claims">, { history }: Scaling): Promise<string | undefined> {
   const [loss, holder] = await Promise.all([history.loss(machine), claims.holder(machine)]);
   return loss ? "it has an open incident" : holder && `${holder.function} (run ${holder.run}) works on it`;
 }

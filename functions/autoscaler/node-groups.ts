@@ -69,7 +69,7 @@ export function startNodeGroups(runtime: RuntimeContext, ports: Scaling, submit:
 }
 
 /** Reads one pool, or all groups. Both throw while the pods and Nodes of the cluster are not known. */
-function createReaders(runtime: RuntimeContext, ports: Scaling) {
+function createReaders(runtime: Pick<RuntimeContext, "clock" | "picture" | "store">, ports: Scaling) {
   const { clock } = runtime;
   const stored = createOrders(runtime);
   const names = [...ports.policy.scale].flatMap(([name, { by }]) => (by === "autoscaler" ? name : []));

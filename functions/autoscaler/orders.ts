@@ -85,7 +85,11 @@ export function createOrderKeeper(
 }
 
 /** Returns a function that advances one order. It returns the updated order, or `undefined` if it is over. */
-function createAdvance({ ledger, site, store }: RuntimeContext, scheduling: Ports["scheduling"], submit: Submit) {
+function createAdvance(
+  { ledger, site, store }: Pick<RuntimeContext, "ledger" | "site" | "store">,
+  scheduling: Ports["scheduling"],
+  submit: Submit,
+) {
   const source = `lightsout/${site}/autoscaler`;
   return async (order: Order, member: Member, { now, open }: Fleet, signal: AbortSignal): Promise<Order | undefined> => {
     const { entry, name: machine, state } = member;

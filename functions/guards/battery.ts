@@ -1,5 +1,5 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { type ActIntent, batteryBackRequested, cached, type Guard, type GuardSources, switchesOn } from "#events";
+import { type ActIntent, batteryBackRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
 import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
 import { dueSince, supplyOf } from "../rules/battery.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
@@ -16,7 +16,11 @@ const endsShutdown = (intent: ActIntent): boolean => isShedding(intent) && inten
  * Only with `ups`. While a machine's UPS is on battery, nothing switches the machine on or begins a power cycle, unless a person repeats
  * its name. A shutdown for the battery is called off when mains is back. Switching machines back on stops when mains fails again.
  */
-export function batteryGuard(supplies: readonly Supply[], inventory: Inventory, runtime: GuardSources["runtime"]): Guard {
+export function batteryGuard(
+  supplies: readonly Supply[],
+  inventory: Inventory,
+  runtime: Pick<RuntimeContext, "clock" | "ledger" | "store">,
+): Guard {
   const { clock, ledger, store } = runtime;
   const all = supplies.map((supply) => ({ ...supply, now: cached(clock, () => supply.device.read().then(supplyOf, () => "unknown")) }));
   const feeding = (machine: string) => all.filter(({ feeds }) => feeds.has(machine));

@@ -5,10 +5,10 @@ import {
   createRecords,
   filterAsync,
   type Guard,
-  type GuardSources,
   lastAct,
   type PowerSeen,
   powerKey,
+  type RuntimeContext,
   switchesOff,
   switchesOn,
   type Watts,
@@ -40,7 +40,11 @@ const answer = (veto: string | undefined): Answer =>
  * With a limit in `watts:`, a machine is switched on only if all machines that are on, each at the most that it has drawn, stay within the
  * limit. Otherwise the run waits. A machine that is power-cycled or recovered keeps its share, and always comes on again.
  */
-export function wattsGuard(limits: WattsLimits, runtime: GuardSources["runtime"], ports: Pick<Ports, "inventory" | "power">): Guard {
+export function wattsGuard(
+  limits: WattsLimits,
+  runtime: Pick<RuntimeContext, "claims" | "clock" | "ledger" | "picture" | "store">,
+  ports: Pick<Ports, "inventory" | "power">,
+): Guard {
   const { claims, clock, ledger, picture } = runtime;
   const { inventory, power } = ports;
   const records = () => createRecords<readonly Share[]>(runtime.store.kv, "capacity");

@@ -21,8 +21,8 @@ const saving = (wattHours: number | undefined, price: number | undefined): Savin
 
 /** Who sleeps, why, and what comes next. Reads only memory. Throws LO_UNKNOWN_POOL. */
 export async function viewCapacity(
-  { picture }: RuntimeContext,
-  ports: Ports,
+  { picture }: Pick<RuntimeContext, "picture">,
+  ports: Pick<Ports, "capacity" | "policy" | "scheduling" | "supplies">,
   { pool: only, rack }: Parameters<OperatorApi["capacity"]>[0] = {},
 ): Promise<CapacityView> {
   const fleet = await ports.capacity.fleet();
@@ -75,7 +75,7 @@ export const savedBy = (members: readonly Member[], now: number, price: number |
   saving(sum(members.flatMap((one) => [one.learned.savedWh, savingOf(one.learned, one.watts?.standby, offUntil(one, now))])), price);
 
 /** Each UPS as it was last seen. */
-export const upsRows = async ({ supplies }: Ports, store: EventStore): Promise<CapacityView["ups"]> =>
+export const upsRows = async ({ supplies }: Pick<Ports, "supplies">, store: EventStore): Promise<CapacityView["ups"]> =>
   (await upsSeen(supplies, store)).map(({ name, on, reading, why }) => ({
     ...{ name, on, why },
     ...{ charge: reading?.charge, runtimeMs: reading?.runtimeMs, watts: reading?.watts },
@@ -141,7 +141,7 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
 }
 
 /** Why a machine does or does not wake for a pod. Asks the cluster only about a pod that is not seen pending. Throws LO_UNKNOWN_POD. */
-export async function explainPod(name: string, ports: Ports): Promise<WhyPod> {
+export async function explainPod(name: string, ports: Pick<Ports, "capacity" | "policy" | "scheduling">): Promise<WhyPod> {
   const says = (reason: WhyPod["reason"], answer: string) => ({ pod: name, reason, answer, others: [] });
   if (ports.policy.scale.size === 0) return says("unwatched", "No pool has scale: in lightsout.yaml, so no pod wakes a machine");
   const fleet = await ports.capacity.fleet();
@@ -155,7 +155,10 @@ export async function explainPod(name: string, ports: Ports): Promise<WhyPod> {
 }
 
 /** What sleep would have saved in the last days where trust is `observe`; `undefined` if no machine would have slept. */
-export async function shadowOfSleep({ capacity, policy }: Ports, days: number): Promise<SleepShadow | undefined> {
+export async function shadowOfSleep(
+  { capacity, policy }: Pick<Ports, "capacity" | "policy">,
+  days: number,
+): Promise<SleepShadow | undefined> {
   if (policy.scale.size === 0) return undefined;
   const { members, now } = await capacity.fleet();
   const start = now - days * dayMs;

@@ -1,4 +1,4 @@
-import { type Entry, endAsleep, type GuardSources, lastDisruption, listed, type RunStatus, sleepRequested, wakeRequested } from "#events";
+import { type Entry, endAsleep, lastDisruption, listed, type RunStatus, type RuntimeContext, sleepRequested, wakeRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { isPlanned } from "../rules/acts.ts";
 import { type Backoff, createScaleRecords, dayMs, isRecent } from "./records.ts";
@@ -18,7 +18,10 @@ const isRefusalByBattery = (entry: Entry): boolean =>
 type Kind = Backoff["of"];
 
 /** Returns a function that updates the records after a wake or a sleep, however it ended. It says which of the two the run was, if any. */
-export function createOutcomeRecorder({ clock, ledger, store }: GuardSources["runtime"], ports: Pick<Ports, "capacity">) {
+export function createOutcomeRecorder(
+  { clock, ledger, store }: Pick<RuntimeContext, "clock" | "ledger" | "store">,
+  ports: Pick<Ports, "capacity">,
+) {
   const records = createScaleRecords(store);
 
   const backOff = async (machine: string, run: string, of: Kind, { at, reason = "", status }: Extract<Entry, { is: "finished" }>) => {

@@ -121,7 +121,7 @@ function intervalMs({ members, wakes }: Fleet, load: Load, plan: Plan): number |
 }
 
 /** Publishes the scaler's events, each at most once in `againMs`. */
-function createPublisher({ bus, clock, site, worker }: RuntimeContext) {
+function createPublisher({ bus, clock, site, worker }: Pick<RuntimeContext, "bus" | "clock" | "site" | "worker">) {
   const published = new Map<string, number>();
   const once = async (what: string, publish: (about: { id: string; source: string }) => Promise<unknown>) => {
     for (const [earlier, at] of published) if (clock.mono() - at >= againMs) published.delete(earlier);

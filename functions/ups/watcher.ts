@@ -75,7 +75,10 @@ export function watchUps(worker: Worker, ports: Pick<Ports, "inventory" | "polic
 }
 
 /** Returns a function that reads one UPS and stores its state. Durations are measured on the monotonic clock, and only while it is read. */
-function createReader(supply: Supply, { clock, log, store }: RuntimeContext): (signal: AbortSignal) => Promise<UpsSeen> {
+function createReader(
+  supply: Supply,
+  { clock, log, store }: Pick<RuntimeContext, "clock" | "log" | "store">,
+): (signal: AbortSignal) => Promise<UpsSeen> {
   const { device, name } = supply;
   const records = createRecords<UpsSeen>(store.kv, "capacity");
   const unread: UpsSeen = { name, on: "unknown" };

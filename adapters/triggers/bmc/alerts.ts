@@ -8,7 +8,14 @@ const hourMs = 3_600_000;
 const most = 5;
 
 /** Returns a function that publishes the warnings and critical events of a BMC, each once an hour at most. Rejects if the store does. */
-export function createAlertPublisher({ bus, clock, log, picture, site, store }: RuntimeContext) {
+export function createAlertPublisher({
+  bus,
+  clock,
+  log,
+  picture,
+  site,
+  store,
+}: Pick<RuntimeContext, "bus" | "clock" | "log" | "picture" | "site" | "store">) {
   const records = createRecords<BmcAlerts>(store.kv, "seen");
   /** One machine's requests are handled in turn, so that simultaneous ones keep the limit too. */
   const turns = new Map<string, Promise<unknown>>();

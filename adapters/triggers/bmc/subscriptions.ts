@@ -22,7 +22,7 @@ import { type Destinations, withoutTokens } from "./destinations.ts";
 import { allSubscribed, type Subscribed, subscribedKey } from "./records.ts";
 
 export interface KeeperOptions {
-  readonly runtime: RuntimeContext;
+  readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
   readonly power: Powers;
   readonly destinations: Destinations;
   /** Whether the receiver's certificate is one that no BMC can verify. */
@@ -72,7 +72,7 @@ export function keepSubscriptions(options: KeeperOptions): Stop {
   return startPolling(clock, (signal) => round(signal).catch(() => undefined), jittered(roundMs));
 }
 
-function recordOf(machine: string, { store }: RuntimeContext) {
+function recordOf(machine: string, { store }: Pick<RuntimeContext, "store">) {
   const [records, key] = [createRecords<Subscribed>(store.kv, "seen"), subscribedKey(machine)];
   return {
     get: async () => (await records.get(key))?.value,
@@ -147,7 +147,13 @@ const notListed = (machine: string) =>
   );
 
 /** Counts the request before it is sent, so that the limit also holds over crashes and lost answers. */
-async function subscribe(machine: string, events: BmcEvents, destination: string, runtime: RuntimeContext, signal: AbortSignal) {
+async function subscribe(
+  machine: string,
+  events: BmcEvents,
+  destination: string,
+  runtime: Pick<RuntimeContext, "store">,
+  signal: AbortSignal,
+) {
   const [record, digest] = [recordOf(machine, runtime), stableId(destination)];
   const { unlisted } = (await record.get()) ?? {};
   const count = unlisted?.digest === digest ? unlisted.count : 0;

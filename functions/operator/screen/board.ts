@@ -31,7 +31,7 @@ import { tileOf } from "./tiles.ts";
 import { capacityForBoard, pendingWork, upcoming } from "./upcoming.ts";
 
 /** What the dashboard's data is read from. */
-export interface ScreenSources extends FleetSources, PlanSources {
+export interface ScreenSources extends FleetSources, Pick<PlanSources, "isBuiltin"> {
   readonly operator: Pick<OperatorApi, "capacity" | "frozen" | "run">;
   readonly clusterHealth: () => Health["cluster"];
   /** When each schedule is next due. */

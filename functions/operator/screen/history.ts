@@ -44,7 +44,11 @@ export function withSample(series: Series | undefined, value: number | undefined
 }
 
 /** Notes watts and savings every five minutes, from memory. Of several workers, the first one does. */
-export function keepHistory(runtime: RuntimeContext, ports: Ports, timeZone: string): Stop {
+export function keepHistory(
+  runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">,
+  ports: Pick<Ports, "capacity" | "cluster" | "inventory" | "policy" | "scheduling" | "supplies">,
+  timeZone: string,
+): Stop {
   const { clock, log, store } = runtime;
   const began = clock.now();
   const sample = async () => {
@@ -76,7 +80,12 @@ function withSaving({ kWh: before, saved }: Kept, total: number, day: string): K
   return [...saved.filter((one) => one.day !== day), { day, kWh }].slice(-maxDays);
 }
 
-async function sampleMachines({ picture, store }: RuntimeContext, ports: Ports, now: number, before: number | undefined): Promise<void> {
+async function sampleMachines(
+  { picture, store }: Pick<RuntimeContext, "picture" | "store">,
+  ports: Pick<Ports, "capacity" | "cluster" | "inventory">,
+  now: number,
+  before: number | undefined,
+): Promise<void> {
   const records = createRecords<MachineHistory>(store.kv, "capacity");
   const members = ports.inventory.machines().length > maxMachines ? [] : [...(await ports.capacity.fleet()).members.values()];
   const byKey = new Map(members.map((member) => [keyOf(member.name), member]));
@@ -99,7 +108,7 @@ async function sampleMachines({ picture, store }: RuntimeContext, ports: Ports, 
 }
 
 /** The samples of the whole site. */
-export async function siteHistory({ clock, picture }: RuntimeContext): Promise<SiteHistory> {
+export async function siteHistory({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">): Promise<SiteHistory> {
   const kept = (await picture.records<Kept>("capacity")).get(siteKey)?.value;
   // Sampling ends when `watts` is removed from the configuration. The last value must not count for ever.
   const { awake = [], saved = [], watts = [] } = kept && clock.now() - kept.at < 3 * everyMs ? kept : {};
@@ -110,8 +119,8 @@ export async function siteHistory({ clock, picture }: RuntimeContext): Promise<S
 export async function machineHistory(
   name: string,
   journals: readonly (readonly Entry[])[],
-  runtime: RuntimeContext,
-  { cluster }: Ports,
+  runtime: Pick<RuntimeContext, "bus" | "clock" | "picture">,
+  { cluster }: Pick<Ports, "cluster">,
 ): Promise<MachineHistory> {
   const { bus, picture } = runtime;
   const [switched, lost, back] = await Promise.all([

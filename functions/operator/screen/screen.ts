@@ -8,7 +8,7 @@ import { lineOf, storyOf } from "./run.ts";
 import { stepsToCome } from "./steps-to-come.ts";
 
 /** Keeps a board until a record changes. Nodes and the STOP file are not records, so it is kept for five seconds at most. */
-function untilChanged({ clock, picture }: RuntimeContext, read: ScreenApi["board"]): ScreenApi["board"] {
+function untilChanged({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">, read: ScreenApi["board"]): ScreenApi["board"] {
   let kept: ScreenApi["board"] | undefined;
   picture.onChange(() => {
     kept = undefined;

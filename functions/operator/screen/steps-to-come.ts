@@ -50,8 +50,8 @@ const wakeFirst = ["drill", "upgrade", "component-upgrade"];
 
 /** What is needed to tell what a run will do. */
 export interface PlanSources {
-  readonly runtime: RuntimeContext;
-  readonly ports: Ports;
+  readonly runtime: Pick<RuntimeContext, "specs">;
+  readonly ports: Pick<Ports, "cluster" | "talos">;
   readonly isBuiltin: (spec: FunctionSpec) => boolean;
 }
 
