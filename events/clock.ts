@@ -76,7 +76,7 @@ export function createSharedTimer(clock: Clock, everyMs: number): SharedTimer {
 /** Takes the keys that are present now, and says for how many milliseconds each has been present without a break. */
 export type Ages<Key> = (keys: Iterable<Key>) => (key: Key) => number;
 
-/** Counts on this process's monotonic clock, so it counts only what this process has seen. */
+/** Measures ages on this process's monotonic clock, so it counts only what this process has seen. */
 export function createAges<Key>(clock: Clock): Ages<Key> {
   let since = new Map<Key, number>();
   return (keys) => {

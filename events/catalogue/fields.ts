@@ -1,12 +1,12 @@
-// The fields that the data of many events has.
+// Fields that many events share.
 import { z } from "zod";
 
 export const machine = z.string().min(1);
 export const reason = z.string().optional();
 
 /**
- * The machine's name again. Allows the act even if the machine runs Lightsout, is the only control plane of the cluster, or would be left
- * half installed.
+ * The machine's name again. Some orders are refused without it: for example if the machine runs Lightsout, is the only control plane, or
+ * would be left half installed.
  */
 export const confirm = z.string().optional();
 
