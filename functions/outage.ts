@@ -1,10 +1,10 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { filterAsync, holdsCovering, isAsleep, type LedgerEntry, offSince, type RuntimeContext, recordsIn } from "#events";
+import { createPause, filterAsync, holdsCovering, isAsleep, type LedgerEntry, offSince, type RuntimeContext, recordsIn } from "#events";
 import { leftAlone } from "./restrictions.ts";
 import { disrupts, recovers } from "./rules/acts.ts";
 import { annotationText } from "./rules/holds.ts";
-import { fleet, type Outage, type StormLimits, stormsIn } from "./rules/storms.ts";
+import { fleet, maxLost, type Outage, type StormLimits, stormsIn } from "./rules/storms.ts";
 import { wakesOnly } from "./rules/ways.ts";
 
 /** What an outage is read from. */
@@ -29,13 +29,20 @@ export const areSeveralUnknown = (nodes: readonly NodeView[]): boolean => nodes.
 /** Whether to count a quarantined machine whose Node is Unknown. */
 type Counts = (entry: LedgerEntry) => Promise<boolean>;
 
+/** Each Node that belongs to a machine of the inventory, with that machine. */
+function withMachines(nodes: readonly NodeView[], inventory: Inventory): (readonly [Machine, NodeView])[] {
+  const known: (readonly [Machine, NodeView])[] = [];
+  for (const node of nodes)
+    if (node.machine !== undefined && inventory.has(node.machine)) known.push([inventory.machine(node.machine), node]);
+  return known;
+}
+
 /** The machines of these Nodes that should be on. Reads only their records, unless they are many. */
 async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Machine[]> {
   const { clock, inventory, ledger, settings } = sources;
-  const nodeOf = new Map<Machine, NodeView>();
-  for (const node of nodes)
-    if (node.machine !== undefined && inventory.has(node.machine)) nodeOf.set(inventory.machine(node.machine), node);
-  const machines = [...nodeOf.keys()];
+  const pause = createPause();
+  const known = withMachines(nodes, inventory);
+  const machines = known.map(([machine]) => machine);
   const now = clock.now();
   const [entries, holds] = await Promise.all(
     areMany(machines.length, inventory)
@@ -44,7 +51,9 @@ async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, co
   );
   const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
   const meant: Machine[] = [];
-  for (const [machine, node] of nodeOf) {
+  for (const [index, [machine, node]] of known.entries()) {
+    // Acts must not wait until thousands of machines are judged.
+    if (index % 500 === 499) await pause();
     let entry = entryOf.get(machine.name);
     if (entry?.quarantine && isUnknown(node) && (await counts?.(entry))) {
       const { quarantine: _, ...rest } = entry;
@@ -111,10 +120,10 @@ export async function readStorms(nodes: readonly NodeView[], sources: OutageSour
   if (!areSeveralUnknown(nodes)) return [];
   const { inventory } = sources;
   const { lost, meant: first } = await readCutOff(nodes.filter(isUnknown), sources);
+  if (lost.length > maxLost(fleet, nodes.length, limits)) return [fleet];
   const meant = [...first];
-  const unread = new Map<Machine, NodeView>();
-  for (const node of nodes)
-    if (node.machine !== undefined && !isUnknown(node) && inventory.has(node.machine)) unread.set(inventory.machine(node.machine), node);
+  const others = nodes.filter((node) => !isUnknown(node));
+  const unread = new Map(withMachines(others, inventory));
   for (let each = 8; ; each *= 2) {
     // A larger group may lose more machines. A storm is certain if all unread machines cannot end it, and possible if some could.
     const certain = stormsIn({ lost, meant: [...meant, ...unread.keys()] }, limits);
