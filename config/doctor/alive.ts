@@ -12,7 +12,7 @@ export async function checkAlive({ alive, bmc }: MachineConfig, hasCluster: bool
   if (alive === undefined) {
     const seen = "none is named, and there is no cluster: nothing proves that it has booted, and it can pass no drill";
     const signs = `${driverAtMachine(bmc?.kind) ? "" : "ping, "}a port such as tcp:22, or a URL`;
-    return bmc ? [warning(name, seen, `Write cluster.kubeconfig; or alive with ${signs}`)] : [];
+    return bmc ? [warning(name, seen, `Write cluster.kubeconfig, or name a sign of life in the key alive: ${signs}`)] : [];
   }
   try {
     const { answered, seen } = await probeAlive(alive);
