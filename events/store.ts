@@ -130,7 +130,7 @@ export interface Kv {
   delete(bucket: Bucket, key: string, revision: number): Promise<boolean>;
   /**
    * The entries of a bucket. With `after`, only those with a higher revision, and without a gap: a reader that continues after the highest
-   * revision it was given misses no entry.
+   * revision it was given misses no entry. For that, an entry may show a lower revision than it has while many write.
    */
   list(bucket: Bucket, after?: number): Promise<KvEntry[]>;
   /** Calls `onChange` with every key that changes from now on. This is only a hint: read the key to get its value. */

@@ -104,18 +104,32 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
     return entriesOf(bucket, newest, entries);
   }
 
-  /** Reads what was written after a revision in the order of the stream, which leaves no gap. */
+  async function all(bucket: Bucket): Promise<KvEntry[]> {
+    const prefix = subject(bucket, "");
+    const { subjects, last } = await subjectsOf(link, stream(bucket), `${prefix}>`);
+    const keys = subjects.map((found) => found.slice(prefix.length));
+    return keys.length > FEW ? many(bucket, keys, last) : each(bucket, keys);
+  }
+
+  /**
+   * Reads what was written after a revision in the order of the stream, which leaves no gap. It must reach the end, because a key that is
+   * written again moves there. If the writers are faster than that, it reads all keys instead. A consumer's count of pending messages cannot
+   * show the end: it is sometimes 0 too early.
+   */
   async function writtenAfter(bucket: Bucket, after: number): Promise<KvEntry[]> {
     const filter = subject(bucket, ">");
     const newest = new Map<string, StoredMessage>();
     const keep = (message: StoredMessage) => void newest.set(message.subject.slice(filter.length - 1), message);
-    for (let asked = 0, cursor = after; ; asked += 1) {
+    let cursor = after;
+    for (let asked = 0; asked < 2 * FEW; asked += 1) {
       if (asked === FEW) cursor = await readBulk(link, stream(bucket), filter, cursor, Number.POSITIVE_INFINITY, keep);
       const message = await nextOf(link, stream(bucket), filter, cursor + 1);
       if (!message) return entriesOf(bucket, newest);
       cursor = message.seq;
       keep(message);
     }
+    // Beyond the cursor there may be gaps, so the caller must continue from there.
+    return (await all(bucket)).flatMap((entry) => (entry.revision > after ? { ...entry, revision: Math.min(entry.revision, cursor) } : []));
   }
 
   /** Adds the newest message of each key to `entries`, and sorts them by key. */
@@ -152,11 +166,7 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
     },
     async list(bucket, after) {
       kvOf(bucket);
-      if (after !== undefined) return writtenAfter(bucket, after);
-      const prefix = subject(bucket, "");
-      const { subjects, last } = await subjectsOf(link, stream(bucket), `${prefix}>`);
-      const keys = subjects.map((found) => found.slice(prefix.length));
-      return keys.length > FEW ? many(bucket, keys, last) : each(bucket, keys);
+      return after === undefined ? all(bucket) : writtenAfter(bucket, after);
     },
     async watch(bucket, onChange) {
       kvOf(bucket);

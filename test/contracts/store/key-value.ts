@@ -95,6 +95,24 @@ export function keyValue(open: OpenStore): void {
     expect([seen.size, (await kv.list("runs", 0)).length]).toEqual([121, 121]);
   });
 
+  test("a reader of changes is not kept waiting by others that keep writing, and gets every key", async () => {
+    const { kv } = (await use(open)).store;
+    const revisions = await Promise.all(range(200).map((index) => kv.put("runs", `k${index}`, 0, 0)));
+    let isRead = false;
+    const write = async (first: number) => {
+      for (let count = 0; !isRead; count += 1) {
+        const index = first + (count % 25);
+        revisions[index] = await kv.put("runs", `k${index}`, count, revisions[index] ?? 0);
+      }
+    };
+    const writers = range(8).map((writer) => write(25 * writer));
+    const entries = await kv.list("runs", 0).finally(() => {
+      isRead = true;
+    });
+    await Promise.all(writers);
+    expect(entries).toHaveLength(200);
+  });
+
   test("exactly one of many writers of a key wins each round", async () => {
     const { kv } = (await use(open)).store;
     let revision = 0;
