@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
+import type { FakeWorld } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade.ts";
+import { machine, tellEverywhere } from "./everywhere.ts";
 import { rack, shows, startRig } from "./rig.ts";
 
 test("a blocked drain shows its reason in lists and in the journal, and its question names each pod once", async () => {
@@ -89,3 +91,17 @@ test("a machine whose Node is uncordoned after every drain keeps running, and th
   await rig.ended(run);
   expect([(await rig.summary(run))?.reason, box.did.drain, box.power()]).toEqual([expect.stringContaining("uncordons its Node"), 3, "on"]);
 });
+
+/** The Node is uncordoned during the first drain. */
+function uncordonOnce(world: FakeWorld): void {
+  const box = world.machine(machine);
+  const { cluster } = world.ports;
+  const { drain } = cluster;
+  const uncordon = () => box.did.drain === 1 && Object.assign(box.node, { unschedulable: false, cordonedBy: undefined });
+  Object.assign(cluster, { drain: (...given: Parameters<typeof drain>) => drain(...given).finally(uncordon) });
+}
+
+tellEverywhere(
+  { spec: powerCycle, where: "with a second drain", data: { machine }, prepare: uncordonOnce, ends: "on", looks: 0, off: 1, on: 1 },
+  [["honest", "crash"]],
+);

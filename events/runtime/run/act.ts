@@ -137,8 +137,9 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   if (before.is === "done") {
     const position = await positionWithRetry(context);
     const attempts = outcomesOf(context.journal.entries, step).length;
-    // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state.
-    const result = attempts === 0 ? "already" : "done";
+    // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state. A needless act
+    // has not happened: `done` would note a restart in the ledger, which fulfils other orders.
+    const result = attempts === 0 || before.isNeedless ? "already" : "done";
     await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen: before.seen, position });
     return undefined;
   }

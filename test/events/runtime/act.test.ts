@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { type Act, DeviceError } from "#events";
 import { crashEverywhere, createFakeTime, testRun } from "#events/testing/mod.ts";
 import { type BoxFaults, createBox, cycle, toyFunction, turn } from "./toy.ts";
 
@@ -33,6 +34,23 @@ test("promise 4: the machine's state decides, not the event: nothing is sent if 
   const run = await testRun(off, { data: { machine: "box" }, ports, time });
   expect(run.status).toBe("ok");
   expect(box.writes).toEqual([]);
+});
+
+test("an act that has become needless after an attempt without effect is not recorded as done", async () => {
+  const { time, ports } = world();
+  const off = toyFunction(async ({ step, ports: { box } }) => {
+    let isNeedless = false;
+    const act = turn(box, "off");
+    const before: Act["observe"] = async (signal) => (isNeedless ? { is: "done", seen: "not wanted", isNeedless } : act.observe(signal));
+    const perform: Act["perform"] = async (permit) => {
+      await permit.gate();
+      isNeedless = true;
+      throw new DeviceError("LO_BMC_REFUSED", { target: "box", operation: "off", effect: "none" }, "busy");
+    };
+    await step.act("off", { ...act, before, perform });
+  });
+  const run = await testRun(off, { data: { machine: "box" }, ports, time });
+  expect(run.lines.slice(-3, -1)).toEqual([expect.stringContaining("not-done"), 'outcome "off" already: not wanted']);
 });
 
 test("promise 13: an act whose answer was lost is never repeated: the machine's state decides", async () => {
