@@ -1,10 +1,12 @@
 import {
   createReservations,
   createSlot,
+  type Entry,
   type EventDefinition,
   type EventStore,
   isFinished,
   type Json,
+  journalSubject,
   type RunStatus,
   type Runs,
   readJournal,
@@ -67,10 +69,11 @@ export function createChildRuns(options: {
     idOf,
     async ended(by, emitted, event) {
       const run = idOf(by, emitted, event);
-      const summary = await runs.get(run);
-      if (summary?.status === "parked") return { run, status: "parked", reason: summary.reason };
-      if (summary?.status !== "finished") return undefined;
-      const last = (await readJournal(store, summary.subject)).entries.at(-1);
+      const open = await runs.unfinished(run);
+      if (open?.status === "parked") return { run, status: "parked", reason: open.reason };
+      if (open && open.status !== "finished") return undefined;
+      // The index would search the runs of 90 days, and a parent asks about all its children again and again.
+      const last = (await store.log.last("journal", journalSubject(options.functionOf(event), run)))?.data as Entry | undefined;
       return last?.is === "finished" ? { run, status: last.status, reason: last.reason ?? last.status } : undefined;
     },
     heldBy: async (run) => (await runs.unfinished(run))?.guard,

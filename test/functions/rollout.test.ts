@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { planEvent } from "#events";
 import rollout from "#functions/rollout.ts";
 import { wavesOf } from "#functions/rules/waves.ts";
@@ -34,6 +34,7 @@ const handed = async (rig: Rig, run: string) =>
 
 test("upgrades a canary of each kind first, then control planes, then the others, one at a time, and all serve with the new version", async () => {
   const rig = await start();
+  const searches = vi.spyOn(rig.runtime.store.log, "subjects");
   const run = await begin(rig);
   const asked = await planOf(rig, run);
   expect(asked?.ask).toBe("Upgrade 7 machines to Talos v1.14.0 in this order, 3 of them as canaries?");
@@ -54,6 +55,8 @@ test("upgrades a canary of each kind first, then control planes, then the others
   await rig.answer(run, true);
   expect(await rig.ended(run)).toBe("ok");
   expect(versions(rig)).toEqual(names.map((name) => [name, to]));
+  // The rollout and its upgrades look for each other without a search among the runs of 90 days. Only this test searches.
+  expect(new Set(searches.mock.calls.map((call) => call.join(" ")))).toEqual(new Set([`runs *.${run}`]));
   const order = ["gpu-01", "ssd-01", "cp-01", "cp-02", "cp-03", "gpu-02", "ssd-02"];
   expect(await handed(rig, run)).toEqual(order.flatMap((name) => [`upgrade ${name}`, `upgrade ${name}: its end`]));
   for (const { name, did, node } of rig.world.machines()) {

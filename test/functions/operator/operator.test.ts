@@ -37,3 +37,13 @@ test("a run in the index is shown as listed there and found by the beginning of 
   expect(await shown.run(run.slice(0, 8))).toMatchObject({ summary: { run, status: "running", step: "nap" } });
   expect(await shown.run("0123456789abcdef01234567")).toBeUndefined();
 });
+
+test("the health check counts the open runs and what needs a person without listing them again", async () => {
+  const { operator: shown, rig, worker } = await operator();
+  await shown.health();
+  const { attention, store } = worker.runtime;
+  await rig.clock.sleep(1000);
+  await attention.raise({ id: "fans", severity: "urgent", what: "The fans have stopped", machines: [], commands: [] });
+  store.kv.list = () => Promise.reject(new Error("a bucket is listed"));
+  expect(await shown.health()).toMatchObject({ runs: { working: 1 }, attention: { urgent: 1 } });
+});
