@@ -63,8 +63,11 @@ export const acceptCommand = (id: string): string => `lightsout config accept ${
  */
 export async function isAccepted(store: EventStore, id: string): Promise<boolean> {
   const kept = await readKept(store);
-  return kept?.id === id || (await createBus(store, builtinEvents).since(inventoryAccepted, id, kept?.position ?? 0)).length > 0;
+  return kept?.id === id || (await isAcceptedSince(kept, store, id));
 }
+
+const isAcceptedSince = async (kept: Kept | undefined, store: EventStore, id: string): Promise<boolean> =>
+  (await createBus(store, builtinEvents).since(inventoryAccepted, id, kept?.position ?? 0)).length > 0;
 
 /** Where the machine list is stored in the bucket. It is split into parts, because NATS limits a message to 1 MiB. */
 interface Kept {
@@ -94,7 +97,7 @@ export async function keepInventory(store: EventStore, { id: file, written }: Pi
   const kept = await readKept(store);
   if (kept?.sha256 === sha256) return;
   const gone = missingMachines(namesIn(await lastInventory(store)), namesIn(written)).map((name) => [name, Date.now()] as const);
-  const removed = (await isAccepted(store, file)) ? {} : { ...recentlyRemoved(kept), ...Object.fromEntries(gone) };
+  const removed = (await isAcceptedSince(kept, store, file)) ? {} : { ...recentlyRemoved(kept), ...Object.fromEntries(gone) };
   const position = await log.position("events");
   const packed = (await promisify(gzip)(text)).toString("base64");
   const id = randomUUID();

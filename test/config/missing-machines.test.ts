@@ -113,15 +113,25 @@ test("small steps add up, also across a restart, and an acceptance does not outl
   expect((await restartWith(92)).count()).toBe(100);
 });
 
+const hall = (count: number) => ({ machines: Array.from({ length: count }, (_, index) => ({ name: `m${index}` })), pools: {} });
+
 test("a second worker uses a file that was accepted while it had the previous one", async () => {
   const store = createMemoryStore({ clock: systemClock });
-  const hall = (count: number) => ({ machines: Array.from({ length: count }, (_, index) => ({ name: `m${index}` })), pools: {} });
   const file = { file: "machines.csv", id: "0123456789ab", written: hall(50) };
   await keepInventory(store, { id: "ba9876543210", written: hall(100) });
   expect(await judgeMissing(store, hall(100), hall(50), file)).toMatchObject({ code: "LO_MACHINES_MISSING" });
   await createBus(store, builtinEvents).publish(inventoryAccepted, { id: file.id }, { id: "yes", source: "test" });
   await keepInventory(store, file);
   expect(await judgeMissing(store, hall(100), hall(50), file)).toBeUndefined();
+});
+
+test("a change of the pools does not make Lightsout forget the machines that were just removed", async () => {
+  const store = createMemoryStore({ clock: systemClock });
+  await keepInventory(store, { id: "first", written: hall(100) });
+  await keepInventory(store, { id: "second", written: hall(96) });
+  await keepInventory(store, { id: "second", written: { ...hall(96), pools: { gpu: {} } } });
+  const file = { file: "machines.csv", id: "third", written: hall(92) };
+  expect(await judgeMissing(store, hall(96), hall(92), file)).toMatchObject({ code: "LO_MACHINES_MISSING" });
 });
 
 test("in a small rack a few machines may be removed at once, but not all", { timeout: 120_000 }, async () => {
