@@ -89,7 +89,7 @@ export {
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
-export { createRecords } from "./records.ts";
+export { createRecords, followBucket } from "./records.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export type { Loss } from "./rounds.ts";

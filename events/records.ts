@@ -1,6 +1,7 @@
 import { LightsoutError } from "./errors.ts";
 import type { Json } from "./json.ts";
-import type { Bucket, Kv } from "./store.ts";
+import { shareReadings } from "./memoize.ts";
+import type { Bucket, Kv, KvEntry } from "./store.ts";
 
 /** A typed bucket of records changed by compare-and-set. */
 export interface Records<Value> {
@@ -33,4 +34,34 @@ export function createRecords<Value>(kv: Kv, bucket: Bucket): Records<Value> {
       throw new LightsoutError("LO_CONTENTION", `${bucket}/${key} could not be changed: too many writers at once`);
     },
   };
+}
+
+/**
+ * Returns a function that reads what was written to a bucket since its last call, and adds it to an index. Unlike the fleet picture, the
+ * index misses no entry that is in the store. It may still hold deleted ones, so it is sometimes made anew from the whole bucket.
+ */
+export function followBucket<Index>(
+  kv: Kv,
+  bucket: Bucket,
+  empty: () => Index,
+  add: (index: Index, entry: KvEntry) => void,
+): () => Promise<Index> {
+  let index = empty();
+  let newest = 0;
+  /** A reading of the whole bucket that found n entries is followed by at most n readings of changes. */
+  let untilWhole = 0;
+  return shareReadings(async () => {
+    // The newest known entry is asked for again. If nothing is that new, the bucket may have been created again, with lower revisions.
+    let entries = untilWhole > 0 ? await kv.list(bucket, newest - 1) : [];
+    if (entries.length > 0) untilWhole -= 1;
+    else {
+      entries = await kv.list(bucket, 0);
+      [index, newest, untilWhole] = [empty(), 0, entries.length];
+    }
+    for (const entry of entries) {
+      newest = Math.max(newest, entry.revision);
+      add(index, entry);
+    }
+    return index;
+  });
 }

@@ -1,9 +1,8 @@
 import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
-import { shareReadings } from "./memoize.ts";
-import { createRecords } from "./records.ts";
-import { type EventStore, encodeToken, type Kv, type Log, type LogRecord, type Stream } from "./store.ts";
+import { createRecords, followBucket } from "./records.ts";
+import { type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
 
 /** A run as lists show it. It is derived from the run's journal, so it may lag behind and can be rebuilt. */
 export interface RunSummary {
@@ -161,22 +160,11 @@ export function createRuns(store: EventStore): Runs {
  * that have finished. Each call reads only the entries that were written since the last one, because hundreds of recoveries ask at once.
  */
 function followOpenRuns(kv: Kv): () => Promise<ReadonlyMap<string, ReadonlySet<string>>> {
-  let ids = new Map<string, Set<string>>();
-  let after = 0;
-  /** A reading of the whole bucket forgets the finished runs. One that found n entries is followed by n readings of changes. */
-  let untilWhole = 0;
-  return shareReadings(async () => {
-    const isWhole = untilWhole === 0;
-    const entries = await kv.list("runs", isWhole ? 0 : after);
-    if (isWhole) [ids, after] = [new Map(), 0];
-    untilWhole = isWhole ? entries.length : untilWhole - 1;
-    for (const { key: run, revision, value } of entries) {
-      after = Math.max(after, revision);
-      const { key } = value as unknown as RunSummary;
-      if (run !== completeKey) ids.set(key, (ids.get(key) ?? new Set<string>()).add(run));
-    }
-    return ids;
-  });
+  const add = (ids: Map<string, Set<string>>, { key: run, value }: KvEntry) => {
+    const { key } = value as unknown as RunSummary;
+    if (run !== completeKey) ids.set(key, (ids.get(key) ?? new Set<string>()).add(run));
+  };
+  return followBucket(kv, "runs", () => new Map(), add);
 }
 
 /** All finished runs, the last finished first. */

@@ -1,4 +1,4 @@
-import { type ActIntent, type EventStore, type Guard, type Incident, isGpuRepair, type KvEntry } from "#events";
+import { type ActIntent, type EventStore, followBucket, type Guard, type Incident, isGpuRepair, type KvEntry } from "#events";
 import { allow, ask } from "../rules/verdict.ts";
 
 type Loss = Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">;
@@ -11,16 +11,11 @@ const repeatMs = 86_400_000;
  * The fleet picture would not do: it learns of a change by a notification, which can be late or lost.
  */
 export function followLosses({ kv }: Pick<EventStore, "kv">, now: () => number): () => Promise<readonly Loss[]> {
-  const known = new Map<string, KvEntry>();
-  let after = 0;
+  const add = (known: Map<string, Loss>, { key, value }: KvEntry) => known.set(key, value as unknown as Loss);
+  const read = followBucket(kv, "incidents", () => new Map(), add);
   return async () => {
-    for (const entry of await kv.list("incidents", after)) {
-      // A call that began later may have been answered first.
-      if (entry.revision > (known.get(entry.key)?.revision ?? 0)) known.set(entry.key, entry);
-      after = Math.max(after, entry.revision);
-    }
+    const losses = [...(await read()).values()];
     const since = now() - repeatMs;
-    const losses = [...known.values()].map(({ value }) => value as unknown as Loss);
     // The question names the first machine that matches, and must stay the same after a yes.
     return losses.filter(({ openedAt }) => openedAt > since).sort((a, b) => (a.machine < b.machine ? -1 : 1));
   };

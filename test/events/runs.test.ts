@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { createMemoryStore, createRuns, type RunSummary, systemClock } from "#events";
+import { createMemoryStore, createRuns, createSlot, type RunSummary, systemClock } from "#events";
+import { createReservations } from "#events/reservations.ts";
 
 /** Runs of ten machines that finished one after the other, a minute apart, and what a reader of them reads. */
 async function history(count: number) {
@@ -26,7 +27,7 @@ async function history(count: number) {
     };
   };
   for (let index = 0; index < count; index += 1) await runs.finish(summary(index));
-  return { runs, amount: () => read.reduce((sum, one) => sum + one, 0) };
+  return { runs, store, summary, amount: () => read.reduce((sum, one) => sum + one, 0) };
 }
 
 test("the newest runs of a machine are found without reading the old ones", async () => {
@@ -50,4 +51,20 @@ test("all runs of a machine are found, each once, and runs that have not finishe
   expect(all).toEqual(["under-way", ...Array.from({ length: 500 }, (_, index) => `run-${4993 - 10 * index}`)]);
   expect(await runs.unfinished("under-way")).toMatchObject({ status: "running" });
   expect(await runs.unfinished("run-13")).toBeUndefined();
+});
+
+test("a slot is taken from a finished run without a search among all runs", async () => {
+  const { runs, store, summary } = await history(1);
+  const slot = createSlot("etcd", { reservations: createReservations(store, 60_000), runs, now: () => 0 });
+  await runs.begin({ ...summary(1), status: "running" });
+  expect([await slot.take("run-0"), await slot.take("run-1"), await slot.take("run-2")]).toEqual([undefined, undefined, "run-1"]);
+});
+
+test("the open runs of a machine are found after the index was lost and written again", async () => {
+  const { runs, store, summary } = await history(0);
+  for (let index = 0; index < 20; index += 1) await runs.begin({ ...summary(index), status: "running" });
+  expect(await runs.open("m1")).toHaveLength(2);
+  Object.assign(store.kv, createMemoryStore({ clock: systemClock }).kv);
+  await runs.begin({ ...summary(21), status: "running" });
+  expect(await runs.open("m1")).toMatchObject([{ run: "run-21" }]);
 });

@@ -81,7 +81,7 @@ test("the storm guard judges as if it had read every machine", async () => {
   await fc.assert(judge, { numRuns: 100 });
 });
 
-test("the repeat guard reads each incident once, and returns those of the last day", async () => {
+test("the repeat guard reads only the newest incidents again, and returns those of the last day", async () => {
   const { read, sources } = await hall(1000, () => false);
   const { incidents, store } = sources;
   for (let index = 100; index < 400; index += 1) await incidents.open(`m${index}`, "long ago", 0);
@@ -90,7 +90,7 @@ test("the repeat guard reads each incident once, and returns those of the last d
   await losses();
   await incidents.open("m5", "just now", 3000);
   read.records = 0;
-  expect([(await losses()).map(({ machine }) => machine), read]).toEqual([["m5", "m7"], { records: 1, lists: 1 }]);
+  expect([(await losses()).map(({ machine }) => machine), read]).toEqual([["m5", "m7"], { records: 2, lists: 1 }]);
 });
 
 test("the storm guard reads the power of a lost machine once, and counts one that Wake-on-LAN only finds silent", async () => {
