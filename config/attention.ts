@@ -3,7 +3,7 @@ import { credentialOf } from "#adapters/cluster/kubernetes/mod.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import { isOfSite } from "#adapters/snapshots/mod.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
-import { type Clock, explain, type NewEntry, type Source } from "#events";
+import { type Clock, type EventStore, explain, listed, machinesOfWorkers, type NewEntry, type Source } from "#events";
 import { readCron } from "./cron.ts";
 import { acceptCommand } from "./last-inventory.ts";
 import type { Config } from "./schema.ts";
@@ -86,6 +86,25 @@ const expiringLogin = (name: string, end: number, now: number): NewEntry => ({
   machines: [],
   commands: ["lightsout doctor"],
 });
+
+/** Reports workers that know different machines. That is normal while a new file is copied from host to host. */
+export async function differentMachines(store: Pick<EventStore, "kv">): ReturnType<Source> {
+  const known = [...(await machinesOfWorkers(store)).values()].filter((machines) => machines !== undefined);
+  const groups = [...Map.groupBy(known, ({ digest }) => digest).values()];
+  if (groups.length < 2) return [];
+  const lines = groups.map((group) => `${group[0]?.count} machines on ${listed([...new Set(group.map(({ host }) => host))])}`);
+  return [
+    {
+      id: "workers",
+      severity: "normal",
+      what: "The workers do not know the same machines, so a recovery or an order can fail: give every host the same configuration",
+      why: `Their names, BMCs, GPUs or access to Talos differ: ${lines.toSorted().join("; ")}`,
+      machines: [],
+      commands: ["lightsout config check"],
+      afterMs: 15 * 60_000,
+    },
+  ];
+}
 
 /** Why the newest configuration is not in use. */
 export interface RefusedConfig {

@@ -1,3 +1,5 @@
+import { hash } from "node:crypto";
+import { hostname } from "node:os";
 import { nearest } from "#adapters/inventory/mod.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
@@ -12,6 +14,7 @@ import {
   type FunctionSpec,
   type Guard,
   type GuardSources,
+  type KnownMachines,
   LightsoutError,
   type RuntimeLog,
   type Worker,
@@ -95,10 +98,17 @@ export function createSiteWorker(
     ports: { ...ports },
     guards: (sources) => guardsOver({ ...sources, ports }),
     approvals: config.approvals,
+    machines: knownMachines(ports),
     log,
     ...(leases && { leases }),
   });
   return { worker, ports, guardsOver, stopped };
+}
+
+/** The digest covers what decides whether a machine's power, Talos and GPUs are watched. */
+function knownMachines({ inventory, talos }: Pick<Ports, "inventory" | "talos">): KnownMachines {
+  const lines = inventory.machines().map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
+  return { digest: hash("sha256", lines.sort().join("\n")).slice(0, 16), count: lines.length, host: hostname() };
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   type RuntimeContext,
   type Source,
   type Stop,
+  shareOf,
   startPolling,
   startRounds,
   type Worker,
@@ -29,7 +30,7 @@ import { watchGpus } from "#functions/gpus/watcher.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
-import { expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
+import { differentMachines, expiringLogins, missingSnapshots, type RefusedConfig, refusedConfiguration } from "./attention.ts";
 import { watchAttested } from "./attested.ts";
 import { stormLimits } from "./policy.ts";
 import { schedulesOf, startSchedules } from "./schedules.ts";
@@ -61,6 +62,7 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
     ...options.sources,
     snapshots: missingSnapshots(config, ports.snapshots, runtime.clock),
     logins: expiringLogins(config, ports.talos, runtime.clock),
+    workers: () => differentMachines(runtime.store),
     "bmc-events": findInBmcEvents(runtime, placeOf),
     "gpus-aside": () => findSetAside(ports),
     // Ends the entry of a broker that was removed from the configuration.
@@ -75,9 +77,10 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   started(forgetRemoved(runtime, ports));
   started(await startRounds(runtime, runs));
   if (watchesCluster) Object.assign(sources, await startClusterWatchers(config, options));
+  // A stopping worker keeps its share of the machines for as long as it has its lease, so their watchers stop after it.
   const { readNow } = startMachineWatchers(config, options);
   if (ports.inventory.machines().some(({ gpus }) => gpus > 0)) {
-    started(watchGpus(runtime, ports));
+    stopAfterWorker(watchGpus(runtime, ports));
     sources.gpus = () => findInGpus(runtime, ports);
   }
   if (arms) started(await watchArms({ arms, runtime, runs }));
@@ -131,7 +134,6 @@ function startMachineWatchers(
     runtime,
     ...(intervalsMs && { everyMs: intervalsMs.power }),
   });
-  // A stopping worker keeps its share of the machines for as long as it has its lease.
   stopAfterWorker(powerWatcher);
   started(watchAttested({ power: ports.power, runtime, ...(intervalsMs && { everyMs: intervalsMs.power }) }));
   if (watchesTalos) {
@@ -144,16 +146,17 @@ function startMachineWatchers(
 }
 
 /**
- * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. Checks again every few minutes:
- * while the file is reloaded, a worker that still knows the machine may report it once more.
+ * Ends the incidents of machines that are no longer in the inventory, because nothing could recover them. It waits until all workers know
+ * the same machines: one that still knows the machine would open a new incident, for which the machine could be power-cycled again.
  */
 function forgetRemoved(
-  { clock, incidents, log, picture }: Pick<RuntimeContext, "clock" | "incidents" | "log" | "picture">,
+  { clock, incidents, log, picture, store, worker }: Pick<RuntimeContext, "clock" | "incidents" | "log" | "picture" | "store" | "worker">,
   { inventory }: Pick<Ports, "inventory">,
 ): Stop {
   const round = async () => {
     for (const { value } of (await picture.records<Incident>("incidents")).values()) {
       if (value.state === "closed" || inventory.has(value.machine)) continue;
+      if (!(await shareOf(worker(), store)).isAgreed) return;
       await incidents.close(value.machine, clock.now());
       log.note("info", `${value.machine} was lost, and is no longer in the inventory: its incident is closed`);
     }

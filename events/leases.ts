@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "./clock.ts";
+import { createRecords } from "./records.ts";
 import type { EventStore } from "./store.ts";
 
 /** How long a lease lasts without renewal, and how often a live worker renews it. */
@@ -14,6 +15,14 @@ export interface LeaseTimes {
 
 export const leaseTimes: LeaseTimes = { ttlMs: 15_000, heartbeatMs: 4000 };
 
+/** Which machines a worker knows. Its lease shows this to the others. */
+export interface KnownMachines {
+  /** The same for workers that would watch the same machines. */
+  readonly digest: string;
+  readonly count: number;
+  readonly host: string;
+}
+
 /** A worker's lease in the store, which shows that the worker is alive. */
 export interface Lease {
   readonly worker: string;
@@ -25,16 +34,23 @@ export interface Lease {
  * Takes a lease and keeps renewing it. `onLost` is called once if another worker removes the lease: other workers may then take over every
  * run of this one. If the store does not answer, the lease is not lost. The worker continues, and the journals decide who owns its runs.
  */
-export async function holdLease(store: EventStore, clock: Clock, times: LeaseTimes, onLost: () => void): Promise<Lease> {
+export async function holdLease(
+  store: EventStore,
+  clock: Clock,
+  times: LeaseTimes,
+  onLost: () => void,
+  machines?: KnownMachines,
+): Promise<Lease> {
+  const about = machines && { machines: { ...machines } };
   const worker = times.newName?.() ?? randomUUID();
   const stop = new AbortController();
-  let revision = await store.kv.put("leases", worker, { beat: 0 }, 0);
+  let revision = await store.kv.put("leases", worker, { beat: 0, ...about }, 0);
   const renewing = (async () => {
     for (let beat = 1; !stop.signal.aborted; beat += 1) {
       await clock.sleep(times.heartbeatMs, stop.signal).catch(() => undefined);
       if (stop.signal.aborted) return;
       try {
-        const next = await store.kv.put("leases", worker, { beat }, revision ?? 0);
+        const next = await store.kv.put("leases", worker, { beat, ...about }, revision ?? 0);
         if (next !== undefined) revision = next;
         else {
           const now = await store.kv.get("leases", worker);
@@ -87,6 +103,33 @@ export const workersOf = async ({ kv }: Pick<EventStore, "kv">): Promise<string[
 
 /** Which of the workers does the work that needs only one: the one whose lease comes first by name. */
 export const leaderOf = (workers: readonly string[]): string | undefined => workers.toSorted()[0];
+
+/** The live workers, each with the machines that it knows. The lease of an older Lightsout does not name them. */
+export async function machinesOfWorkers({ kv }: Pick<EventStore, "kv">): Promise<ReadonlyMap<string, KnownMachines | undefined>> {
+  const leases = await createRecords<{ readonly machines?: KnownMachines }>(kv, "leases").all();
+  return new Map(leases.map(({ key, value }) => [key, value.machines]));
+}
+
+/** One worker's part of the machines. */
+export interface Share {
+  /** All live workers. */
+  readonly workers: readonly string[];
+  /** Whether this worker watches the machine. Without a lease it watches none. */
+  isMine(machine: string): boolean;
+  /** Whether all workers know the same machines. Only then has a machine that this worker does not know left the site. */
+  readonly isAgreed: boolean;
+}
+
+/**
+ * A worker shares its machines only with workers that know the same ones. So while their configurations differ, some machines are watched
+ * twice, but none is left to a worker that does not know it.
+ */
+export async function shareOf(worker: string, store: Pick<EventStore, "kv">): Promise<Share> {
+  const known = await machinesOfWorkers(store);
+  const workers = [...known.keys()];
+  const peers = workers.filter((other) => known.get(other)?.digest === known.get(worker)?.digest);
+  return { workers, isMine: (machine) => watcherOf(machine, peers) === worker, isAgreed: peers.length === workers.length };
+}
 
 /**
  * Which of the workers watches a machine: the one with the highest hash of both names. So the workers share the machines evenly without

@@ -59,7 +59,7 @@ export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, 
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isObject, isSameJson, jsonOf, present } from "./json.ts";
 export { isLeader, whileLeading } from "./leader.ts";
-export { clearLeases, type LeaseTimes, watcherOf, workersOf } from "./leases.ts";
+export { clearLeases, type KnownMachines, type LeaseTimes, machinesOfWorkers, shareOf } from "./leases.ts";
 export type { Ledger, LedgerEntry } from "./ledger.ts";
 export {
   createLedger,

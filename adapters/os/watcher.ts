@@ -8,9 +8,8 @@ import {
   type LedgerEntry,
   type RuntimeContext,
   type Stop,
+  shareOf,
   startPolling,
-  watcherOf,
-  workersOf,
 } from "#events";
 import type { Talos, TalosMachines } from "./port.ts";
 import { createSeen, publishChanges, type Seen } from "./seen.ts";
@@ -87,9 +86,9 @@ export function watchTalos(options: {
 
   /** The machines of this worker. Leaves out those that sleep, because each would delay the round by a timeout. */
   const mine = async () => {
-    const workers = await workersOf(runtime.store).catch(() => []);
+    const share = await shareOf(runtime.worker(), runtime.store).catch(() => undefined);
     const ledger = await runtime.picture.records<LedgerEntry>("ledger").catch(() => undefined);
-    const watched = new Set(machines().filter((machine) => watcherOf(machine, workers) === runtime.worker()));
+    const watched = new Set(share && machines().filter(share.isMine));
     seen.forgetAllBut(watched);
     return [...watched].filter((machine) => !ledger?.get(encodeToken(machine))?.value.asleep);
   };

@@ -9,11 +9,10 @@ import {
   powerKey,
   type RuntimeContext,
   type Stop,
+  shareOf,
   stableId,
   startPolling,
   switchedOffBy,
-  watcherOf,
-  workersOf,
 } from "#events";
 import { raceAbort } from "../race-abort.ts";
 import { createPace } from "./governor.ts";
@@ -195,11 +194,9 @@ export function watchPower(options: {
       failed = true;
     };
     const began = new Date(clock.now()).toISOString();
-    const [known, workers] = await Promise.all([picture.records<PowerSeen>("seen"), workersOf(store)]).catch(
-      (error: unknown) => [onStoreError(error), []] as const,
-    );
     const worker = runtime.worker();
-    const mine = known ? options.machines().filter((machine) => watcherOf(machine, workers) === worker) : [];
+    const [known, share] = (await Promise.all([picture.records<PowerSeen>("seen"), shareOf(worker, store)]).catch(onStoreError)) ?? [];
+    const mine = share ? options.machines().filter(share.isMine) : [];
     const groups = Math.ceil(mine.length / groupSize);
     const pace = createPace(clock, (1000 * atOnce) / (groups * perSecond), signal);
     for (const [index, machine] of mine.entries()) {
@@ -215,8 +212,8 @@ export function watchPower(options: {
     rounds += 1;
     await Promise.race([Promise.all(asking.values()), clock.sleep(slowMs, signal).catch(() => undefined)]);
     // A worker without a lease has read nothing. If a change could not be stored, the records are as old as before.
-    const isComplete = workers.some((one) => one === worker) && !failed && !signal.aborted;
-    if (isComplete) await notePowerRound(store, worker, began, workers).catch(onStoreError);
+    const isComplete = share?.workers.includes(worker) && !failed && !signal.aborted;
+    if (share && isComplete) await notePowerRound(store, worker, began, share.workers).catch(onStoreError);
     storeUnreachable = failed;
   };
   const stop = startPolling(clock, round, jittered(everyMs));

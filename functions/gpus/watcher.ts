@@ -14,8 +14,7 @@ import {
   openFaults,
   type RuntimeContext,
   type Stop,
-  watcherOf,
-  workersOf,
+  shareOf,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { addStreamed, withSerials } from "./faults.ts";
@@ -186,12 +185,16 @@ export function watchGpus(runtime: Runtime, ports: Pick<Ports, "cluster" | "gpus
   };
 
   const round = async () => {
-    const [workers, ledger, seen] = await Promise.all([workersOf(store), picture.records<LedgerEntry>("ledger"), picture.records("seen")]);
+    const [share, ledger, seen] = await Promise.all([
+      shareOf(runtime.worker(), store),
+      picture.records<LedgerEntry>("ledger"),
+      picture.records("seen"),
+    ]);
     const nodes = new Map(ports.cluster.seen()?.nodes.map((node) => [node.machine, node]));
     const before = watched.size;
     for (const { gpus, name } of ports.inventory.machines()) {
       if (gpus === 0) continue;
-      const isMine = watcherOf(name, workers) === runtime.worker() && ledger.get(encodeToken(name))?.value.want !== "off";
+      const isMine = share.isMine(name) && ledger.get(encodeToken(name))?.value.want !== "off";
       if (!isMine) {
         watched.get(name)?.stop.abort();
         watched.delete(name);

@@ -9,11 +9,10 @@ import {
   powerKey,
   type RuntimeContext,
   type Stop,
+  shareOf,
   stableId,
   startPolling,
   UnsupportedError,
-  watcherOf,
-  workersOf,
 } from "#events";
 import { withLowPriority } from "../../power/governor.ts";
 import type { BmcEvents, Powers, Subscription } from "../../power/port.ts";
@@ -51,10 +50,9 @@ export function keepSubscriptions(options: KeeperOptions): Stop {
   const dueAt = new Map<string, number>();
 
   const round = async (signal: AbortSignal) => {
-    const [seen, workers] = await Promise.all([picture.records<PowerSeen>("seen"), workersOf(store)]);
-    const isMine = (machine: string) => watcherOf(machine, workers) === runtime.worker();
+    const [seen, { isAgreed, isMine }] = await Promise.all([picture.records<PowerSeen>("seen"), shareOf(runtime.worker(), store)]);
     for (const { machine } of await allSubscribed(runtime)) {
-      if (able.get(machine) || !isMine(machine)) continue;
+      if (able.get(machine) || !isAgreed || !isMine(machine)) continue;
       await recordOf(machine, runtime).remove();
       log.note("warn", `${machine} or its BMC has left the inventory. Delete its event subscription at the BMC`);
     }

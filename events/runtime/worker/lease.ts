@@ -1,6 +1,6 @@
 import type { Clock } from "../../clock.ts";
 import { explain } from "../../errors.ts";
-import { holdLease, type Lease, type LeaseTimes } from "../../leases.ts";
+import { holdLease, type KnownMachines, type Lease, type LeaseTimes } from "../../leases.ts";
 import type { EventStore } from "../../store.ts";
 import type { RuntimeLog } from "../context.ts";
 
@@ -21,17 +21,24 @@ export interface WorkerLease {
 
 const againMs = 1000;
 
-export function createWorkerLease(options: { store: EventStore; clock: Clock; times: LeaseTimes; log: RuntimeLog }): WorkerLease {
-  const { store, clock, times, log } = options;
+export function createWorkerLease(options: {
+  store: EventStore;
+  clock: Clock;
+  times: LeaseTimes;
+  log: RuntimeLog;
+  machines: KnownMachines | undefined;
+}): WorkerLease {
+  const { store, clock, times, log, machines } = options;
   const over = new AbortController();
   let lease: Lease | undefined;
   let renewed: Promise<void> = Promise.resolve();
 
   const take = async (onLost: () => void) => {
-    lease = await holdLease(store, clock, times, () => {
+    const lost = () => {
       onLost();
       renewed = renew(onLost);
-    });
+    };
+    lease = await holdLease(store, clock, times, lost, machines);
   };
   const renew = async (onLost: () => void): Promise<void> => {
     while (!over.signal.aborted) {

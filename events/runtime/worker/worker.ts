@@ -4,7 +4,7 @@ import type { Clock } from "../../clock.ts";
 import { createSharedTimer } from "../../clock.ts";
 import type { EventDefinition, Incoming } from "../../define-event.ts";
 import { createFleetPicture, recordsIn } from "../../fleet-picture.ts";
-import { type LeaseTimes, leaseTimes } from "../../leases.ts";
+import { type KnownMachines, type LeaseTimes, leaseTimes } from "../../leases.ts";
 import { parseRate } from "../../reservations.ts";
 import { createRuns, type Runs } from "../../runs.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
@@ -49,6 +49,8 @@ export interface WorkerOptions {
   /** Which kinds of plans need a second person's approval; default none. */
   readonly approvals?: Approvals;
   readonly leases?: LeaseTimes;
+  /** What the worker's lease says about the machines that it knows. */
+  readonly machines?: KnownMachines;
   /** Overrides the default times for which finished runs and dead letters are kept. */
   readonly keep?: Partial<Retention>;
   readonly replay?: boolean;
@@ -111,7 +113,7 @@ export const createWorker = (options: BaseOptions & WorkerOptions): Worker => cr
 export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker {
   const { store, clock } = base.runtime;
   const { log = silent, leases = leaseTimes } = options;
-  const lease = createWorkerLease({ store, clock, times: leases, log });
+  const lease = createWorkerLease({ store, clock, times: leases, log, machines: options.machines });
   const shared: GuardSources["runtime"] = {
     ...base.runtime,
     ports: options.ports,

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { watchTalos } from "#adapters/os/watcher.ts";
-import { type CloudEvent, createMemoryStore, createWorker, DeviceError, type EventStore, type RuntimeContext, watcherOf } from "#events";
+import { type CloudEvent, createMemoryStore, createWorker, DeviceError, type EventStore, type RuntimeContext } from "#events";
+import { watcherOf } from "#events/leases.ts";
 import { createFakeTime, createFakeWorld, type FakeClock } from "#functions/testing/mod.ts";
 import { createRig, until } from "./talos/rig.ts";
 

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, powerReadSince, watcherOf } from "#events";
+import { createMemoryStore, createWorker, type EventStore, type PowerSeen, powerKey, powerReadSince } from "#events";
+import { watcherOf } from "#events/leases.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 
 async function watching(
