@@ -40,6 +40,8 @@ interface Need {
   readonly since: number;
   /** Its cause is an open fault. */
   readonly isFault?: true;
+  /** A restart has fulfilled the request, so its run only removes the label. */
+  readonly isFulfilled?: boolean;
   /** When Lightsout first saw the machine's present boot. */
   readonly bootAt?: number | undefined;
 }
@@ -121,13 +123,14 @@ function needOf(
   { inventory }: Watching,
 ): Need | undefined {
   const { entry, record, request } = known;
-  const reboot = request && { event: rebootLabelled as EventDefinition, data: { machine }, since: request.at };
+  const isFulfilled = request?.bootId !== node.bootID;
+  const reboot = request && { event: rebootLabelled as EventDefinition, data: { machine }, since: request.at, isFulfilled };
   if (!inventory.machine(machine).gpuFaults) return reboot;
   const repair = (reason: string, since: number) => ({ event: gpuRepairDue as EventDefinition, data: { machine, reason }, since });
   const [aside] = setAside(record);
   if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`its Node has lost the label ${noGpuPods}`, aside.lemon.at);
   // A GPU that is set aside gets no further restart. So a run starts only to remove the label of a request that is already fulfilled.
-  if (aside) return request?.bootId === node.bootID ? undefined : reboot;
+  if (aside) return isFulfilled ? reboot : undefined;
   const faults = seriousFaults(record);
   const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
   const since = Math.max(...faults.map(({ openedAt }) => openedAt));
@@ -137,7 +140,8 @@ function needOf(
 }
 
 /** Publishes the event of a need, unless a run works on it, a person has said no, a run has given up, or the last has only just ended. */
-async function begin({ bootAt = 0, data, event, isFault, since }: Need, runtime: RuntimeContext, { inventory }: Watching): Promise<void> {
+async function begin(need: Need, runtime: RuntimeContext, { inventory }: Watching): Promise<void> {
+  const { bootAt = 0, data, event, isFault, isFulfilled, since } = need;
   const { bus, clock, settings, site, store } = runtime;
   const { machine } = data;
   const now = clock.now();
@@ -149,7 +153,9 @@ async function begin({ bootAt = 0, data, event, isFault, since }: Need, runtime:
   const [last] = earlier;
   // If the last repair was refused and a person has restarted the machine since, its GPUs are checked at once.
   const isOvertaken = last?.reason.startsWith("refused") && Date.parse(last.updatedAt) < bootAt;
-  if (last && !isOvertaken && (isEndedByPerson(last) || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
+  // A person's no was about the reboot. A label that stayed for ever would hide every later request.
+  const isDeclined = last && isEndedByPerson(last) && !isFulfilled;
+  if (last && !isOvertaken && (isDeclined || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
   if (isFault && last?.reason.startsWith(`failed: ${unknownCard} `)) return;
   if (last?.reason.startsWith("observed") && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return;
   // The id is stable, so workers that reach the same decision publish only one event.

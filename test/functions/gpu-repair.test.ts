@@ -647,6 +647,18 @@ describe("NVSentinel's label", () => {
     expect([await end(nth(3, machine, "reboot-request")), box.node.labels]).toEqual(["ok: it was restarted since the request", {}]);
   });
 
+  test("stays when a person cancels the reboot, and goes with the next restart, so that NVSentinel can ask again", async () => {
+    const { box, clock, nth, restarts, rig } = await start(answering);
+    await rig.say("trust-changed", { scope: "machine", name: machine, trust: "ask" });
+    box.node.labels[label] = "requested-by-nvsentinel";
+    await rig.say("run-cancel-requested", { run: await nth(1, machine, "reboot-request") });
+    await clock.sleep(10 * minute);
+    expect([Object.keys(box.node.labels), (await rig.runsOf(machine)).length]).toEqual([[label], 1]);
+    box.goDown("firmware");
+    await clock.sleep(5 * minute);
+    expect([box.node.labels, restarts().on]).toEqual([{}, 0]);
+  });
+
   test("on a lost machine is fulfilled by its recovery, and no repair can be ordered meanwhile", async () => {
     const { box, clock, end, nth, restarts, rig } = await start({ ...answering, count: 6 });
     await rig.say("hold-requested", { scope: "machine", name: machine, reason: "looking" });
