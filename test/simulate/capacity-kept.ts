@@ -55,6 +55,12 @@ export const mendedInPool: readonly Kept[] = [
     { min: 0, ups: true },
   ),
   kept(
+    "the judge takes a machine for lost that the battery keeps off in the middle of a power cycle",
+    "a loss is noticed within minutes",
+    [happening(240, "mains fails", "gpu-1", 1500), happening(244, "cycle --hard", "gpu-1")],
+    { min: 0, ups: true },
+  ),
+  kept(
     "a machine that a freeze keeps off after a mains failure counts as awake",
     "a pool under its minimum wakes a machine, or a person is told",
     [happening(1200, "mains fails", "gpu-1", 300), happening(1600, "freeze", "gpu-1", 3600)],

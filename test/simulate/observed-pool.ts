@@ -1,3 +1,4 @@
+import { type ActVerb, switchesOff } from "#events";
 import type { FakeUps, FakeWorld } from "#functions/testing/mod.ts";
 import type { FakeWorkload } from "#functions/testing/workloads.ts";
 import type { Observed, SeenRun, Sent } from "./observed.ts";
@@ -6,7 +7,11 @@ import type { Observed, SeenRun, Sent } from "./observed.ts";
 const plannedMs = 150_000;
 
 /** Records from the outside which machines sleep, which pods wait, and whether the site has mains. It never reads the ledger. */
-export function createObservedPool(observed: () => Pick<Observed, "now" | "wanted">, world: () => FakeWorld, ups: FakeUps | undefined) {
+export function createObservedPool(
+  observed: () => Pick<Observed, "now" | "sent" | "wanted">,
+  world: () => FakeWorld,
+  ups: FakeUps | undefined,
+) {
   const now = () => observed().now();
   const workloads = new Map<string, FakeWorkload>();
   /** When a sleep shut each machine down, and how often Lightsout had uncordoned it by then. */
@@ -29,6 +34,12 @@ export function createObservedPool(observed: () => Pick<Observed, "now" | "wante
     const { at = -1, uncordons } = shutDown.get(machine) ?? {};
     return at >= (observed().wanted.get(machine)?.at ?? 0) && uncordons === world().machine(machine).did.uncordon;
   };
+  /** Whether a run has switched the machine off that meant to switch it on again. A battery keeps it off without sending anything. */
+  const isOffInCycle = (machine: string): boolean => {
+    const last = observed().sent.findLast((one) => one.machine === machine);
+    const isOff = last !== undefined && switchesOff(last.verb as ActVerb) && world().machine(machine).power() === "off";
+    return isOff && !["sleep", "power-off"].includes(last.function);
+  };
   const wasOnBattery = (withinMs: number): boolean => battery !== undefined && now() - (battery.to ?? now()) <= withinMs;
 
   return {
@@ -44,8 +55,9 @@ export function createObservedPool(observed: () => Pick<Observed, "now" | "wante
       if (name === "battery-off") shed.add(machine);
       else if (verb === "power-on") shed.delete(machine);
     },
-    /** A sleeper that somebody has switched on may need no uncordon. */
     finished({ function: name, machine, ok }: SeenRun): void {
+      if (ok && name === "battery-off" && isOffInCycle(machine)) shed.add(machine);
+      // A sleeper that somebody has switched on may need no uncordon.
       if (ok && ["wake", "upgrade", "component-upgrade"].includes(name) && world().machine(machine).up()) shutDown.delete(machine);
     },
     deploy(name: string, workload: FakeWorkload): void {
