@@ -115,6 +115,18 @@ test("mended: a revival shuts a machine down without a drain whose deleted Node 
   expect(story).toContainEqual(expect.stringContaining('intent "again: power off, try 2: power off"'));
 });
 
+test("mended: a simulated person starts a machine while its recovery relies on their word that it is off", {
+  timeout: 120_000,
+}, async () => {
+  const happenings = [
+    happening(300, "attest", "cp-2", 3600),
+    happening(900, "hangs with its BMC, agreed", "cp-2"),
+    happening(963, "presses its button", "cp-2"),
+  ];
+  const { story, violations } = await simulate({ seed: 1, days: 0.02, machines: 10, processes: 1, outlets: true, happenings });
+  expect(violations, story.join("\n")).toEqual([]);
+});
+
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
   expect([10_001, 100_001, 100_002].map((seed) => historyOf(seed, 1).outlets)).toEqual([undefined, true, undefined]);
 });

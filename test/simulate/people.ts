@@ -1,6 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import {
   approvalDecided,
+  attestationEnded,
   drillRequested,
   freezeReleased,
   freezeRequested,
@@ -22,6 +23,7 @@ import {
   upgradeRequested,
 } from "#events";
 import type { Happening, Kind } from "./happenings.ts";
+import type { SeenRun } from "./observed.ts";
 import { stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 
@@ -244,9 +246,13 @@ export const byPeople = {
   },
   "presses its button": {
     weight: 2,
-    happen({ world, observed }, { machine }) {
+    happen({ world, observed, send }, { machine }) {
       const box = world.machine(machine);
       if (box.power() === "on") observed.failed(machine);
+      // Without a BMC, nothing shows a start before the machine has booted. So the word of a person must hold while a recovery relies on it.
+      const recovers = (run: SeenRun) => run.machine === machine && ["node-lost", "recover"].includes(run.function) && !run.ended;
+      if (box.power() === "off" && observed.attested.has(machine) && observed.runs.values().some(recovers))
+        send(attestationEnded.type, { machine, reason: "I switch it on" });
       box.press(box.power() === "on" ? "off" : "on");
     },
     tell: ({ machine }) => `somebody presses the power button of ${machine}`,
