@@ -1,7 +1,16 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity, Powers } from "#adapters/power/port.ts";
-import { type ActIntent, type ActVerb, DeviceError, type Guard, switchesOff, UnsupportedError } from "#events";
+import {
+  type ActIntent,
+  type ActVerb,
+  DeviceError,
+  type Guard,
+  LightsoutError,
+  switchesOff,
+  UnsupportedError,
+  verdictOfError,
+} from "#events";
 import { disrupts, isHardOrder, isNonDisruptive, isShedding, revives } from "../rules/acts.ts";
 import { judgeIdentity, judgeNode, twinsIn } from "../rules/identity.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
@@ -29,27 +38,28 @@ function needsNoBmc(machine: Machine, { observed, verb }: ActIntent): boolean {
   return machine.mains !== undefined && (verb.startsWith("mains-") || (switchesOff(verb) && observed.is === "done"));
 }
 
-/**
- * The identity that the BMC reports. `undefined` if the BMC does not answer and need not: the act does not use the BMC, or a person has
- * attested that the machine is off.
- */
-async function bmcIdentity(
-  power: Powers,
+/** Whether the act needs no answer of a silent BMC: it does not use the BMC, or a person has attested that the machine is off. */
+async function passesSilence(
   intent: ActIntent,
   hasOutlets: boolean,
-  attested: (machine: string) => Promise<boolean>,
-): Promise<BmcIdentity | undefined> {
+  { attested, power }: { power: Powers; attested: (machine: string) => Promise<boolean> },
+): Promise<boolean> {
+  const { machine, planned, verb } = intent;
+  if (hasOutlets && besideBmcWithOutlets.includes(verb)) return true;
+  // A plan has not revived the BMC, so it cannot ask it.
+  if (planned && revives(intent)) return true;
+  // A wake asks about `power-on` before it has given the BMC its mains back.
+  if (hasOutlets && verb === "power-on" && (await power.of(machine).state()).state === "off") return true;
+  if (isShedding(intent) && verb === "os-shutdown") return true;
+  return besideBmc.includes(verb) || isNonDisruptive(intent) || (await attested(machine));
+}
+
+/** The identity that the BMC reports, or why it is silent. Silence is a value, because a list may meet thousands, and throwing is slow. */
+async function askBmc(power: Powers, machine: string): Promise<BmcIdentity | LightsoutError> {
   try {
-    return await power.of(intent.machine).identity();
+    return await power.of(machine).identity();
   } catch (error) {
-    const silent = error instanceof DeviceError || error instanceof UnsupportedError;
-    if (silent && hasOutlets && besideBmcWithOutlets.includes(intent.verb)) return undefined;
-    // A plan has not revived the BMC, so it cannot ask it.
-    if (silent && intent.planned && revives(intent)) return undefined;
-    // A wake asks about `power-on` before it has given the BMC its mains back.
-    if (silent && hasOutlets && intent.verb === "power-on" && (await power.of(intent.machine).state()).state === "off") return undefined;
-    if (silent && isShedding(intent) && intent.verb === "os-shutdown") return undefined;
-    if (silent && (besideBmc.includes(intent.verb) || isNonDisruptive(intent) || (await attested(intent.machine)))) return undefined;
+    if (error instanceof DeviceError || error instanceof UnsupportedError) return error;
     throw error;
   }
 }
@@ -81,9 +91,10 @@ export function identityGuard(options: {
       const machine = options.inventory.machine(intent.machine);
       const twin = twinsIn(options.inventory.machines()).get(machine.name);
       if (twin !== undefined) return refuse(`${twin} has the same uuid in the inventory, so the two machines cannot be told apart`);
-      const bmc = needsNoBmc(machine, intent)
-        ? undefined
-        : await bmcIdentity(options.power, intent, machine.mains !== undefined, options.attested);
+      const told = needsNoBmc(machine, intent) ? undefined : await askBmc(options.power, machine.name);
+      const isSilent = told instanceof LightsoutError;
+      if (isSilent && !(await passesSilence(intent, machine.mains !== undefined, options))) return verdictOfError("identity", told);
+      const bmc = isSilent ? undefined : told;
       // Powering on, and a power cut that a person requests, must work while the cluster is down. Then the BMC and the inventory are
       // enough.
       const node = await options.node(intent.machine).catch((error: unknown) => {
