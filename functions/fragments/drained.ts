@@ -1,4 +1,5 @@
-import { type Act, type ActOutcome, RefusedError, type Step, switchesOff } from "#events";
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { type Act, type ActOutcome, GateClosedError, RefusedError, type Step, switchesOff, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { takesPods } from "../rules/journals.ts";
 import { detachedOrAgreed } from "./detached.ts";
@@ -42,12 +43,30 @@ export async function actWhenDrained(
   return outcome;
 }
 
-/** If the cluster does not answer, the guard `hold` decides: it lets only hard orders pass. */
-const unlessItTakesPods = (act: Act, ports: Draining): Act => ({
-  ...act,
-  async before(signal) {
-    const [now, node] = await Promise.all([(act.before ?? act.observe)(signal), nodeIfReachable(act.machine, ports, signal)]);
-    const isOpen = node !== undefined && !node.unschedulable && (node.ready === "true" || node.ready === "false");
-    return now.is === "not-done" && isOpen ? { is: "done", seen: takesPods, isNeedless: true } : now;
-  },
-});
+/** How long the cluster has for its answer right before an act is sent. */
+const lastLookMs = 3000;
+
+const isOpen = (node: NodeView | undefined) =>
+  node !== undefined && !node.unschedulable && (node.ready === "true" || node.ready === "false");
+
+/**
+ * If the cluster does not answer, the guard `hold` decides: it lets only hard orders pass. But the cluster may be back when that guard asks,
+ * so a Node that was not seen is read once more before the act is sent.
+ */
+function unlessItTakesPods(act: Act, ports: Draining): Act {
+  const { machine, verb } = act;
+  let wasSeen = false;
+  return {
+    ...act,
+    async before(signal) {
+      const [now, node] = await Promise.all([(act.before ?? act.observe)(signal), nodeIfReachable(machine, ports, signal)]);
+      wasSeen = node !== undefined;
+      return now.is === "not-done" && isOpen(node) ? { is: "done", seen: takesPods, isNeedless: true } : now;
+    },
+    async perform(permit) {
+      if (!wasSeen && isOpen(await nodeIfReachable(machine, ports, withTimeout(permit.signal, lastLookMs))))
+        throw new GateClosedError(machine, verb, "its Node takes pods");
+      return act.perform(permit);
+    },
+  };
+}

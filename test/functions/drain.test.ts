@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { DeviceError } from "#events";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
@@ -78,6 +79,26 @@ test.each([
   if (order !== "power-cycle") return;
   const [off, on] = (await rig.journal(run)).filter((entry) => entry.is === "intent" && entry.verb !== "cordon");
   expect((on?.at ?? 0) - (off?.at ?? 0)).toBeGreaterThan(60_000);
+});
+
+test("a Node that was uncordoned while the cluster was silent is drained, although only the guards hear the cluster again", async () => {
+  const { box, rig, run } = await askedBeforeShutdown("power-off-requested", true);
+  const { cluster } = rig.world.ports;
+  const { node } = cluster;
+  const silence = new DeviceError("LO_CLUSTER_UNREACHABLE", { target: "gpu-01", operation: "read node", effect: "none" }, "no answer");
+  let isSilent = true;
+  Object.assign(cluster, {
+    node(...[name, signal]: Parameters<typeof node>) {
+      // The act's observation has a signal, and the guards have none.
+      if (!isSilent || !signal) return node(name, signal);
+      isSilent = false;
+      return Promise.reject(silence);
+    },
+  });
+  Object.assign(box.node, { unschedulable: false, cordonedBy: undefined });
+  box.pods = [{ name: "web-1" }];
+  await rig.answer(run, true);
+  expect([await rig.ended(run), isSilent, box.did.drain, box.power()]).toEqual(["ok", false, 2, "off"]);
 });
 
 test("a machine whose Node is uncordoned after every drain keeps running, and the order says why", async () => {
