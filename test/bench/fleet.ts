@@ -60,14 +60,15 @@ async function measure(size: number): Promise<number> {
     const ready = await used(program);
     await untilRead(url);
     const readMs = performance.now() - started;
-    const first = await timeLists(program, url);
+    const first = await timeLists(program, `${url}/v1/machines`);
+    const page = await timeLists(program, `${url}/v1/machines?pool=default&after=m${Math.ceil(size / 2)}&limit=100`);
 
     const before = await used(program);
     await sleep(quietMs);
     const after = await used(program);
     const cpu = (cpuMs(after) - cpuMs(before)) / quietMs;
     // A quiet process gives memory back, which can make the next lists slower.
-    const later = await timeLists(program, url);
+    const later = await timeLists(program, `${url}/v1/machines`);
 
     const lost = Math.ceil(size / 50);
     world.lose(lost);
@@ -77,7 +78,8 @@ async function measure(size: number): Promise<number> {
     const loss = await used(program);
     process.stdout.write(
       `${size} machines: ready after ${seconds(readyMs)}, all BMCs read after ${seconds(readMs)}; ` +
-        `list ${millis(first.ms)}, later ${millis(later.ms)}; quiet ${percent(cpu)} of a core, ${Math.round(after.rss / 2 ** 20)} MiB, ` +
+        `list ${millis(first.ms)}, later ${millis(later.ms)}, a page ${millis(page.ms)}; ` +
+        `quiet ${percent(cpu)} of a core, ${Math.round(after.rss / 2 ** 20)} MiB, ` +
         `longest stall ${millis(after.stallMs)}, ${millis(loss.stallMs)} while 2 % are lost\n` +
         `  processor time of the event loop: ready ${seconds(ready.loopMs)}; list ${millis(first.loopMs)}, later ${millis(later.loopMs)}; ` +
         `longest stall ${millis(after.busyMs)}, ${millis(loss.busyMs)} while 2 % are lost; load average ${loadavg()[0]?.toFixed(1)}\n`,
@@ -216,14 +218,16 @@ export async function used(program: ChildProcess): Promise<Used> {
   return (await answer)[0] as Used;
 }
 
-/** The median time of five lists, and the mean processor time of the event loop during one. */
+/** The median time until the last byte of five lists, and the mean processor time of the event loop during one. */
 async function timeLists(program: ChildProcess, url: string): Promise<{ readonly ms: number; readonly loopMs: number }> {
   const rounds = 5;
   const before = await used(program);
   const taken: number[] = [];
   for (let round = 0; round < rounds; round += 1) {
     const started = performance.now();
-    await list(url);
+    const response = await fetch(url);
+    if (!response.ok) throw new Error(`${url}: ${response.status} ${await response.text()}`);
+    await response.body?.pipeTo(new WritableStream());
     taken.push(performance.now() - started);
   }
   const loopMs = ((await used(program)).loopMs - before.loopMs) / rounds;
