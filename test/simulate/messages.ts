@@ -34,7 +34,7 @@ export type MessageJudge = ReturnType<typeof createMessageJudge>;
 export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant: string, what: string | undefined) => void) {
   const { observed } = site;
   const questions = new Map<string | undefined, { readonly ask: string; readonly at: number }>();
-  const judgeUrgent = createUrgentJudge(onCall, wrong);
+  const judgeUrgent = createUrgentJudge(onCall, site, wrong);
   /** When each open message last had a cause. */
   const neededAt = new Map<OnPhone, number>();
   let [judged, deaths, calmSince, answeredAt] = [0, 0, 0, Number.NEGATIVE_INFINITY];
@@ -79,13 +79,17 @@ export function createMessageJudge(onCall: OnCall, site: Site, wrong: (invariant
   };
 }
 
-/** Follows each urgent machine, and each urgent entry without machines. */
-function createUrgentJudge({ versions }: OnCall, wrong: (invariant: string, what: string) => void) {
+/**
+ * Follows each urgent machine, and each urgent entry without machines. An entry about machines that are down may also name running ones
+ * whose orders wait for it. Nobody is woken again for those.
+ */
+function createUrgentJudge({ versions }: OnCall, { world }: Site, wrong: (invariant: string, what: string) => void) {
   const urgent = new Map<string, { readonly firstAt: number; readonly unbrokenSince: number; readonly lastAt: number }>();
   let lookedAt = 0;
   return ({ attention }: Shown, { answeredAt, calmSince, now }: Readonly<Record<"now" | "calmSince" | "answeredAt", number>>) => {
     for (const { id, machines, what } of attention.filter(({ severity }) => severity === "urgent")) {
-      for (const key of machines.length === 0 ? [id] : machines) {
+      const down = machines.filter((name) => now - world.machine(name).lastUp() > minuteMs);
+      for (const key of [down, machines].find(({ length }) => length > 0) ?? [id]) {
         const last = urgent.get(key);
         const firstAt = last && now - last.lastAt <= countsMs ? last.firstAt : now;
         const unbrokenSince = last && last.lastAt >= lookedAt ? last.unbrokenSince : now;

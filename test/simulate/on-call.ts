@@ -1,6 +1,6 @@
 import type { Button, Message } from "#adapters/chat/port.ts";
 import type { Config } from "#config/schema.ts";
-import { type Clock, freezeReleased, holdReleased } from "#events";
+import { type Clock, freezeReleased, holdReleased, isSameJson } from "#events";
 import { forDuration } from "./faults.ts";
 import type { Happening, Kind } from "./happenings.ts";
 import { createPhones, type OnPhone } from "./phones.ts";
@@ -46,9 +46,12 @@ export function createOnCall(clock: Clock, tell: (who: string, what: string) => 
     const change = edits === 0 ? `arrives as ${message.severity}` : message.over ? "ends" : "is edited";
     tell(person, `message ${phones.all.indexOf(of)} ${change}: ${message.text}`);
   });
-  const press = async (read: Version, { does, label }: Button) => {
+  const press = async (read: Version, button: Button) => {
+    const { does, label } = button;
     const { message, person } = read.of;
-    const pressed: Press = { read, does, at: clock.mono(), wasOver: message.over };
+    // A message that is sent again with sound replaces the silent one, and has the same buttons.
+    const isStillShown = phones.of(person).some(({ buttons, over }) => !over && buttons.some((one) => isSameJson(one, button)));
+    const pressed: Press = { read, does, at: clock.mono(), wasOver: message.over && !isStillShown };
     presses.push(pressed);
     const reply = await phones.press(person, read.message, label).catch(String);
     pressed.repliedAt = clock.mono();
