@@ -48,6 +48,24 @@ test("four requests of another program to cycle a machine cycle it once", { time
   expect(story.filter((line) => line.includes('intent "power on"'))).toHaveLength(1);
 });
 
+test.each([6, 7, 8])("the judge knows a run whose process dies while it starts it (%i)", { timeout }, async (nth) => {
+  const happenings = [
+    happening(600, "a worker dies in the middle", "worker-4", 20, nth),
+    happening(601, "install, agreed", "worker-4", 240),
+  ];
+  const { story, violations } = await simulate({
+    seed: 1,
+    days: 0.02,
+    machines: 10,
+    processes: 1,
+    pace: "close",
+    maintenance: true,
+    happenings,
+  });
+  expect(violations).toEqual([]);
+  expect(story.filter((line) => line.endsWith("started install for worker-4"))).toHaveLength(1);
+});
+
 test.each([...mended, ...mendedInPool, ...mendedInQueues])("mended: $defect", { timeout }, async (kept) => {
   const { story, violations } = await simulate(kept);
   const broken = violations.filter(({ invariant }) => invariant === kept.invariant || !brokenToday.has(invariant));

@@ -11,6 +11,7 @@ import { createCapacityJudge } from "./capacity.ts";
 import { createRepairJudge, gpuInvariants } from "./gpus.ts";
 import { type Happening, kindOf } from "./happenings.ts";
 import { requestInvariants } from "./invariants.ts";
+import { tapJournals } from "./journals.ts";
 import { keepJudging } from "./judging.ts";
 import { createMainsJudge, type MainsJudge } from "./mains.ts";
 import { prepareMaintenance } from "./maintenance.ts";
@@ -141,23 +142,21 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const processes: Process[] = [];
   let changes = 0;
   const configNow = () => (onCall ? withPeople(configOf(history, changes)) : configOf(history, changes));
+  const tapped = tapJournals(store, (process, run, fact) => {
+    if (fact.is === "started") acceptedByRun(fact.event.id, run.run);
+    observed.fact(run, fact);
+    judgeRepair(run, fact, { world, observed });
+    messages?.fact(fact);
+    story.fact(process, run, fact);
+  });
   const start = async (name: string) => {
     const process = await startProcess({
-      ...{ name, config: configNow(), store, time, pace, sabotage },
+      ...{ name, config: configNow(), store: tapped(name), time, pace, sabotage },
       ports: { ...world.ports, supplies, ...(sabotage.talos && { talos: sabotage.talos(world.ports.talos) }) },
       chats: onCall ? [onCall.phones.chat] : [],
       // Each process gets a slightly different wall clock.
       wallOffsetMs: processes.length * 700,
-      log: {
-        fact(run, fact) {
-          if (fact.is === "started") acceptedByRun(fact.event.id, run.run);
-          observed.fact(run, fact);
-          judgeRepair(run, fact, { world, observed });
-          messages?.fact(fact);
-          story.fact(name, run, fact);
-        },
-        note: (level, message) => story.note(name, level, message),
-      },
+      log: { fact: () => undefined, note: (level, message) => story.note(name, level, message) },
     });
     processes.push(process);
   };
