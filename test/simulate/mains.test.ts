@@ -127,6 +127,17 @@ test("mended: a simulated person starts a machine while its recovery relies on t
   expect(violations, story.join("\n")).toEqual([]);
 });
 
+test("mended: the judge gives no time to switch on the outlet of a machine that was meant to be off", { timeout: 120_000 }, async () => {
+  const happenings = [
+    happening(600, "off --hard", "worker-2"),
+    happening(660, "approve", "worker-2"),
+    happening(3600, "freeze", "worker-2", 120),
+    happening(3650, "on", "worker-2"),
+  ];
+  const { story, violations } = await simulate({ seed: 1, days: 0.05, machines: 10, processes: 1, outlets: true, happenings });
+  expect(violations, story.join("\n")).toEqual([]);
+});
+
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
   expect([10_001, 100_001, 100_002].map((seed) => historyOf(seed, 1).outlets)).toEqual([undefined, true, undefined]);
 });

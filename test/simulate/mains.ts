@@ -181,6 +181,7 @@ const isCut = ({ outlets }: FakeMachine) => outlets.some((outlet) => !outlet.isO
 export function createMainsJudge({ observed, world }: Site) {
   /** The run that has taken the mains from each BMC that is silent for good. */
   const tried = new Map<string, string>();
+  const meantOffAt = new Map<string, number>();
   const yesOf = ({ run }: Sent) => observed.runs.get(run)?.yes ?? [];
 
   const ofRequests: Readonly<Record<string, (sent: Sent) => string | undefined>> = {
@@ -233,9 +234,9 @@ export function createMainsJudge({ observed, world }: Site) {
       for (const box of world.machines().filter(isCut)) {
         const last = observed.sent.findLast(({ machine, verb }) => machine === box.name && verb.startsWith("mains-"));
         if (!last || (observed.lastFaultAt.get(box.name) ?? 0) > last.at) continue;
-        if (observed.now() - Math.max(last.at, attendedSince) < 25 * minuteMs) continue;
-        // A machine that has only outlets is off by them.
-        if (!box.facts.bmc && ledger.get(box.name)?.want === "off") continue;
+        // A machine that has only outlets is off by them. Its time counts from when it was last meant to be off.
+        if (!box.facts.bmc && ledger.get(box.name)?.want === "off") meantOffAt.set(box.name, observed.now());
+        if (observed.now() - Math.max(last.at, attendedSince, meantOffAt.get(box.name) ?? 0) < 25 * minuteMs) continue;
         if (!attention.some(({ machines }) => machines.includes(box.name)))
           return `an outlet of ${box.name} has been off for ${ago(observed.now() - last.at)}, and nobody is told`;
       }
