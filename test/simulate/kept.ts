@@ -294,6 +294,3 @@ export const mended: readonly Kept[] = [
     wol: true,
   },
 ];
-
-/** Open defects. These histories are expected to fail. Move a history to `mended` when its defect is fixed. */
-export const known: readonly Kept[] = [];
