@@ -110,4 +110,23 @@ export const mendedInPool: readonly Kept[] = [
     ),
     ...{ seed: 100_011, gpus: true },
   },
+  {
+    ...kept("the label of a reboot that waits counts as a new template, so a stopped cause wakes another machine", tooMany, [
+      happening(691, "NVSentinel insists", "gpu-1"),
+      happening(1108, "a workload never schedules", "gpu-1", 3600),
+    ]),
+    ...{ capacity: { min: 1 }, gpus: true },
+  },
+  {
+    ...kept(
+      "the judge does not believe that a machine has lost a GPU right after its wake",
+      "no pod waits for a sleeper without a true reason",
+      [
+        happening(1100, "a workload comes", "gpu-1", 900),
+        happening(1200, "a workload comes", "gpu-1", 900, 6),
+        happening(1286, "a bad driver", "gpu-1"),
+      ],
+    ),
+    gpus: true,
+  },
 ];

@@ -35,6 +35,11 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
     wasSilent(name) ||
     now() - Math.max(lastUp(), observed.lastFaultAt.get(name) ?? 0) < readMs;
 
+  /** Whether a GPU failed during this wake, or before the scheduler had had its time, and too few were left for the pod. */
+  const hasLostGpu = ({ asked, ended = now(), machine }: SeenRun, needed: number) =>
+    world.machine(machine).facts.gpus === needed &&
+    observed.gpuFailures.some((one) => one.machine === machine && one.at >= asked && one.at < ended + 2 * minuteMs);
+
   /** The reasons not to wake a sleeper, each with what makes it true. */
   const reasons: readonly (readonly [RegExp, (name: string) => boolean])[] = [
     [/frozen by alice/, () => observed.frozen !== undefined],
@@ -62,11 +67,13 @@ export function createWaitJudge(happenings: readonly Happening[], { observed, wo
 
   /** Returns the part of an answer that is not true, or that is no reason to wait this long. */
   const untrue = (workload: string, sleepers: readonly FakeMachine[], { answer, machine, others, reason }: WhyPod): string | undefined => {
-    const { neverSchedules } = pool.workloads.get(workload) ?? {};
+    const { gpus = 0, neverSchedules } = pool.workloads.get(workload) ?? {};
     const unless = (isTrue: boolean | undefined) => (isTrue ? undefined : answer);
     const wakes = [...observed.runs.values()].filter(({ planned }) => planned?.includes(workload));
     if (reason === "waking") return unless(machine !== undefined && (isBusy(machine) || awaitsItsTurn(machine)));
     if (reason === "has-room") return unless(neverSchedules && machine !== undefined && takesPods(world.machine(machine)));
+    const changed = /(\S+) was woken for it, but has changed/.exec(answer)?.[1];
+    if (changed !== undefined) return unless(wakes.some((wake) => wake.machine === changed && hasLostGpu(wake, gpus)));
     if (reason === "stopped") return unless(answer.includes("the scheduler") ? neverSchedules : wakes.filter(({ ok }) => !ok).length >= 2);
     for (const { name } of sleepers) {
       const why = others.find(({ machines }) => machines.includes(name))?.why ?? "";
