@@ -15,13 +15,9 @@ import type { Answered } from "./unit.ts";
 
 const timeout = 240_000;
 
-/** Random histories may violate an invariant as long as a known defect violates it too. */
-const brokenToday = new Set(known.map(({ invariant }) => invariant));
-
-test.each([301, 313, 2012, 30_058])("seed %i: a bad day breaks no promise that holds today", { timeout }, async (seed) => {
+test.each([301, 313, 2012, 30_058])("seed %i: a bad day breaks no promise", { timeout }, async (seed) => {
   const { story, violations } = await simulate(withAlerts(historyOf(seed, 1)));
-  const broken = violations.filter(({ invariant }) => !brokenToday.has(invariant));
-  expect(broken, story.join("\n")).toEqual([]);
+  expect(violations, story.join("\n")).toEqual([]);
 });
 
 test("the same seed is the same story, to the second", { timeout }, async () => {
@@ -69,14 +65,13 @@ test.each([6, 7, 8])("the judge knows a run whose process dies while it starts i
 
 test.each([...mended, ...mendedInPool, ...mendedInQueues])("mended: $defect", { timeout }, async (kept) => {
   const { story, violations } = await simulate(kept);
-  const broken = violations.filter(({ invariant }) => invariant === kept.invariant || !brokenToday.has(invariant));
-  expect(broken, story.join("\n")).toEqual([]);
+  expect(violations, story.join("\n")).toEqual([]);
 });
 
 /** A test that fails here is good news: move the history from `known` to `mended`, where it must never fail again. */
 test.each(known)("not mended yet: $defect", { timeout }, async (kept) => {
   const { violations } = await simulate(kept, { only: kept.invariant });
-  expect(violations, "it is mended: move it to `mended` in kept.ts").toMatchObject([{ invariant: kept.invariant }]);
+  expect(violations, "it is mended: move it from known-kept.ts to `mended` in kept.ts").toMatchObject([{ invariant: kept.invariant }]);
 });
 
 describe("the judge finds a program that", () => {
