@@ -1,4 +1,4 @@
-import type { Clock } from "../clock.ts";
+import { type Clock, createAges } from "../clock.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
 import type { Incident } from "../incidents.ts";
@@ -128,14 +128,10 @@ function entriesOf(site: SiteRecords): Found[] {
 
 /** Returns a filter that passes what has lasted for its `afterMs`, and what is on the list already. */
 function createDelayFilter(clock: Clock) {
-  let firstSeen: ReadonlyMap<string, number> = new Map();
+  const ages = createAges<string>(clock);
   return (found: readonly Found[], listed: ReadonlySet<string>): NewEntry[] => {
-    if (found.length === 0 && firstSeen.size === 0) return [];
-    const now = clock.mono();
-    firstSeen = new Map(found.map(({ id }) => [id, firstSeen.get(id) ?? now]));
-    return found
-      .filter(({ afterMs = 0, id }) => listed.has(id) || now - (firstSeen.get(id) ?? now) >= afterMs)
-      .map(({ afterMs: _, ...entry }) => entry);
+    const ageOf = ages(found.map(({ id }) => id));
+    return found.filter(({ afterMs = 0, id }) => listed.has(id) || ageOf(id) >= afterMs).map(({ afterMs: _, ...entry }) => entry);
   };
 }
 

@@ -78,6 +78,9 @@ async function rowOf(
   const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
   // Outlets that answer prove nothing before a drill.
   const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
+  /** Whether `ofUnprovenOutlets` or `ofBmc` gives the reason of this objection. */
+  const isSaidAlready = ({ guard, says }: Objection) =>
+    bmc || machine.mains ? needsDrill && guard === "mains" && says === "ask" : guard === "identity";
   return {
     name,
     role,
@@ -108,10 +111,7 @@ async function rowOf(
     objections: [
       ...(needsDrill ? [ofUnprovenOutlets(machine)] : []),
       ...ofBmc(machine, isRead && !seen.canProveOff && !isConfigured),
-      // The lines above already say what these two guards would ask.
-      ...against.filter(({ guard, says }) =>
-        bmc || machine.mains ? !(needsDrill && guard === "mains" && says === "ask") : guard !== "identity",
-      ),
+      ...against.filter((objection) => !isSaidAlready(objection)),
     ],
   };
 }

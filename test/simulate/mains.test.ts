@@ -5,7 +5,14 @@ import { historyOf } from "./happenings.ts";
 import { happening } from "./kept.ts";
 import type { Sabotage } from "./process.ts";
 import { dropListWrites, unasked, without } from "./sabotage.ts";
-import { simulate } from "./simulation.ts";
+import { type History, simulate } from "./simulation.ts";
+
+/** Simulates ten machines with outlets, and returns the story. */
+async function expectNoViolation(happenings: History["happenings"], days: number) {
+  const { story, violations } = await simulate({ seed: 1, days, machines: 10, processes: 1, outlets: true, happenings });
+  expect(violations, story.join("\n")).toEqual([]);
+  return story;
+}
 
 type Context = { readonly step: Step; readonly ports: Ports };
 
@@ -99,8 +106,7 @@ test("the same histories break no promise without the sabotage", { timeout: 120_
   const happenings = [...sabotages.map((one) => one.happenings), doubts].flatMap((some, index) =>
     some.map((what) => ({ ...what, at: what.at + 3600 * index })),
   );
-  const { story, violations } = await simulate({ seed: 1, days: 0.35, machines: 10, processes: 1, outlets: true, happenings });
-  expect(violations, story.join("\n")).toEqual([]);
+  await expectNoViolation(happenings, 0.35);
 });
 
 test("mended: a revival shuts a machine down without a drain whose deleted Node has registered again", { timeout: 120_000 }, async () => {
@@ -110,8 +116,7 @@ test("mended: a revival shuts a machine down without a drain whose deleted Node 
     happening(900, "revive, agreed", "worker-5"),
     happening(1000, "the API is away", "worker-5", 600),
   ];
-  const { story, violations } = await simulate({ seed: 1, days: 0.03, machines: 10, processes: 1, outlets: true, happenings });
-  expect(violations, story.join("\n")).toEqual([]);
+  const story = await expectNoViolation(happenings, 0.03);
   expect(story).toContainEqual(expect.stringContaining('intent "again: power off, try 2: power off"'));
 });
 
@@ -123,8 +128,7 @@ test("mended: a simulated person starts a machine while its recovery relies on t
     happening(900, "hangs with its BMC, agreed", "cp-2"),
     happening(963, "presses its button", "cp-2"),
   ];
-  const { story, violations } = await simulate({ seed: 1, days: 0.02, machines: 10, processes: 1, outlets: true, happenings });
-  expect(violations, story.join("\n")).toEqual([]);
+  await expectNoViolation(happenings, 0.02);
 });
 
 test("mended: the judge gives no time to switch on the outlet of a machine that was meant to be off", { timeout: 120_000 }, async () => {
@@ -134,8 +138,7 @@ test("mended: the judge gives no time to switch on the outlet of a machine that 
     happening(3600, "freeze", "worker-2", 120),
     happening(3650, "on", "worker-2"),
   ];
-  const { story, violations } = await simulate({ seed: 1, days: 0.05, machines: 10, processes: 1, outlets: true, happenings });
-  expect(violations, story.join("\n")).toEqual([]);
+  await expectNoViolation(happenings, 0.05);
 });
 
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {
