@@ -1,5 +1,22 @@
 /** The entry point for tests of users' own functions: `import { testRun, createFakeWorld } from "lightsout/testing"`. */
-export * from "../../events/testing/mod.ts";
+export {
+  crashEverywhere,
+  createFakeTime,
+  createIncarnation,
+  createScaledTime,
+  type FakeClock,
+  type FakeTime,
+  type History,
+  type HitOptions,
+  type Incarnation,
+  line,
+  type Point,
+  type Scenario,
+  steadyClock,
+  type TestRun,
+  type TestRunOptions,
+  testRun,
+} from "../../events/testing/mod.ts";
 export type { Written } from "./boot.ts";
 export type { FakeConfigs } from "./configs.ts";
 export type { FakeEtcd, FakeMember } from "./etcd.ts";
