@@ -2,6 +2,7 @@ import { type Act, type ActOutcome, batteryOffRequested, type Observation, Refus
 import { defineFunction, type Ports } from "./define.ts";
 import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { whileDown } from "./fragments/mains.ts";
+import { doubtThatOff } from "./fragments/off.ts";
 import { switchOutletsOff } from "./fragments/outlets.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
@@ -40,11 +41,13 @@ export default defineFunction(
     // The ledger is written after the guards have agreed and before anything is sent, so the machine never counts as lost.
     const shedding = (act: Act): Act => ({ ...act, perform: (permit) => ports.shed.begin(event.data).then(() => act.perform(permit)) });
     let result: ActOutcome["result"] = "left-undone";
+    let isHard = false;
     for (const [name, act] of Object.entries(ways)) {
       if (result !== "left-undone") break;
       const mayLack = act.verb === "power-off" && needsAgent(facts);
       if (mayLack && (await step.read("see whether it lacks an agent", (signal) => lacksAgent(machine, ports, signal)))) continue;
       ({ result } = await step.act(name, { ...shedding(act), within: "20s" }));
+      isHard = act.verb === "force-off";
     }
     // Outlets that no drill has proven need a person's approval. There is no time to ask, so they stay on.
     if (
@@ -62,6 +65,7 @@ export default defineFunction(
       if (result === "done" || (await ports.shed.wasLeftOff(machine))) await ports.shed.begin(event.data);
       if (result === "done" && scales(machine, ports)) await noteWakeUndone(machine, ports, signal);
     });
+    return isHard || result === "already" ? await doubtThatOff(machine, result === "done", step, ports) : undefined;
   },
 );
 

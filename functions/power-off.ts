@@ -2,6 +2,7 @@ import { powerOffRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { proveGone } from "./fragments/alive.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
+import { doubtThatOff } from "./fragments/off.ts";
 import { takeOutOfService } from "./fragments/service.ts";
 import { switchOff } from "./fragments/switch-off.ts";
 import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
@@ -26,8 +27,10 @@ export default defineFunction(
     const { power, undone } = await takeOutOfService(machine, step, ports, hard);
     if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
     // If the machine is off and the cluster does not answer, skip the act: its guards would wait for the cluster.
-    if (power !== "off" || undone === undefined) await switchOff(machine, hard, step, ports);
+    const outcome = power !== "off" || undone === undefined ? await switchOff(machine, hard, step, ports) : undefined;
     await proveGone(machine, step, ports);
-    return undone ?? warning;
+    const wasSent = outcome?.result === "done";
+    const doubt = warning ?? (power !== "off" && (hard || !wasSent) ? await doubtThatOff(machine, wasSent, step, ports) : undefined);
+    return [doubt, undone].filter(Boolean).join(". ") || undefined;
   },
 );

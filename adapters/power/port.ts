@@ -134,6 +134,8 @@ export interface PowerStatus {
   readonly attested?: true;
   /** With `on`: the operating system is suspended. The machine would resume where it stopped, so it is not off. `on` wakes it. */
   readonly suspended?: true;
+  /** What a person should check, if the reading suggests that the device is not wired well. */
+  readonly todo?: string;
   /** The value as the BMC gave it, for evidence. */
   readonly raw: string;
 }

@@ -24,13 +24,13 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
 
   const state = await tryWithin(withinMs, (signal) => powers.of(name).state(signal));
   if ("error" in state) return [...certificate.findings, await unanswered(bmc, state.error, withinMs)];
-  const { raw, state: proven, seems: power = proven } = state.found;
+  const { raw, state: proven, seems: power = proven, todo } = state.found;
   context.states.set(name, proven);
   const reaction = "user" in bmc ? `accepts the login of ${bmc.user}` : "cannot be asked";
   const description = `${drivers[bmc.kind].name} at ${bmc.address} ${reaction}; power ${raw}`;
   const found = [
-    power === "unknown"
-      ? warning("BMC", description, "Neither on nor off: run doctor again, or look at the machine")
+    todo !== undefined || power === "unknown"
+      ? warning("BMC", description, todo ?? "Neither on nor off: run doctor again, or look at the machine")
       : ok("BMC", description),
   ];
   if (plain)

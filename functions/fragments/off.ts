@@ -1,6 +1,6 @@
-import { RefusedError } from "#events";
+import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { nobodyToAsk } from "../lost.ts";
+import { answerOrReason, nobodyToAsk } from "../lost.ts";
 
 /**
  * Throws unless the machine reads Off and nothing on it answers. Only then may its storage or its etcd membership be taken from it. Call
@@ -41,4 +41,23 @@ export async function offUnlessUnproven(
     );
   }
   return state === "off" ? undefined : `seems off, but nothing proves it: its power is ${raw}`;
+}
+
+/**
+ * For the end of a run that has cut a machine's power, or has sent nothing because it looked off. If it only seems off, returns what a
+ * person must know: a dark LED and silence look the same when a machine hangs.
+ */
+export async function doubtThatOff(
+  machine: string,
+  wasSent: boolean,
+  step: Step,
+  ports: Pick<Ports, "power">,
+): Promise<string | undefined> {
+  const unproven = await step.read("see whether it only seems off", async (signal) => {
+    const status = await answerOrReason(() => ports.power.of(machine).state(signal));
+    return typeof status !== "string" && status.seems ? status.raw : null;
+  });
+  if (unproven === null) return undefined;
+  const did = wasSent ? "The order to cut its power was sent" : "It was not seen to go off, so it may still run or hang";
+  return `${machine} seems off, but nothing proves it: its power is ${unproven}. ${did}. Look at it before you rely on that`;
 }

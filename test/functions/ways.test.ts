@@ -189,6 +189,39 @@ describe("a machine behind a KVM", () => {
     expect(box.did).toMatchObject({ taint: 0, on: 2 });
   });
 
+  test.each([true, false])("that hangs with a loose LED wire is not reported as switched off (hard: %s)", async (hard) => {
+    const { box, rig, sent } = await rigWith({ switchedBy: "kvm" });
+    await drilled(rig);
+    const before = sent();
+    box.bmc.looseLed = true;
+    box.hang();
+    const run = await rig.say("power-off-requested", { machine, hard });
+    await rig.ended(run);
+    expect([box.power(), sent()]).toEqual(["on", before]);
+    expect(await lastOf(rig, run)).toMatch(/nothing proves it.*LED is dark.*not seen to go off, so it may still run or hang/);
+  });
+
+  test("whose LED goes dark after a hard off only seems off, unlike a machine with a BMC", async () => {
+    const { rig } = await rigWith({ switchedBy: "kvm" });
+    await drilled(rig);
+    const ends: string[] = [];
+    for (const machine of ["box", "a"]) {
+      const run = await rig.say("power-off-requested", { machine, hard: true });
+      expect(await rig.ended(run)).toBe("ok");
+      ends.push(await lastOf(rig, run));
+    }
+    expect(ends).toEqual([expect.stringMatching(/nothing proves it.*was sent/), expect.not.stringContaining("proves")]);
+  });
+
+  test("that hangs with a loose LED wire is not reported as shut down for a battery", async () => {
+    const closet = await startCloset({ switchedBy: "kvm" });
+    const gpu = closet.world.machine("gpu");
+    gpu.bmc.looseLed = true;
+    gpu.hang();
+    await closet.report("OB", 6);
+    expect(JSON.stringify(await closet.store.log.read("journal", ">"))).toContain("may still run or hang");
+  });
+
   test("whose LED stays dark gets one press, because a second one would switch it off while it starts", async () => {
     const { box, rig, sent } = await rigWith({ switchedBy: "kvm", off: true });
     box.bmc.reads = { state: "unknown", raw: "a loose wire" };

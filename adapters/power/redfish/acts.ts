@@ -2,11 +2,11 @@ import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedE
 import type { Life } from "../driver.ts";
 import type { BootTarget, Receipt } from "../port.ts";
 import type { Action, Service } from "./discovery.ts";
+import { readPower } from "./front-panel.ts";
 import { assertIdentity, type Expected } from "./identity.ts";
 import type { Writing } from "./media.ts";
 import { follow } from "./outcome.ts";
 import { setOverride } from "./override.ts";
-import { readPower, statusOf } from "./readings.ts";
 import { accepted, type Reply } from "./reply.ts";
 import type { Session } from "./session.ts";
 
@@ -55,8 +55,8 @@ export function createActs(options: { machine: string; session: Session; clock: 
   return {
     press: (permit, verb, preferred, until) =>
       act(permit, verb, async (context) => {
-        const { client, service, system } = context;
-        const { state: proven, seems: state = proven, raw } = await readPower(service, system, life, permit.signal);
+        const { client, service } = context;
+        const { state: proven, seems: state = proven, raw } = await readPower(context, life, permit.signal);
         if (state === until) return { did: "already", answer: `PowerState ${raw}` };
         if (verb === "reset" && state === "off") {
           throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation: verb, effect: "none" }, "the machine is off", {
@@ -67,7 +67,7 @@ export function createActs(options: { machine: string; session: Session; clock: 
         if (service.reset === undefined || type === undefined) throw unsupported(machine, verb, preferred(service), service.reset);
         const reply = await post(permit, context, service.reset.target, type);
         if (until !== undefined && (reply.status === 409 || reply.status === 400)) {
-          const now = statusOf((await client.get(service.system, permit.signal)).body);
+          const now = await readPower({ ...context, system: (await client.get(service.system, permit.signal)).body }, life, permit.signal);
           if (now.state === until) return { did: "already", answer: reply.summary };
         }
         return finish(permit, verb, context, reply);

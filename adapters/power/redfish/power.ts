@@ -7,11 +7,12 @@ import { offersHttp } from "./boot.ts";
 import { createConsole } from "./console.ts";
 import { idOf, type Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
+import { readPower } from "./front-panel.ts";
 import { identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { readOverride } from "./override.ts";
-import { readActivity, readGpus, readPower, readWatts, resetProof } from "./readings.ts";
+import { readActivity, readGpus, readWatts, resetProof } from "./readings.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 
 /** Out-of-band power of one machine over Redfish (DSP0266). Sends nothing before its first call. */
@@ -31,7 +32,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     },
     async state(signal) {
       const { service, system } = await session.system(reads, signal);
-      return readPower(service, system, life, signal);
+      return readPower({ client: reads, service, system }, life, signal);
     },
     // PushPowerButton is never used to power on, because it toggles the power.
     on: (permit) => acts.press(permit, "power-on", () => ["On", "ForceOn"], "on"),

@@ -1,5 +1,4 @@
 import { UnsupportedError } from "#events";
-import type { Life } from "../driver.ts";
 import { at, type Fields, link, links, list, numeric, text } from "../fields.ts";
 import type { Activity, PowerStatus } from "../port.ts";
 import { type Client, optional } from "./client.ts";
@@ -12,16 +11,6 @@ export function statusOf(system: Fields): PowerStatus {
     state: raw === "On" ? "on" : raw === "Off" ? "off" : "unknown",
     raw: raw ?? rawOf(at(system, "PowerState")),
   };
-}
-
-/** The power of a system. Where only its LED can be read, a dark one proves nothing, and any sign of life overrules it. */
-export async function readPower(service: Service, system: Fields, life: Life | undefined, signal?: AbortSignal): Promise<PowerStatus> {
-  const status = statusOf(system);
-  if (!service.quirks.frontPanel || status.state !== "off") return status;
-  // If the signs of life cannot be checked, only the LED counts.
-  const sign = await life?.(signal).catch(() => signal?.throwIfAborted());
-  if (sign?.answered) return { state: "on", raw: `on (${sign.seen}, but its power LED reads dark: check that wire)` };
-  return { state: "unknown", seems: "off", raw: "unknown (its power LED is dark)" };
 }
 
 /** A power state that is not text, for evidence. Lists and objects are not printed, because they can have any size and depth. */

@@ -28,8 +28,8 @@ export interface Quirks {
   readonly root?: { readonly id: string; readonly links: readonly string[] };
   /** Capabilities that its resources advertise, but that do not work. */
   readonly lacks?: readonly Capability[];
-  /** It is wired to the buttons and the power LED of a machine, and knows nothing else about it. */
-  readonly frontPanel?: true;
+  /** It is wired to the buttons and the power LED of a machine, and knows nothing else about it. `board` shows the ATX board of `system`. */
+  readonly frontPanel?: { readonly system: string; readonly board: string };
 }
 
 /**
@@ -146,6 +146,7 @@ const ami: Quirks = {
  * - It names no vendor, and has no sessions, no uuid and no serial.
  * - Its systems are `0` for its own wires, and `SwitchPort<N>` for those of a PiKVM Switch.
  * - PowerState is the wire of the power LED. A loose wire reads Off, and On then presses the button of a machine that runs.
+ * - On GL.iNet's Comet, PowerState is always Off, and only /api/atx has the state (github.com/gl-inet/glkvm 1.9.0, plugins/atx/glatx.py).
  * - It shows Boot and answers a PATCH with 204, but changes nothing (github.com/pikvm/pikvm/issues/1525).
  */
 const pikvm: Quirks = {
@@ -157,7 +158,7 @@ const pikvm: Quirks = {
   cd: [],
   logs: [],
   lacks: ["prove-off", "boot-once", "boot-http", "virtual-media"],
-  frontPanel: true,
+  frontPanel: { system: "0", board: "/api/atx" },
 };
 
 const known: readonly Quirks[] = [dell, hpe, supermicro, lenovo, openbmc, ami, pikvm];

@@ -216,4 +216,6 @@ test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is w
   expect(one(checks, "kvm", "identity").seen).toContain("only a drill shows");
   expect(one(checks, "mini", "BMC").seen).toContain("power on (");
   expect(complaints(checks).filter((line) => / (kvm|mini)\//.test(line))).toEqual([expect.stringContaining("mini/magic packets")]);
+  pikvm.looseLeds.add("0");
+  expect(one(await ask(), "kvm", "BMC")).toMatchObject({ result: "warning", todo: expect.stringContaining("wire") });
 });
