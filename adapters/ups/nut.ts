@@ -60,5 +60,13 @@ function readingOf(text: string): UpsReading {
     ...(charge !== undefined && charge <= 100 && { charge }),
     ...(runtime !== undefined && { runtimeMs: runtime * 1000 }),
     ...(watts > 0 && { watts }),
+    ...(hidesOutages(values) && { hidesOutages: true }),
   };
+}
+
+/** NUT's manual of usbhid-ups names CyberPower's UT series. A flag of ups.conf is listed as `driver.flag.…`, or with a value as a parameter. */
+function hidesOutages(values: ReadonlyMap<string, string>): boolean {
+  const isUt = /^(CPS|Cyber ?Power)/i.test(values.get("ups.mfr") ?? "") && /^UT ?\d/.test(values.get("ups.model") ?? "");
+  const isTold = values.keys().some((key) => /^driver\.(flag|parameter)\.onlinedischarge(_onbattery)?$/.test(key));
+  return isUt && values.get("driver.name") === "usbhid-ups" && !isTold;
 }

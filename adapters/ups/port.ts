@@ -14,4 +14,6 @@ export interface UpsReading {
   readonly runtimeMs?: number;
   /** What everything on the UPS draws. */
   readonly watts?: number;
+  /** Set if this model is known to report `OL DISCHRG` in a power failure, and its driver was not told so. */
+  readonly hidesOutages?: true;
 }

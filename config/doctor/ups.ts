@@ -1,6 +1,7 @@
 import type { UpsReading } from "#adapters/ups/port.ts";
 import { listed, milliseconds } from "#events";
-import { readingText, supplyOf } from "#functions/rules/battery.ts";
+import { readingText } from "#functions/rules/battery.ts";
+import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/rules/ups-status.ts";
 import type { Supply } from "#functions/ups/supplies.ts";
 import { openSupplies } from "../powers.ts";
 import type { Config, MachineConfig } from "../schema.ts";
@@ -18,11 +19,21 @@ export async function checkUps(config: Config, signal?: AbortSignal): Promise<re
   return (await Promise.all((await openSupplies(config)).map(check))).flat();
 }
 
+function judgeStatus(name: string, reading: UpsReading): Finding {
+  const text = readingText(reading);
+  const doubt = doubtOf(reading);
+  if (doubt) return failure(name, `${text}: ${doubt.why}`, doubt.remedy);
+  if (supplyOf(reading) !== "mains") return warning(name, text, "It does not report mains: check it");
+  if (dischargesOnMains(reading))
+    return warning(name, `${text}: it reports mains and a discharge, which counts as mains`, `If mains has failed, ${dischargeRemedy}`);
+  if (!reading.hidesOutages) return ok(name, text);
+  const todo = `Pull its plug for a moment. If it then reports OL DISCHRG, ${dischargeRemedy}`;
+  return warning(name, `${text}: models of this series report mains during a power failure`, todo);
+}
+
 function* judgeReading({ name, off }: Supply, reading: UpsReading): Iterable<Finding> {
   const { charge, runtimeMs, status } = reading;
-  yield supplyOf(reading) === "mains"
-    ? ok(name, readingText(reading))
-    : warning(name, readingText(reading), "It does not report mains: check it");
+  yield judgeStatus(name, reading);
   if (status.includes("RB")) yield warning(name, "its battery is worn out", "Replace the battery");
   if (charge === undefined) {
     yield off.some((stage) => stage.charge !== undefined)

@@ -1,7 +1,8 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { type ActIntent, batteryBackRequested, cached, type Guard, type RuntimeContext, switchesOn } from "#events";
 import { isNameConfirmed, isShedding, obeysQuietHours } from "../rules/acts.ts";
-import { dueSince, supplyOf } from "../rules/battery.ts";
+import { dueSince } from "../rules/battery.ts";
+import { supplyOf } from "../rules/ups-status.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
 import { onBattery, type Supply, upsSeen } from "../ups/supplies.ts";
 

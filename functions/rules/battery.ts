@@ -1,6 +1,8 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { UpsReading } from "#adapters/ups/port.ts";
 import { type Duration, humanDuration, type LedgerEntry, milliseconds } from "#events";
+import { type Discharge, nextDischarge } from "./ups-discharge.ts";
+import { announcesShutdown, supplyOf } from "./ups-status.ts";
 
 /** What the configuration says about one UPS. Charges are shares between 0 and 1. */
 export interface UpsPolicy {
@@ -25,6 +27,8 @@ export interface UpsSeen {
   readonly at?: number;
   /** Mains and charge are as `back` demands. */
   readonly steady?: true;
+  /** Set while it reports mains and a discharge at once. */
+  readonly discharge?: Discharge;
   /** Set from the first reading on battery until mains is back; if a stage was reached, until mains is steady. */
   readonly outage?: {
     /** For how long it was seen on battery since it last had mains. */
@@ -41,32 +45,31 @@ const flickerMs = 30_000;
 /** A shutdown goes on for this long after the last reading, because the NUT server itself shuts down when the battery is low. */
 const unreadMs = 15 * 60_000;
 
-/** What feeds the load. A self-test counts as mains, and a forced shutdown as battery. */
-export function supplyOf({ status }: UpsReading): UpsSeen["on"] {
-  if (status.includes("FSD")) return "battery";
-  if (status.includes("OB")) return status.includes("CAL") ? "mains" : "battery";
-  return status.includes("OL") && !status.includes("OFF") ? "mains" : "unknown";
-}
-
 /**
  * The state of a UPS after a reading, or after the reason why there is none.
  *
  * @param time `sameMs`: for how long this process has seen the present supply without a break. `stepMs`: how much of that is new
  */
 export function nextSeen(
-  { at, name, outage }: UpsSeen,
+  before: UpsSeen,
   reading: UpsReading | string,
   { back, off }: UpsPolicy,
   time: { readonly now: number; readonly sameMs: number; readonly stepMs: number },
 ): UpsSeen {
+  const { at, name, outage } = before;
   const unknown = { name, on: "unknown", ...(at !== undefined && { at }), ...(outage && { outage }) } as const;
-  if (typeof reading === "string") return { ...unknown, why: reading };
+  if (typeof reading === "string") return { ...unknown, ...(before.discharge && { discharge: before.discharge }), why: reading };
   const { charge = Number.POSITIVE_INFINITY, runtimeMs = Number.POSITIVE_INFINITY, status } = reading;
-  const seen = { name, on: supplyOf(reading), reading, at: time.now };
-  if (seen.on === "unknown") return { ...unknown, reading, why: `its status is "${status.join(" ")}"` };
+  const discharge = nextDischarge(before, reading, time.now);
+  const read = { reading, ...(discharge && { discharge }) };
+  const seen = { name, on: supplyOf(reading), ...read, at: time.now };
+  // Some models announce a shutdown all the time, so it counts only from a UPS that has reported something else before.
+  if (seen.on === "unknown" || (at === undefined && announcesShutdown(reading)))
+    return { ...unknown, ...read, why: `its status is "${status.join(" ")}"` };
   const isLow = status.includes("LB") || status.includes("FSD");
   if (seen.on === "mains") {
-    if (time.sameMs >= milliseconds(back.after) && charge / 100 >= back.charge && !isLow) return { ...seen, steady: true };
+    const isCharged = charge / 100 >= back.charge && !isLow && !discharge?.isDraining;
+    if (time.sameMs >= milliseconds(back.after) && isCharged) return { ...seen, steady: true };
     return outage?.reachedStage ? { ...seen, outage: { batteryMs: 0, due: [], reachedStage: true, low: false } } : seen;
   }
   const batteryMs = (outage?.batteryMs ?? 0) + time.stepMs;

@@ -1,5 +1,6 @@
 import { listed, type NewEntry } from "#events";
 import { outageText, readingText, type UpsSeen } from "../rules/battery.ts";
+import { announcesShutdown, dischargeRemedy, doubtOf } from "../rules/ups-status.ts";
 import type { Stuck } from "./orders.ts";
 
 const unreadMs = 120_000;
@@ -7,15 +8,28 @@ const flickerMs = 30_000;
 
 /** What people must know about a UPS. A flicker and a single missed reading are left out. */
 export function entriesOfUps(seen: UpsSeen, now: number): NewEntry[] {
-  const { at = 0, name, on, outage, reading } = seen;
-  const about = { machines: [], commands: ["lightsout doctor"], why: seen.why ?? (reading ? readingText(reading) : "") };
-  if (on === "unknown" && (outage || now - at >= unreadMs)) {
+  const { at = 0, discharge, name, on, outage, reading } = seen;
+  const evidence = reading ? readingText(reading) : (seen.why ?? "");
+  const doubt = reading && doubtOf(reading);
+  const about = {
+    id: `ups/${name}`,
+    machines: [],
+    commands: ["lightsout doctor"],
+    why: doubt ? `${evidence}: ${doubt.why}. ${doubt.remedy}` : evidence,
+  };
+  if (discharge?.isDraining) {
+    const what = `The battery of UPS ${name} is running down although it reports mains: no stage begins`;
+    return [{ ...about, severity: "urgent", what, why: `${evidence}. If mains has failed, ${dischargeRemedy}` }];
+  }
+  const isAtRisk = outage !== undefined || reading?.status.includes("LB");
+  if (on === "unknown" && (isAtRisk || now - at >= unreadMs)) {
     const what = `${outage ? outageText(seen) : `The state of UPS ${name} is unknown`}: no stage begins, and no machine comes back`;
-    return [{ ...about, id: `ups/${name}`, severity: outage ? "urgent" : "normal", what }];
+    return [{ ...about, severity: isAtRisk ? "urgent" : "normal", what }];
   }
   if (!outage || (!outage.reachedStage && outage.batteryMs < flickerMs)) return [];
-  const what = reading?.status.includes("FSD") ? `UPS ${name} reports a forced shutdown, until upsd is restarted` : outageText(seen);
-  return [{ ...about, id: `ups/${name}`, severity: on === "battery" ? "urgent" : "normal", what }];
+  const until = reading && announcesShutdown(reading) ? "" : ", until upsd is restarted";
+  const what = reading?.status.includes("FSD") ? `UPS ${name} reports a forced shutdown${until}` : outageText(seen);
+  return [{ ...about, severity: on === "battery" ? "urgent" : "normal", what }];
 }
 
 /** One entry for all machines that are not shut down, or not brought back. */

@@ -11,7 +11,8 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { nextSeen, supplyOf, type UpsSeen } from "../rules/battery.ts";
+import { nextSeen, type UpsSeen } from "../rules/battery.ts";
+import { supplyOf } from "../rules/ups-status.ts";
 import { entriesOfStuck, entriesOfUps } from "./attention.ts";
 import { createReturn, createShutdown } from "./sequences.ts";
 import { feedsOf, type Supply, upsKey } from "./supplies.ts";
@@ -84,6 +85,7 @@ function createReader(
   const unread: UpsSeen = { name, on: "unknown" };
   const withoutNumbers = ({ at: _, reading, ...rest }: UpsSeen) => ({ ...rest, status: reading?.status ?? [] });
   let last: { readonly on: UpsSeen["on"]; readonly since: number; readonly at: number } | undefined;
+  let logged: UpsSeen["on"] | undefined;
   return async (signal) => {
     const reading = await device.read(signal).catch(explain);
     signal.throwIfAborted();
@@ -91,10 +93,7 @@ function createReader(
     const at = clock.mono();
     const same = last?.on === on && at - last.at < gapMs ? last : { since: at, at };
     // A few missed readings do not start the count again.
-    if (on !== "unknown") {
-      if (last?.on !== on) log.note(on === "mains" ? "info" : "warn", `UPS ${name} is on ${on}`);
-      last = { on, since: same.since, at };
-    }
+    if (on !== "unknown") last = { on, since: same.since, at };
     const time = { now: clock.now(), sameMs: at - same.since, stepMs: at - same.at };
     const stored = await records.change(upsKey(name), (before = unread) => {
       const next = nextSeen(before, reading, supply, time);
@@ -102,6 +101,11 @@ function createReader(
         ? undefined
         : next;
     });
-    return stored ?? unread;
+    const seen = stored ?? unread;
+    if (seen.on !== "unknown" && seen.on !== logged) {
+      log.note(seen.on === "mains" ? "info" : "warn", `UPS ${name} is on ${seen.on}`);
+      logged = seen.on;
+    }
+    return seen;
   };
 }

@@ -7,8 +7,9 @@ import { checkUps } from "#config/doctor/ups.ts";
 import { loadConfig } from "#config/load.ts";
 import { startNut } from "#test/lab/nut.ts";
 
-async function load(status: string, off: string, domain = "ups:eaton") {
-  const nut = await startNut("eaton", { "ups.status": status, "battery.charge": "90" });
+async function load(status: string, off: string, domain = "ups:eaton", { isForced = false, ...variables } = {}) {
+  const nut = await startNut("eaton", { "ups.status": status, "battery.charge": "90", ...variables });
+  nut.isForced = isForced;
   const folder = mkdtempSync(join(tmpdir(), "ups-"));
   onTestFinished(async () => {
     await nut[Symbol.asyncDispose]();
@@ -38,6 +39,30 @@ test("the doctor finds a stage that cannot begin, and machines that no stage shu
     "warning: these machines run until the battery is empty: two",
     "warning: these machines have no BMC to switch them on again: one",
   ]);
+});
+
+const ut = { "driver.name": "usbhid-ups", "ups.mfr": "CPS", "ups.model": "UT850EG" };
+
+test.each([
+  ["OL OB", {}, "failure", "Update NUT"],
+  ["OL DISCHRG OB", {}, "failure", "Update NUT"],
+  ["ALARM OL FSD", {}, "failure", "ignoresab"],
+  ["OL", { isForced: true }, "failure", "Restart upsd"],
+  ["OL CHRG", { "battery.charge": "0" }, "failure", "override.battery.charge"],
+  ["OL CHRG OFF", {}, "failure", "Switch them on"],
+  ["OL CHRG LB", {}, "failure", "ignorelb"],
+  ["TRIM", {}, "failure", "Update NUT"],
+  ["OL DISCHRG LB", {}, "failure", "onlinedischarge_onbattery"],
+  ["OL DISCHRG", {}, "warning", "onlinedischarge_onbattery"],
+  ["OL", ut, "warning", "onlinedischarge_onbattery"],
+  ["OL", { ...ut, "driver.flag.onlinedischarge_onbattery": "enabled" }, "ok", ""],
+  ["OL", { ...ut, "ups.model": "CP1500PFCLCD" }, "ok", ""],
+  ["OL DISCHRG CAL", {}, "ok", ""],
+  ["OB DISCHRG", {}, "warning", "does not report mains"],
+])("for %s with %j the doctor says %s, and names the remedy", async (status, variables, result, remedy) => {
+  const [found] = await checkUps(await load(status, "{ pools: [gpu, web] }", undefined, variables));
+  expect(found.result).toBe(result);
+  expect(JSON.stringify(found)).toContain(remedy);
 });
 
 test("the whole program watches the UPS of its configuration", async () => {

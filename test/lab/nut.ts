@@ -7,6 +7,8 @@ export interface NutServer extends AsyncDisposable {
   readonly port: number;
   /** The commands that it has received. */
   readonly commands: readonly string[];
+  /** Set by upsmon's `FSD`. upsd then puts that word before the status of the driver. */
+  isForced?: boolean;
   /** Answers in place of the server. */
   fault?: (socket: Socket) => void;
 }
@@ -16,7 +18,8 @@ export async function startNut(name: string, variables: Readonly<Record<string, 
   const commands: string[] = [];
   const answer = (command: string) => {
     if (command !== `LIST VAR ${name}`) return [command.startsWith("LIST VAR ") ? "ERR UNKNOWN-UPS" : "ERR UNKNOWN-COMMAND"];
-    const lines = Object.entries(variables).map(([key, value]) => `VAR ${name} ${key} ${JSON.stringify(value)}`);
+    const listed = { ...variables, ...(nut.isForced && { "ups.status": `FSD ${variables["ups.status"]}` }) };
+    const lines = Object.entries(listed).map(([key, value]) => `VAR ${name} ${key} ${JSON.stringify(value)}`);
     return [`BEGIN ${command}`, ...lines, `END ${command}`];
   };
   const server = createServer((socket) => {

@@ -25,7 +25,7 @@ export const policy: UpsPolicy = {
 };
 
 /** A control plane, a storage node and two workers at trust `ask`, on one UPS. With `domains`, the worker `gpu` also has a second one. */
-export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster?: Ports["cluster"]) {
+export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster?: Ports["cluster"], status = "OL") {
   const time = createFakeTime({ turns: 0 });
   const clock = time.clock();
   const store = createMemoryStore({ clock });
@@ -45,6 +45,7 @@ export async function startCloset(gpu: Partial<FakeMachineOptions> = {}, cluster
   world.storage.holders.set("osd", "it runs Ceph OSD 0");
   world.api.watchMs = 5000;
   const [ups, second] = [createFakeUps(), createFakeUps()];
+  ups.set(status);
   const supplies = Object.entries({ eaton: ups, ...(gpu.domains && { second }) }).map(([name, device]) => ({
     ...{ name, device, ...policy },
     feeds: fedBy(name, world.ports.inventory.machines()),

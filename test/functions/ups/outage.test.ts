@@ -30,6 +30,10 @@ test.each([
   ["OB", 0.3, 10, all],
   ["OB CAL LB", 3, 10, all],
   ["OL LB", 3, 10, all],
+  ["OL OB", 3, 10, all],
+  ["OL DISCHRG OB", 3, 100, all],
+  ["FSD OL OB", 1.5, 100, ""],
+  ["ALARM OL FSD", 1.5, 100, ""],
 ])("%s for %d minutes at %d percent leaves on: %s", async (status, minutes, charge, left) => {
   const { on, report } = await startCloset();
   await report(status, minutes, { charge });

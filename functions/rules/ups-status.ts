@@ -1,0 +1,71 @@
+import type { UpsReading } from "#adapters/ups/port.ts";
+
+// What the status words of NUT mean, also where they contradict each other. The remedies are from NUT's manuals and drivers.
+
+/** What feeds the load. A self-test counts as mains, and a forced shutdown as battery. */
+export function supplyOf({ status }: UpsReading): "mains" | "battery" | "unknown" {
+  if (status.includes("FSD")) return "battery";
+  if (status.includes("OB") && status.includes("CAL")) return "mains";
+  if (status.includes("OB")) return status.includes("OL") ? "unknown" : "battery";
+  return status.includes("OL") && !status.includes("OFF") ? "mains" : "unknown";
+}
+
+/** Whether the device itself announces a shutdown while it has mains. upsd puts the `FSD` that upsmon has ordered before all other words. */
+export const announcesShutdown = ({ status }: UpsReading): boolean =>
+  status.indexOf("FSD") > 0 && status.includes("OL") && !status.includes("OB");
+
+/** Whether the UPS reports mains and a discharge at once, outside of a self-test. */
+export const dischargesOnMains = ({ status }: UpsReading): boolean =>
+  status.includes("OL") && status.includes("DISCHRG") && !status.includes("CAL") && !status.includes("FSD");
+
+/** Why a reading cannot be taken at its word, and what to do about it. */
+export interface UpsDoubt {
+  readonly why: string;
+  readonly remedy: string;
+}
+
+/** What makes NUT report battery on a model that says `OL DISCHRG` in a power failure. */
+export const dischargeRemedy = "set the flag onlinedischarge_onbattery in ups.conf (onlinedischarge before NUT 2.8.2)";
+
+const updateDriver = "Update NUT, or choose another driver for this model in ups.conf";
+
+/** What in a reading would shut pools down on mains, or keep them running on battery, or keep them off for ever. */
+export function doubtOf(reading: UpsReading): UpsDoubt | undefined {
+  const { charge, status } = reading;
+  const hasMains = status.includes("OL");
+  if (announcesShutdown(reading)) {
+    return {
+      why: "it announces a forced shutdown although it has mains",
+      remedy: "If it always does, use the driver nutdrv_qx with the flag ignoresab in ups.conf",
+    };
+  }
+  if (status.includes("FSD")) {
+    return {
+      why: "a forced shutdown begins all stages",
+      remedy: "Restart upsd when it is over. If FSD stays, use the driver nutdrv_qx with the flag ignoresab in ups.conf",
+    };
+  }
+  if (status.includes("CAL")) return undefined;
+  if (hasMains && status.includes("OB")) return { why: "it reports mains and battery at once", remedy: updateDriver };
+  if (status.includes("OFF") && !status.includes("OB")) {
+    return {
+      why: "it reports that its outlets are off",
+      remedy: "Switch them on. If they are on, update NUT, or choose another driver for this model in ups.conf",
+    };
+  }
+  if (supplyOf(reading) === "unknown") return { why: "it reports neither mains nor battery", remedy: updateDriver };
+  if (!hasMains) return undefined;
+  if (status.includes("LB") && dischargesOnMains(reading))
+    return { why: "it reports mains while its battery runs out, so no stage begins", remedy: `If mains has failed, ${dischargeRemedy}` };
+  if (charge === 0) {
+    return {
+      why: "it reports a charge of 0 % on mains, so no machine would come back",
+      remedy: "If it always does, write override.battery.charge = 100 in ups.conf, and use after in the stages",
+    };
+  }
+  if (!status.includes("LB")) return undefined;
+  return {
+    why: "it reports a low battery on mains, so no machine would come back",
+    remedy: "If that stays when it is charged, set the flag ignorelb in ups.conf",
+  };
+}
