@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import { type BmcTls, createConnector, type Pins, tlsCheck } from "#adapters/power/tls.ts";
-import { createGates, createStorage, type KnownAs, type StorageGate } from "#adapters/storage/mod.ts";
+import { createGates, createStorage, initiatorOf, type KnownAs, type StorageGate } from "#adapters/storage/mod.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type Clock, systemClock } from "#events";
 import type { OpenCluster } from "./cluster.ts";
@@ -21,10 +21,10 @@ export function openGates({ http, truenas }: StorageConfig, pins: Pins, clock: C
     const name = nameOf(gate);
     const tls: BmcTls = "url" in gate && gate.url.startsWith("http:") ? { verify: "plain", legacy: false } : gate.tls;
     const server = { name, clock, connect: createConnector({ machine: name, tls: tlsCheck(tls, pins), connectMs: 10_000 }) };
-    const read = async () =>
+    const read: StorageGate["read"] = async (onGap) =>
       "url" in gate
         ? (await import("#adapters/storage/http.ts")).readHttpGate(server, gate)
-        : (await import("#adapters/storage/truenas.ts")).readTrueNas(server, gate);
+        : (await import("#adapters/storage/truenas.ts")).readTrueNas(server, gate, onGap);
     return { name, read };
   });
 }
@@ -32,7 +32,8 @@ export function openGates({ http, truenas }: StorageConfig, pins: Pins, clock: C
 /** The names and addresses of a machine, from the configuration and from its Node. */
 export function knownAs({ addresses }: StorageConfig, machine: Machine, node: NodeView | undefined): KnownAs {
   const more = Object.hasOwn(addresses, machine.name) ? addresses[machine.name] : undefined;
-  return { host: machine.address, names: [machine.name, machine.node, ...(node?.addresses ?? []), ...(more ?? [])] };
+  const ofNode = node ? [node.addresses, initiatorOf(node) ?? []].flat() : [];
+  return { host: machine.address, names: [machine.name, machine.node, ...ofNode, ...(more ?? [])] };
 }
 
 /** Opens the configured storage. Sends no request before the first call. */

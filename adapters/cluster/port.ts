@@ -151,6 +151,8 @@ export interface NodeView {
   readonly systemUUID: string;
   /** `status.nodeInfo.bootID`: changes with every boot. */
   readonly bootID: string;
+  /** `status.nodeInfo.machineID`: changes with every installation. */
+  readonly machineID?: string;
   readonly osImage: string;
   readonly kubeletVersion: string;
   /** The Ready condition; `missing` when the Node has none yet. */

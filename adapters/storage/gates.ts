@@ -1,13 +1,16 @@
 import { lookup } from "node:dns/promises";
 import { isIP, SocketAddress } from "node:net";
 import { type Clock, LightsoutError } from "#events";
+import type { NodeView } from "../cluster/port.ts";
 import { sharedRead } from "../shared-read.ts";
 import type { Storage } from "./port.ts";
 
 /** Something that a client holds on a storage server. */
 export interface Use {
-  /** An IP address as `ipOf` spells it, or the name of a machine or a Node in lower case. */
+  /** An IP address as `ipOf` spells it, or in lower case the name of a machine, a Node or an iSCSI initiator. */
   readonly client: string;
+  /** The name of its iSCSI initiator in lower case. It is the `client` too if the server knows no address. */
+  readonly initiator?: string;
   /** Such as `an iSCSI session to iqn.2005-10.org.freenas.ctl:db`. */
   readonly what: string;
 }
@@ -15,13 +18,17 @@ export interface Use {
 /** A storage server that knows its clients. */
 export interface StorageGate {
   readonly name: string;
-  /** What all clients hold now. Throws `LO_STORAGE` unless the whole answer is understood. */
-  read(): Promise<readonly Use[]>;
+  /**
+   * What all clients hold now. Throws `LO_STORAGE` unless the whole answer is understood.
+   *
+   * @param onGap is told what the login may not read, so that the gate does not cover it
+   */
+  read(onGap?: (what: string, todo: string) => void): Promise<readonly Use[]>;
 }
 
 /** How a storage server may know a machine. */
 export interface KnownAs {
-  /** Names and IP addresses, which are compared as they are. */
+  /** Names, IP addresses and names of iSCSI initiators, which are compared as they are. */
   readonly names: readonly string[];
   /** An IP address, or a host name whose addresses are looked up. */
   readonly host?: string | undefined;
@@ -37,6 +44,16 @@ export function ipOf(text: string): string | undefined {
   return new SocketAddress({ address, family: "ipv6" }).address.replace(/^::ffff:(?=.*\.)/, "");
 }
 
+/** Whether the text is the name of an iSCSI initiator, in one of the three forms of RFC 7143. */
+export const isInitiator = (text: string): boolean =>
+  /^(iqn\.\d{4}-\d\d\.\S{1,188}|eui\.[0-9a-f]{16}|naa\.([0-9a-f]{16}){1,2})$/i.test(text);
+
+/** The name of a Node's iSCSI initiator. Since 1.10 Talos makes it from the machine id (`controllers/files/iqn.go`); others choose it at random. */
+export function initiatorOf({ machineID, osImage }: Pick<NodeView, "machineID" | "osImage">): string | undefined {
+  const [, major, minor] = /^Talos \(v(\d+)\.(\d+)/.exec(osImage) ?? [];
+  return machineID && (Number(major) > 1 || Number(minor) >= 10) ? `iqn.2017-11.dev.talos:${machineID}` : undefined;
+}
+
 /** A name or an address as `Use.client` spells it. */
 export const clientOf = (text: string): string => ipOf(text) ?? text.toLowerCase();
 
@@ -47,6 +64,12 @@ export async function clientsOf(machine: string, { host, names }: KnownAs): Prom
   if (clients.some((client) => isIP(client) > 0)) return clients;
   throw new LightsoutError("LO_STORAGE", `no IP address of ${machine} is known`, { hint: `Write it in storage.addresses.${machine}` });
 }
+
+const indexUses = (uses: readonly Use[]) => ({
+  byClient: Map.groupBy(uses, ({ client }) => client),
+  byInitiator: Map.groupBy(uses, ({ initiator }) => initiator),
+  withoutAddress: uses.find(({ client, initiator }) => client === initiator),
+});
 
 /** Each reading of TrueNAS is a login, and servers limit how often a client may log in. */
 const spacingMs = 4000;
@@ -60,7 +83,7 @@ export function createGates(options: {
   const { clock, knownAs } = options;
   const gates = options.gates.map(({ name, read }) => ({
     name,
-    read: sharedRead(async () => Map.groupBy(await read(), ({ client }) => client), clock, spacingMs),
+    read: sharedRead(async () => indexUses(await read()), clock, spacingMs),
   }));
   return {
     hasGates: gates.length > 0,
@@ -68,8 +91,16 @@ export function createGates(options: {
       if (gates.length === 0) return [];
       const clients = await clientsOf(machine, await knownAs(machine, signal));
       const held = gates.map(async ({ name, read }) => {
-        const uses = await read(signal);
-        return clients.flatMap((client) => uses.get(client) ?? []).map(({ what }) => `${what} (${name})`);
+        const { byClient, byInitiator, withoutAddress } = await read(signal);
+        if (withoutAddress && !clients.some(isInitiator)) {
+          const why = `${name} knows ${withoutAddress.what} only by its initiator ${withoutAddress.client}, which is not an IP address`;
+          throw new LightsoutError("LO_STORAGE", `${why}, and the IQN of ${machine} is not known`, {
+            hint: `Write the name in its /etc/iscsi/initiatorname.iscsi in storage.addresses.${machine}`,
+          });
+        }
+        return clients
+          .flatMap((client) => [...(byClient.get(client) ?? []), ...(byInitiator.get(client) ?? [])])
+          .map(({ what }) => `${what} (${name})`);
       });
       return [...new Set((await Promise.all(held)).flat())].toSorted();
     },

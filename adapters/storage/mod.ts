@@ -1,2 +1,2 @@
-export { clientsOf, createGates, type KnownAs, type StorageGate } from "./gates.ts";
+export { clientsOf, createGates, initiatorOf, isInitiator, type KnownAs, type StorageGate } from "./gates.ts";
 export { createStorage, type ReadObjects } from "./storage.ts";

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { clientsOf } from "#adapters/storage/mod.ts";
+import { clientsOf, isInitiator } from "#adapters/storage/mod.ts";
 import { LightsoutError } from "#events";
 import type { Config } from "../schema.ts";
 import { knownAs, openGates } from "../storage.ts";
@@ -33,13 +33,22 @@ export async function checkStorage(
   );
   const ours = new Set(clients.flat());
   const without = machines.filter((_, index) => clients[index]?.length === 0).map(({ name }) => name);
+  const withoutIqn = machines.filter((_, index) => !clients[index]?.some(isInitiator)).map(({ name }) => name);
   const unknown = Object.keys(storage.addresses).filter((name) => !inventory.has(name));
 
+  const gaps: Finding[] = [];
   const found = await Promise.all(
     gates.map(async ({ name, read }) => {
       try {
-        const listed = [...new Set((await read()).map(({ client }) => client))];
-        const others = listed.filter((client) => !ours.has(client));
+        const uses = await read((what, todo) => gaps.push(warning(name, what, todo)));
+        const listed = [...new Set(uses.map(({ client }) => client))];
+        const others = [
+          ...new Set(uses.flatMap(({ client, initiator = client }) => (ours.has(client) || ours.has(initiator) ? [] : client))),
+        ];
+        if (withoutIqn.length > 0 && uses.some(({ client, initiator }) => client === initiator)) {
+          const todo = "Write it in storage.addresses: a machine without one does not count as detached meanwhile";
+          gaps.push(warning(name, `it lists sessions only by their initiators, and no IQN is known for ${some(withoutIqn)}`, todo));
+        }
         const pin = first.has(name) ? `; its certificate, sha256 ${first.get(name)}, will be pinned on first use` : "";
         if (others.length === 0) return ok(name, `it can be read; clients: ${some(listed) || "none"}${pin}`);
         const todo = "If one of them is a machine, write it in storage.addresses: the gate does not protect that machine otherwise";
@@ -54,6 +63,7 @@ export async function checkStorage(
       }
     }),
   );
+  found.push(...gaps);
   if (without.length > 0)
     found.push(
       warning(

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { serverTls } from "#adapters/power/tls.ts";
-import { ipOf } from "#adapters/storage/gates.ts";
+import { ipOf, isInitiator } from "#adapters/storage/gates.ts";
 import { choice, host, named, Refused, secret, section, urlLike, user, value, whole } from "#adapters/values.ts";
 
 const kinds = ["auto", "none", "ceph", "longhorn"] as const;
@@ -30,7 +30,11 @@ const http = section({
   return z.NEVER;
 });
 
-const address = value("an IP address", (given) => ipOf(given) ?? new Refused("is not an IP address", "Write it like 10.0.20.21"));
+const address = value("an IP address or an IQN", (given) =>
+  isInitiator(given)
+    ? given
+    : (ipOf(given) ?? new Refused("is not an IP address or an IQN", "Write it like 10.0.20.21 or iqn.2004-10.com.ubuntu:01:5f2a")),
+);
 
 /** `storage`: the replicated storage on the machines, and the servers that are asked before a machine goes off. */
 export const storage = z
@@ -40,11 +44,13 @@ export const storage = z
       replicated: choice(kinds, { rook: "Write ceph", truenas: "Write storage: { truenas: { address, user, key } }" })
         .prefault("auto")
         .describe("Storage whose health is checked before a machine is taken out of service."),
-      truenas: truenas.optional().describe("A machine is not shut down while it has an iSCSI session to this TrueNAS."),
+      truenas: truenas.optional().describe("A machine is not shut down while it has an iSCSI or NVMe-oF session to this TrueNAS."),
       http: z.array(http).default([]).describe("A machine is not shut down while one of these URLs lists it."),
       addresses: named(/^\S+$/, z.array(address))
         .default({})
-        .describe("More IP addresses of machines, such as in a storage network, by the machine's name."),
+        .describe(
+          "More IP addresses of machines, such as in a storage network, and the IQNs of their iSCSI initiators, by the machine's name.",
+        ),
     }),
   )
   .meta({ inOneWord: { enum: kinds } });

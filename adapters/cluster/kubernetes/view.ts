@@ -33,6 +33,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     uid: text(field(node, "metadata", "uid")) ?? "",
     systemUUID: info("systemUUID").toLowerCase(),
     bootID: info("bootID"),
+    ...(info("machineID") && { machineID: info("machineID") }),
     osImage: info("osImage"),
     kubeletVersion: info("kubeletVersion"),
     ready: readiness(condition),

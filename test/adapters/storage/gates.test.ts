@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import { sharedRead } from "#adapters/shared-read.ts";
-import { createGates } from "#adapters/storage/mod.ts";
+import { createGates, initiatorOf } from "#adapters/storage/mod.ts";
 import { checkStorage } from "#config/doctor/storage.ts";
 import { parseConfig } from "#config/load.ts";
 import { machinesOf, patienceOf } from "#config/machines.ts";
@@ -16,12 +16,12 @@ import { createPins } from "#config/pins.ts";
 import { knownAs, openGates } from "#config/storage.ts";
 import { createMemoryStore, explain, scaledClock, systemClock } from "#events";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
-import { createTrueNas, session } from "#test/lab/truenas.ts";
+import { createTrueNas, nvmeSession, session } from "#test/lab/truenas.ts";
 
 const secret = "1-verysecret";
 const key = `\${env:KEY}`;
 const machines = [{ name: "a", address: "10.0.0.1" }, { name: "b", node: "node-b" }, { name: "c" }];
-const node = { name: "node-b", addresses: ["10.0.0.2"] } as unknown as NodeView;
+const node = { name: "node-b", addresses: ["10.0.0.2"], osImage: "Talos (v1.13.9)", machineID: "0b" } as unknown as NodeView;
 
 const folder = mkdtempSync(join(tmpdir(), "lightsout-gate-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -53,9 +53,36 @@ test("finds sessions by every address of a machine, with one request for all mac
   nas.sessions = others;
   nas.calls = [];
   expect((await Promise.all(Array.from({ length: 100 }, () => held("b")))).flat()).toEqual([]);
-  expect(nas.calls).toEqual(["auth.login_ex", "iscsi.global.sessions"]);
+  expect(nas.calls).toEqual(["auth.login_ex", "iscsi.global.sessions", "nvmet.global.sessions"]);
   await expect(held("c")).rejects.toThrow("no IP address of c is known");
   await expect.poll(nas.connections, { timeout: 10_000 }).toBe(0);
+});
+
+test("a session without an address is matched by its IQN, and holds back only machines whose IQN is unknown", async () => {
+  const { nas, truenas } = await startNas();
+  const { doctor, held } = site({ truenas, addresses: { a: ["iqn.2004-10.com.ubuntu:01:5F"], c: ["10.0.0.3"] } });
+  nas.sessions = [session("", "x", "iqn.2017-11.dev.talos:0B"), session("10.9.0.2", "y", "iqn.2017-11.dev.talos:0b")];
+  expect([await held("a"), await held("b")]).toEqual([[], ["x", "y"].map((to) => `an iSCSI session to ${to} (TrueNAS 127.0.0.1)`)]);
+  await expect(held("c")).rejects.toThrow("the IQN of c is not known");
+  expect(await doctor(new Map())).toMatchObject([{ result: "ok" }, { seen: expect.stringMatching(/no IQN is known for c$/) }]);
+  nas.sessions = [session("", "z", "iqn.2004-10.com.ubuntu:01:5f")];
+  expect([(await held("a")).length, await held("b")]).toEqual([1, []]);
+});
+
+test.each(["Talos (v1.9.6)", "Ubuntu 24.04.1 LTS"])("the IQN of a Node with %s is not guessed", (osImage) => {
+  expect(initiatorOf({ machineID: "0b", osImage })).toBeUndefined();
+});
+
+test("NVMe-oF sessions count where TrueNAS has them, and the doctor tells of a user who may not read them", async () => {
+  const { nas, truenas } = await startNas();
+  const { doctor, held } = site({ truenas });
+  nas.nvme = [nvmeSession("10.0.0.1", 7)];
+  expect([await held("a"), await held("b")]).toEqual([["an NVMe-oF session to subsystem 7 (TrueNAS 127.0.0.1)"], []]);
+  nas.sessions = [session("10.0.0.1")];
+  for (nas.nvme of ["absent", "denied"]) {
+    expect(await held("a")).toEqual(["an iSCSI session to db (TrueNAS 127.0.0.1)"]);
+    expect(JSON.stringify(await doctor(new Map())).includes("SHARING_NVME_TARGET_READ")).toBe(nas.nvme === "denied");
+  }
 });
 
 test("a caller never gets a reading that began before its call, and its signal stops nobody else", async () => {
@@ -76,7 +103,11 @@ test.each([
   [{ fault: "hangs up" }, "closed the WebSocket"],
   [{ sessions: null }, "not a list of sessions"],
   [{ sessions: [{ target: "db" }] }, "not a list of sessions"],
-  [{ sessions: [session("")] }, "which is not an IP address"],
+  [{ sessions: [session("")] }, "the IQN of a is not known"],
+  [{ sessions: [session("", "db", "")] }, "which is not an IP address"],
+  [{ sessions: [session("somewhere")] }, "which is not an IP address"],
+  [{ nvme: [nvmeSession("")] }, "which is not an IP address"],
+  [{ nvme: null }, "not a list of NVMe-oF sessions"],
 ])("a TrueNAS with %j never says detached, and the error has no key", async (state, why) => {
   const { nas, truenas } = await startNas();
   Object.assign(nas, state);
