@@ -20,8 +20,8 @@ export interface Gpu {
 export interface GpuSign {
   /** `hint`: an alert, a line that a program wrote into the kernel's log, or a sign that was old when it was first seen. It proves nothing. */
   readonly source: "kernel" | "nvsentinel" | "dra" | "bmc" | "count" | "hint";
-  /** `unhealthy`: the source gives no code. `missing`: there are fewer GPUs than there should be. */
-  readonly kind: "xid" | "sxid" | "fallen-off" | "unhealthy" | "missing";
+  /** `unhealthy`: the source gives no code. `missing`: there are fewer GPUs than there should be. `init-failed`: the driver cannot start one. */
+  readonly kind: "xid" | "sxid" | "fallen-off" | "unhealthy" | "missing" | "init-failed";
   readonly code?: number;
   /** What the source itself asks for: the driver with Xid 154, an NVSwitch with a fatal SXid, or NVSentinel. */
   readonly asks?: "nothing" | "drain" | "reset" | "reboot" | "service";

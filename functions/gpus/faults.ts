@@ -1,5 +1,5 @@
 import { type Gpu, type GpuFault, type GpuSign, type MachineGpus, maxGpuFaults, openFaults, stableId } from "#events";
-import { causeOf, isRecoveryAction, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
+import { causeOf, hasFailedToStart, isRecoveryAction, isSerious, judgeFault } from "../rules/gpu-verdict.ts";
 import type { Sighting } from "./kernel-log.ts";
 import type { Reports } from "./reports.ts";
 
@@ -37,7 +37,9 @@ function faultFor(open: readonly GpuFault[], sign: Dated): GpuFault | undefined 
   if (sign.source === "hint") return sameCause ?? own.findLast(isSerious) ?? own.at(-1);
   // A sign without a code adds to what is known of the GPU, and a sign with a code explains a fault that had none.
   const hasCode = ({ code, kind }: Omit<Sighting, "text">) => code !== undefined || kind === "fallen-off";
-  if (!hasCode(sign)) return own.findLast(isSerious) ?? sameCause ?? ofBoot.at(-1);
+  // A card that the driver could not start explains a lower count better than any other.
+  const unstarted = sign.kind === "missing" ? ofBoot.findLast(hasFailedToStart) : undefined;
+  if (!hasCode(sign)) return own.findLast(isSerious) ?? unstarted ?? sameCause ?? ofBoot.at(-1);
   // A fault that comes back after its repair may show another code.
   const isBack = (fault: GpuFault) => fault.repairs.length > 0 && fault.bootId !== sign.bootId;
   return sameCause ?? own.findLast(isRecent) ?? own.findLast(isBack) ?? ofBoot.find(({ signs }) => !signs.some(hasCode));
@@ -66,9 +68,15 @@ function withSign(signs: readonly GpuSign[], { at, gpu: _, ...sign }: Dated): re
   return isRecoveryAction(sign) ? [...signs.filter((one) => one !== before), again] : signs.map((one) => (one === before ? again : one));
 }
 
+/** The card that a sign names. A lost GPU that no sign names is known if the machine has only one. */
+function cardOf({ gpu, kind }: Sighting, gpus: readonly Gpu[]): Gpu | undefined {
+  if (gpu !== undefined) return gpus.find(({ address, uuid }) => gpu === address || gpu === uuid);
+  return kind === "fallen-off" && gpus.length === 1 ? gpus[0] : undefined;
+}
+
 /** Adds a sign to the open fault of its GPU and cause, or opens a fault. */
 export function addSign(record: MachineGpus, given: Dated): MachineGpus {
-  const card = record.gpus.find(({ address, uuid }) => given.gpu !== undefined && (given.gpu === address || given.gpu === uuid));
+  const card = cardOf(given, record.gpus);
   // Only the kernel can name a device that Lightsout does not know. A hint could invent any number of them.
   const gpu = card?.address ?? (given.source === "kernel" ? given.gpu : undefined);
   const { gpu: _, ...rest } = given;

@@ -36,12 +36,13 @@ const dayMs = 86_400_000;
 
 /**
  * A GPU may have been reset, or have worked for weeks, since an Xid that is more than a day old. So such a line is only a hint. What the
- * driver asks for, and what needs more than a reset, stays true until the machine restarts.
+ * driver asks for, and what needs more than a reset, stays true until the machine restarts. So does a start that has failed: its
+ * fault must not end for its age before the GPUs were counted.
  */
 const dated = ({ ageMs, sign }: LoggedSign, now: number) =>
   ageMs > dayMs && !isRecoveryAction(sign) && judgeSign(sign).remedy === "reboot"
     ? { ...sign, source: "hint" as const, at: now }
-    : { ...sign, at: now - ageMs };
+    : { ...sign, at: sign.kind === "init-failed" ? now : now - ageMs };
 
 /** Adds to a record of the same boot what is new in a reading of Talos. */
 function withTalos(before: MachineGpus, read: Awaited<ReturnType<typeof readTalos>>, expected: number, now: number): MachineGpus {

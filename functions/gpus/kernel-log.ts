@@ -23,6 +23,7 @@ const xid = pattern(`NVRM: Xid \\((?:PCI:)?${pci}(?: GPU-[\\w: -]{1,30})?\\): (\
 const sxid = pattern(`nvidia-nvswitch\\d{1,3}: SXid \\(PCI:${pci}\\): (\\d{1,6}), (Fatal|Non-fatal), `);
 const fallen = pattern(`NVRM: GPU (?:at )?${pci}:? (?:GPU )?has fallen off the bus`);
 const fallenAtStart = pattern(`NVRM: The NVIDIA GPU ${pci}.{0,120}fallen off the bus`);
+const initFailed = pattern(`NVRM: GPU ${pci}: RmInitAdapter failed!`);
 const uuid = pattern(`NVRM: GPU at (?:PCI:)?${pci}: (GPU-[0-9a-f-]{36})`);
 const serial = /^NVRM: GPU Board Serial Number: (\w{4,40})/;
 const driver = /^NVRM: loading NVIDIA UNIX [\w ]{1,50}? (\d{3,4}\.\d{1,3}(?:\.\d{1,3})?) /;
@@ -70,6 +71,8 @@ function signOf(message: string): Omit<Sighting, "source" | "text"> | undefined 
   const ofSwitch = sxid.exec(message);
   if (ofSwitch)
     return { kind: "sxid", gpu: addressOf(ofSwitch[1]), code: Number(ofSwitch[2]), ...(ofSwitch[3] === "Fatal" && { asks: "reboot" }) };
+  const unstarted = initFailed.exec(message);
+  if (unstarted) return { kind: "init-failed", gpu: addressOf(unstarted[1]) };
   const off = fallen.exec(message) ?? fallenAtStart.exec(message);
   return off ? { kind: "fallen-off", gpu: addressOf(off[1]) } : undefined;
 }

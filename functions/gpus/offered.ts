@@ -1,7 +1,8 @@
 import { keepsGpuPodsOff, type NodeView } from "#adapters/cluster/port.ts";
-import type { MachineGpus } from "#events";
+import { type MachineGpus, openFaults } from "#events";
 import type { Ports } from "../define.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
+import { hasFailedToStart } from "../rules/gpu-verdict.ts";
 
 // How many GPUs a Node offers, and whether those are all.
 
@@ -35,7 +36,8 @@ export function lacksOf({ gpus, outOfService, ready }: NodeView, expected: numbe
 /** Remembers how many GPUs the Node offers while none has a serious fault. A repair must bring that many back. */
 export function withOffered(record: MachineGpus, node: Offering | undefined, now: number): MachineGpus {
   const { boot, offered } = record;
-  if (node?.ready !== "true" || node.bootID !== boot?.id || (offered !== undefined && seriousFaults(record).length > 0)) return record;
+  const isFaulty = seriousFaults(record).length > 0 || openFaults(record).some(hasFailedToStart);
+  if (node?.ready !== "true" || node.bootID !== boot?.id || (offered !== undefined && isFaulty)) return record;
   if (node.gpus.capacity === 0 && now - boot.at < startMs) return record;
   const { byDra: _, ...rest } = record;
   return { ...rest, offered: node.gpus.capacity, ...(node.byDra && { byDra: true }) };

@@ -24,6 +24,7 @@ export const isRecoveryAction = ({ code, kind, source }: Sign): boolean => sourc
 /** Such as `Xid 48 (double-bit ECC error)`. Signs with the same cause belong to one fault. */
 export function causeOf({ code, kind }: Sign): string {
   if (kind === "fallen-off") return xidName(79);
+  if (kind === "init-failed") return "RmInitAdapter failed (the driver cannot start it)";
   if (code !== undefined) return kind === "sxid" ? `SXid ${code}` : xidName(code);
   return kind === "missing" ? "too few GPUs" : "reported unhealthy";
 }
@@ -35,6 +36,7 @@ export function judgeSign(sign: Sign): Finding {
   const says = (remedy: Remedy, why: string): Finding => ({ remedy, cause: causeOf(sign), why });
   const restarts = asks === "reset" || asks === "reboot";
   if (kind === "sxid") return restarts ? says("reboot", "it is fatal to the NVSwitch") : says("report", "it is not fatal");
+  if (kind === "init-failed") return says("report", "without a lower count of GPUs, the cause may be a wrong driver");
   if (isRecoveryAction(sign)) {
     if (restarts) return says("reboot", `the driver asks for a ${asks === "reset" ? "reset of the GPU" : "reboot"} (Xid 154)`);
     return asks === "nothing"
@@ -62,7 +64,8 @@ function besideCount(sign: GpuSign, missing: GpuSign): Finding[] {
   const why = "the machine has too few GPUs, and a second sign shows a fault";
   if ((source === "hint" || source === "bmc") && Math.abs(lastAt - missing.lastAt) > togetherMs) return [];
   if (source === "hint") return [{ ...judgeSign(sign), why }].filter(needsRepair);
-  return kind === "unhealthy" && asks !== "service" ? [{ remedy: "reboot", cause: causeOf(sign), why }] : [];
+  const confirms = kind === "init-failed" || (kind === "unhealthy" && asks !== "service");
+  return confirms ? [{ remedy: "reboot", cause: causeOf(sign), why }] : [];
 }
 
 /**
@@ -97,3 +100,7 @@ export function judgeFault({ signs }: Pick<GpuFault, "signs">): GpuVerdict {
 
 /** Whether the fault needs a repair. */
 export const isSerious = (fault: Pick<GpuFault, "signs">): boolean => needsRepair(judgeFault(fault));
+
+/** Whether the kernel has said that the driver could not start the GPU. */
+export const hasFailedToStart = ({ signs }: Pick<GpuFault, "signs">): boolean =>
+  signs.some(({ kind, source }) => kind === "init-failed" && source === "kernel");

@@ -32,7 +32,8 @@ const table: readonly { readonly action: string; readonly remedy: Remedy; readon
   // The text of 110 asks for a cold reset.
   { action: "RESET_GPU", remedy: "cold-cycle", xids: [110] },
   { action: "CHECK_MECHANICALS", remedy: "replace", xids: [54] },
-  { action: "CONTACT_SUPPORT", remedy: "replace", xids: [142] },
+  // Errors of the video encoders. The rest of the card goes on working.
+  { action: "CONTACT_SUPPORT", remedy: "report", xids: [47, 65, 73, 142] },
 ];
 
 const meanings: Readonly<Record<number, string>> = {

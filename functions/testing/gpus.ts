@@ -17,6 +17,8 @@ export interface GpuFailure {
   readonly asks?: number;
   /** Default `python`. */
   readonly process?: string;
+  /** `init`: no Xid; the card stays on the bus, and the driver cannot start it. `taint`: no line at all; only the DRA driver tells. */
+  readonly shows?: "xid" | "init" | "taint";
 }
 
 export interface FakeGpu {
@@ -34,6 +36,8 @@ export interface FakeGpus {
   /** What NVSentinel reports in the conditions of the Node, and the DRA driver in its taints. */
   conditions: GpuReport[];
   taints: GpuReport[];
+  /** Whether the DRA driver checks the health of the cards. It then reports one that falls off the bus, without saying which. */
+  checksHealth?: boolean;
   /** Logs an Xid and makes the GPU unusable until it is cured. One that fell off the bus is missing after a restart; others log again. */
   fail(failure?: GpuFailure): void;
   /** Only logs an Xid, as the error of an application does. */
@@ -55,6 +59,10 @@ const words: Readonly<Record<number, string>> = {
 };
 const recoveries = ["None", "GPU Reset Required", "Node Reboot Required", "Drain P2P", "Drain and Reset"];
 
+const fallsOff = ({ shows, xid = 79 }: GpuFailure): boolean => xid === 79 && shows !== "init";
+const lostText = "its devices have the taint gpu.nvidia.com/gpu-lost";
+const isLost = ({ text }: GpuReport): boolean => text === lostText;
+
 function cardOf(machine: string, index: number): FakeGpu {
   const hex = stableId(machine, index) + stableId(index, machine);
   return {
@@ -72,13 +80,20 @@ export function createFakeGpus(machine: string, count: number, log: (message: st
   const named = new Set<FakeGpu>();
   let absent = new Set<FakeGpu>();
   let deepest = 0;
+  let losses = 0;
 
   const cardAt = (index = 0) => {
     const card = cards[index];
     if (!card) throw new RangeError(`${machine} has ${cards.length} GPUs, so it has no GPU ${index}`);
     return card;
   };
-  const report = (card: FakeGpu, { asks, process = "python", xid = 79 }: GpuFailure) => {
+  const report = (card: FakeGpu, { asks, process = "python", shows = "xid", xid = 79 }: GpuFailure) => {
+    if (shows === "taint") return;
+    if (shows === "init") {
+      log(`NVRM: GPU ${card.address}: RmInitAdapter failed! (0x62:0x40:1860)`);
+      log(`NVRM: GPU ${card.address}: rm_init_adapter failed, device minor number ${cards.indexOf(card)}`);
+      return;
+    }
     const pci = `PCI:${card.address.slice(0, -2)}`;
     // The driver names a GPU once, before its first Xid.
     if (!named.has(card))
@@ -88,7 +103,7 @@ export function createFakeGpus(machine: string, count: number, log: (message: st
     if (xid === 79) log(`NVRM: GPU ${card.address}: GPU has fallen off the bus.`);
     if (asks !== undefined) log(`NVRM: Xid (${pci}): 154, GPU recovery action changed from 0x0 (None) to 0x${asks} (${recoveries[asks]})`);
   };
-  return {
+  const gpus: FakeGpus = {
     cards,
     driver: "580.95.05",
     conditions: [],
@@ -96,6 +111,9 @@ export function createFakeGpus(machine: string, count: number, log: (message: st
     fail(failure = {}) {
       failures.set(cardAt(failure.gpu), failure);
       report(cardAt(failure.gpu), failure);
+      if (!fallsOff(failure) || !(gpus.checksHealth || failure.shows === "taint") || gpus.taints.some(isLost)) return;
+      losses += 1;
+      gpus.taints = [...gpus.taints, { key: `gpu-lost ${losses}`, kind: "fallen-off", text: lostText }];
     },
     logXid: (xid, options = {}) => report(cardAt(options.gpu), { ...options, xid }),
     onBus: () => cards.filter((card) => !absent.has(card)),
@@ -108,12 +126,14 @@ export function createFakeGpus(machine: string, count: number, log: (message: st
       deepest = 0;
       named.clear();
       absent = new Set();
+      gpus.taints = gpus.taints.filter((taint) => !isLost(taint));
       for (const [card, failure] of failures) {
-        const { curedBy = "cold-cycle", xid = 79 } = failure;
+        const { curedBy = "cold-cycle" } = failure;
         if (!cards.includes(card) || cures.some((cure) => cure === curedBy)) failures.delete(card);
-        else if (xid === 79) absent.add(card);
+        else if (fallsOff(failure)) absent.add(card);
         else report(card, failure);
       }
     },
   };
+  return gpus;
 }

@@ -130,6 +130,37 @@ describe("restarts, from the weakest to the strongest", () => {
     expect([restarts(), state(), (await runs()).length]).toEqual([sent, ends, 1]);
   });
 
+  test("one lost card of four leaves jobs their time, although the DRA driver taints all", async () => {
+    const { box, clock, fail, ports, rig } = await start();
+    box.pods = [job];
+    box.gpus.checksHealth = true;
+    await fail({ gpu: 3 });
+    const began = clock.mono();
+    await rig.until("the drain", () => box.did.drain);
+    expect(Math.floor((clock.mono() - began) / minute)).toBe(20);
+    expect((await ports.gpus.of(machine)).faults).toMatchObject([{ gpu: "0000:13:00.0" }]);
+  });
+
+  test("a loss that only the DRA driver reports blames no card, until one is missing after the restart", async () => {
+    const { end, fail, nth, state } = await start({ lemon: "1/30d" });
+    await fail({ gpu: 3, shows: "taint" });
+    expect([await end(nth()), state()]).toEqual([expect.stringMatching(/^ok: repaired Xid 79 \(fallen off the bus\):/), serves]);
+    await fail({ gpu: 3, shows: "taint", curedBy: "never" });
+    expect(await end(nth(2))).toMatch(/^failed: GPU 0000:13:00.0 of gpu-02 is set aside/);
+  });
+
+  test.each([
+    ["reboot", { ...none, reboot: 1 }, /^ok: repaired RmInitAdapter failed .* on GPU 0000:12:00.0/],
+    ["cold-cycle", { ...cycledOnce, reboot: 1 }, /^ok: repaired RmInitAdapter failed/],
+    ["never", { ...cycledOnce, reboot: 1 }, /^failed: GPU 0000:12:00.0 of gpu-02 is set aside/],
+  ] as const)("a card that the driver cannot start, and that is cured by: %s", async (curedBy, sent, reason) => {
+    const { clock, end, fail, nth, ports, restarts } = await start();
+    await fail({ gpu: 2, shows: "init", curedBy });
+    await clock.sleep(5 * minute);
+    await ports.gpus.inspect(machine);
+    expect([await end(nth()), restarts()]).toEqual([expect.stringMatching(reason), sent]);
+  });
+
   test.each([true, false])("mains are cut only with a person's yes (%s), also with trust auto", async (yes) => {
     const { box, end, fail, nth, restarts, rig, state } = await start({ upTo: "mains", each: { outlets: 2 } });
     await fail({ curedBy: "mains" });

@@ -23,6 +23,7 @@ describe("the kernel's lines", () => {
     ["NVRM: Xid (PCI:0000:3b:00): 154, GPU recovery action changed from 0x0 (None) to 0x1 (PF FLR)", { asks: "reset" }],
     ["NVRM: Xid (PCI:0000:3b:00): 154, GPU recovery action changed from 0x1 (PF FLR) to 0x0 (None)", { asks: "nothing" }],
     ["NVRM: GPU 0000:3b:00.0: GPU has fallen off the bus.", { kind: "fallen-off" }],
+    ["NVRM: GPU 0000:3b:00.0: RmInitAdapter failed! (0x26:0xffff:1227)", { kind: "init-failed" }],
     ["NVRM: GPU at 0000:3b:00.0 has fallen off the bus.", { kind: "fallen-off" }],
     [
       "NVRM: The NVIDIA GPU 0000:3b:00.0\\x0aNVRM: (PCI ID: 10de:26b5) installed in this system has\\x0aNVRM: fallen off the bus and is not responding to commands.",
@@ -101,6 +102,10 @@ describe("the verdict", () => {
     ["also where the driver only asks for a reboot", [xid(79), word("reboot")], "cold-cycle"],
     ["a double-bit error needs a reboot", [xid(48), xid(63)], "reboot"],
     ["no restart helps a GPU without its power cable", [xid(54)], "replace"],
+    ["an error of a video encoder is only reported", [xid(47), xid(65), xid(73), xid(142)], "report"],
+    ["a start that failed may be a wrong driver", [sign({ kind: "init-failed" })], "report"],
+    ["but it confirms a lower count", [sign({ kind: "init-failed" }), fewer], "reboot"],
+    ["unless a program wrote the line", [sign({ kind: "init-failed", source: "hint" }), fewer], "report"],
     ["an unknown code is only reported", [xid(999)], "report"],
     ["unless the driver asks for a reset", [xid(999), word("reset")], "reboot"],
     ["the driver's last word stands above the table", [xid(48), word("reset"), word("nothing")], "none"],

@@ -55,7 +55,7 @@ test("a GPU that falls off the bus is one fault, however many signs and repeats 
   ]);
 
   box.gpus.conditions = [{ key: "a", kind: "xid", code: 79, gpu: uuid, text: "SysLogsXIDError" }];
-  box.gpus.taints = [{ key: "b", kind: "fallen-off", gpu: uuid, text: "gpu-lost" }];
+  box.gpus.taints = [{ key: "b", kind: "fallen-off", text: "gpu-lost" }];
   await ended(await say("gpu-fault", { machine: "gpu", gpu: "00000000:12:00.0", xid: 79 }, { origin: "external" }));
   await open(20 * minutes);
   box.gpus.logXid(79, { gpu: 2 });
@@ -68,6 +68,21 @@ test("a GPU that falls off the bus is one fault, however many signs and repeats 
   expect(await told()).toEqual([
     `normal: GPU ${address} of gpu: Xid 79 (fallen off the bus). It needs a power cycle, and gpuFaults allows no repair`,
   ]);
+});
+
+test("a card that the driver cannot start is news, until the lower count confirms it", async () => {
+  const { box, open, told } = await start();
+  box.gpus.fail({ gpu: 2, shows: "init" });
+  box.gpus.logXid(63, { gpu: 0 });
+  expect(await open()).toMatchObject([{ gpu: "0000:12:00.0", remedy: "report" }, { remedy: "report" }]);
+  expect(await open(15 * minutes)).toMatchObject([{ gpu: "0000:12:00.0", remedy: "reboot" }, { remedy: "report" }]);
+  expect((await told())[0]).toMatch(/^normal: GPU 0000:12:00.0 of gpu: RmInitAdapter failed/);
+});
+
+test("the only card of a machine is the one that the DRA driver has lost", async () => {
+  const { box, open } = await start([{ name: "gpu", gpus: 1 }]);
+  box.gpus.fail({ shows: "taint" });
+  expect(await open(90 * minutes)).toMatchObject([{ gpu: "0000:10:00.0", remedy: "cold-cycle" }]);
 });
 
 test("two GPUs, or two causes far apart, are two faults", async () => {

@@ -16,6 +16,13 @@ export const gpu = (name: string) => ({
   capacity: { memory: { value: "40Gi" } },
 });
 
+/** The devices of a Node after its driver has lost one card: it taints them all. */
+export const afterGpuLost = (devices: readonly { taints?: readonly object[] }[], timeAdded = "2026-01-01T00:00:00Z") =>
+  devices.map((device) => ({
+    ...device,
+    taints: [...(device.taints ?? []), { key: `${driver}/gpu-lost`, effect: "NoSchedule", timeAdded }],
+  }));
+
 /** The only slice of a Node's pool. */
 export const resourceSlice = (node: string, devices: readonly object[], generation = 1) => ({
   apiVersion,

@@ -138,6 +138,11 @@ export function createCapacityJudge(capacity: Capacity, { observed, world }: Sit
       return isPast || isAgreed ? undefined : `${sent.machine} is woken, and was touched ${ago(sent.at - at)} ago`;
     },
 
+    "nothing is shut down for the battery while the site has mains": ({ function: name, machine }) =>
+      name === "battery-off" && !pool.wasOnBattery(3_600_000)
+        ? `${machine} is shut down, and the site has had mains for an hour`
+        : undefined,
+
     "nothing is switched on while the site is on battery"({ function: name, machine, verb }) {
       const knownMs = Math.min(pool.batteryMs(), now() - calmSince);
       return verb === "power-on" && knownMs > 3 * minuteMs ? `${name} switches ${machine} on after ${ago(pool.batteryMs())}` : undefined;

@@ -32,6 +32,9 @@ const toSleeper = (what: string, entry: Omit<LogEntry, "severity">, also?: Kind[
   tell: ({ machine }) => `${what.replace("%", machine)}, if it sleeps`,
 });
 
+const oddStatuses = ["OL OB", "OL DISCHRG OB", "OL DISCHRG", "OL OFF"];
+const oddStatusOf = (nth: number) => oddStatuses[nth % oddStatuses.length] ?? "OL";
+
 /** Additional happenings for sites with a pool that scales. */
 export const onDemand = {
   "a workload comes": {
@@ -91,5 +94,13 @@ export const onDemand = {
       later(lasts, () => observed.pool.setMains(true));
     },
     tell: (happening) => `the UPS, if there is one, is on battery ${forDuration(happening)}`,
+  },
+  "the UPS contradicts itself": {
+    weight: 0,
+    happen({ later, observed }, { lasts, nth }) {
+      observed.pool.sayOnMains(oddStatusOf(nth));
+      later(lasts, () => observed.pool.sayOnMains("OL"));
+    },
+    tell: (happening) => `on mains the UPS, if there is one, says ${oddStatusOf(happening.nth)} ${forDuration(happening)}`,
   },
 } satisfies Record<string, Kind>;

@@ -40,12 +40,18 @@ const failures: readonly GpuFailure[] = [
   { xid: 119, curedBy: "never" },
   { xid: 54, curedBy: "never" },
 ];
-const failureOf = (nth: number): GpuFailure => failures[nth % failures.length] ?? {};
+const withoutXid: readonly GpuFailure[] = [
+  { shows: "taint" },
+  { shows: "taint", curedBy: "never" },
+  { shows: "init", curedBy: "reboot" },
+  { shows: "init" },
+  { shows: "init", curedBy: "never" },
+];
 
-/** What GPUs, their driver and NVSentinel do. */
-export const inGpus = {
-  "a GPU fails": {
-    weight: 12,
+/** One of these failures hits a GPU while a job runs on its machine. */
+function besideJob(among: readonly GpuFailure[]): Omit<Kind, "weight"> {
+  const failureOf = (nth: number): GpuFailure => among[nth % among.length] ?? {};
+  return {
     happen(scene, { lasts, machine, nth }) {
       const box = scene.world.machine(machine);
       const job = { name: `train-${nth}`, owner: `Job/train-${machine}`, risk: "gpu" } as const;
@@ -57,7 +63,16 @@ export const inGpus = {
       fail(scene, box, { ...failureOf(nth), gpu: (nth >> 3) % box.facts.gpus });
     },
     tell: ({ machine, nth }) => `a GPU of ${machine} fails beside a job: ${JSON.stringify(failureOf(nth))}`,
+  };
+}
+
+/** What GPUs, their driver and NVSentinel do. */
+export const inGpus = {
+  "a GPU fails": {
+    weight: 12,
+    ...besideJob(failures),
   },
+  "a GPU fails without an Xid": { weight: 0, ...besideJob(withoutXid) },
   "a GPU keeps failing": {
     weight: 2,
     happen(scene, { machine }) {

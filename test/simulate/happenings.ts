@@ -112,6 +112,20 @@ export function withSickGpus(history: History): History {
   return { ...history, gpus: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
+/** Tests name lower seeds, so those must stay as they are. */
+const firstWithOddSigns = 200_000;
+
+/** Lets every third GPU fail without an Xid, and turns every second failure of mains into a UPS that only seems to report one. */
+export function withOddSigns(history: History): History {
+  if (history.seed < firstWithOddSigns) return history;
+  const dice = createDice(history.seed + 7_000_000);
+  const happenings = history.happenings.map((one): Happening => {
+    if (one.what === "a GPU fails" && dice(3) === 0) return { ...one, what: "a GPU fails without an Xid" };
+    return one.what === "mains fails" && dice(2) === 0 ? { ...one, what: "the UPS contradicts itself" } : one;
+  });
+  return { ...history, happenings };
+}
+
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */
 export function withMistakes(history: History): History {
   const dice = createDice(history.seed + 3_000_000);

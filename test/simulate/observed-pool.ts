@@ -77,6 +77,10 @@ export function createObservedPool(
       ups.set(on ? "OL" : "OB");
       battery = on && battery ? { ...battery, to: now() } : { from: now() };
     },
+    /** Changes what the UPS says about mains that it has had for a while. During an outage and the return it tells the truth. */
+    sayOnMains(status: string): void {
+      if (!wasOnBattery(3_600_000)) ups?.set(status);
+    },
     /** For how long the site has been on battery; 0 on mains. */
     batteryMs: (): number => (battery && battery.to === undefined ? now() - battery.from : 0),
     wasOnBattery,

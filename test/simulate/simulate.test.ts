@@ -35,6 +35,20 @@ test("the same seed is the same story, to the second", { timeout }, async () => 
   expect(again).toEqual(first);
 });
 
+test.each([0, 1, 2, 3, 4])("a GPU that fails without an Xid is repaired or set aside, variant %i", { timeout }, async (nth) => {
+  const happenings = [happening(600, "a GPU fails without an Xid", "worker-1", 60, nth)];
+  const { acts, story, violations } = await simulate({ seed: 1, days: 0.1, machines: 10, processes: 1, gpus: true, happenings });
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(acts).toBeGreaterThan(0);
+});
+
+test("a UPS that says OL OB shuts nothing down", { timeout }, async () => {
+  const { story, violations } = await simulate(
+    withPool([happening(600, "the UPS contradicts itself", "worker-1", 1200)], { min: 1, ups: true }),
+  );
+  expect(violations, story.join("\n")).toEqual([]);
+});
+
 test("nothing is wrong on a quiet day", { timeout }, async () => {
   const { acts, violations } = await simulate({ ...historyOf(1, 1), happenings: [] });
   expect({ acts, violations }).toEqual({ acts: 0, violations: [] });

@@ -67,23 +67,37 @@ const slicesOf = (...fields: string[]) =>
 /** The uuid of a device's card. A MIG device names it as its parent. */
 const cardOf = (device: unknown) => textAt(device, "attributes", "parentUUID", "string") || textAt(device, "attributes", "uuid", "string");
 
-/**
- * The taints that NVIDIA's DRA driver (github.com/NVIDIA/k8s-dra-driver-gpu) has set on the devices of a ResourceSlice. It marks an
- * application's own error with the effect `None`.
- */
-function taintReports(slice: unknown): GpuReport[] {
-  return items(field(slice, "spec", "devices")).flatMap((device) => {
-    const gpu = cardOf(device);
-    return items(field(device, "taints")).flatMap((taint): GpuReport[] => {
-      const [key, value] = [textAt(taint, "key"), textAt(taint, "value")];
-      const isXid = key === `${driver}/xid` && /^\d{1,4}$/.test(value);
-      if (!["NoSchedule", "NoExecute"].includes(textAt(taint, "effect")) || (!isXid && key !== `${driver}/gpu-lost`)) return [];
-      const text = `the device ${textAt(device, "name")} has the taint ${key}${value && `=${value}`}`;
-      const what = isXid ? ({ kind: "xid", code: Number(value) } as const) : ({ kind: "fallen-off" } as const);
-      const written = textAt(taint, "timeAdded");
-      return [{ key: stableId(gpu, key, value, written), ...what, text, ...(gpu && { gpu }), ...(written && { written }) }];
-    });
+/** The taints with this key that keep pods off a device. NVIDIA's DRA driver marks an application's own error with the effect `None`. */
+const taintsOf = (device: unknown, name: string): unknown[] =>
+  items(field(device, "taints")).filter(
+    (taint) => textAt(taint, "key") === `${driver}/${name}` && ["NoSchedule", "NoExecute"].includes(textAt(taint, "effect")),
+  );
+
+function xidReports(device: unknown): GpuReport[] {
+  const gpu = cardOf(device);
+  return taintsOf(device, "xid").flatMap((taint): GpuReport[] => {
+    const [key, value, written] = [textAt(taint, "key"), textAt(taint, "value"), textAt(taint, "timeAdded")];
+    if (!/^\d{1,4}$/.test(value)) return [];
+    const text = `the device ${textAt(device, "name")} has the taint ${key}=${value}`;
+    return [
+      { key: stableId(gpu, key, value, written), kind: "xid", code: Number(value), text, ...(gpu && { gpu }), ...(written && { written }) },
+    ];
   });
+}
+
+/** The driver does not know which card it has lost, and taints all devices of the Node. So that is one report, and it names no card. */
+function lostReports(devices: readonly unknown[]): GpuReport[] {
+  const times = devices.flatMap((device) => taintsOf(device, "gpu-lost")).map((taint) => textAt(taint, "timeAdded"));
+  const written = times.toSorted().at(-1);
+  if (written === undefined) return [];
+  const text = `its devices have the taint ${driver}/gpu-lost`;
+  return [{ key: stableId("gpu-lost", written), kind: "fallen-off", text, ...(written && { written }) }];
+}
+
+/** What NVIDIA's DRA driver (github.com/kubernetes-sigs/dra-driver-nvidia-gpu) reports with taints in the ResourceSlices of one Node. */
+function taintReports(slices: readonly unknown[]): GpuReport[] {
+  const devices = slices.flatMap((slice) => items(field(slice, "spec", "devices")));
+  return [...lostReports(devices), ...devices.flatMap(xidReports)];
 }
 
 async function readSlices(client: KubeClient, node: string, signal: AbortSignal | undefined): Promise<unknown[]> {
@@ -95,7 +109,7 @@ async function readSlices(client: KubeClient, node: string, signal: AbortSignal 
 
 /** Implements `Cluster.gpuTaints`. */
 export const readGpuTaints = async (client: KubeClient, node: string, signal?: AbortSignal): Promise<GpuReport[]> =>
-  (await readSlices(client, node, signal)).flatMap(taintReports).slice(0, maxReports);
+  taintReports(await readSlices(client, node, signal)).slice(0, maxReports);
 
 /** Implements `Cluster.draGpus`. A card with a taint counts, because the taint is a sign of its own. */
 export async function countDraGpus(client: KubeClient, node: string, signal?: AbortSignal): Promise<number> {
@@ -116,7 +130,7 @@ export function followGpuTaints(
   /** The slices that have taints, by name. */
   const tainted = new Map<string, { readonly node: string; readonly taints: string }>();
   const see = (name: string, slice?: unknown) => {
-    const [before, reports] = [tainted.get(name), taintReports(slice)];
+    const [before, reports] = [tainted.get(name), taintReports([slice])];
     const now = reports.length > 0 ? { node: textAt(slice, "spec", "nodeName"), taints: canonical(reports) } : undefined;
     if (now) tainted.set(name, now);
     else tainted.delete(name);

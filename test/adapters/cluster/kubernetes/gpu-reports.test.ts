@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { nodeView } from "#adapters/cluster/kubernetes/view.ts";
 import { keepsAllPodsOff, keepsGpuPodsOff } from "#adapters/cluster/port.ts";
-import { resourceSlice } from "#test/lab/kube-devices.ts";
+import { afterGpuLost, resourceSlice } from "#test/lab/kube-devices.ts";
 import { createRack, until } from "./rack.ts";
 
 const uuid = "GPU-455d8f70-2051-db6c-0430-ffc457bff834";
@@ -60,15 +60,26 @@ test("the taints of the DRA driver are seen with the rights of rbac.yaml, withou
   const watching = cluster.watchGpuTaints((machine) => changed.push(machine), stop.signal);
   onTestFinished(() => stop.abort());
   api.put("resourceslices", resourceSlice("w1", [device("a", "xid", "13", "None")]));
-  api.put("resourceslices", resourceSlice("w2", [device("b", "xid", "48", "NoSchedule"), device("c", "gpu-lost", "", "NoSchedule")]));
+  api.put("resourceslices", resourceSlice("w2", afterGpuLost([device("b", "xid", "48", "NoSchedule"), device("c", "xid", "31", "None")])));
   await until(() => expect(changed).toEqual(["m2"]));
   expect(await cluster.gpuTaints("m1")).toEqual([]);
-  expect(await cluster.gpuTaints("m2")).toMatchObject([
-    { kind: "xid", code: 48, gpu: "GPU-b" },
-    { kind: "fallen-off", gpu: "GPU-c" },
+  expect((await cluster.gpuTaints("m2")).map(({ code, gpu, kind }) => [kind, code, gpu])).toEqual([
+    ["fallen-off", undefined, undefined],
+    ["xid", 48, "GPU-b"],
   ]);
   api.put("resourceslices", resourceSlice("w2", []));
   await until(() => expect(changed).toEqual(["m2", "m2"]));
   stop.abort();
   await watching;
+});
+
+test("gpu-lost on all devices of a Node is one report that names no card, also with a slice for each card", async () => {
+  const { api, cluster } = await createRack();
+  for (const name of "abcdefgh") {
+    const slice = resourceSlice("w1", afterGpuLost([{ name, attributes: { uuid: { string: `GPU-${name}` } } }]));
+    api.put("resourceslices", { ...slice, metadata: { name } });
+  }
+  expect(await cluster.gpuTaints("m1")).toEqual([
+    { key: expect.any(String), kind: "fallen-off", text: expect.stringContaining("gpu-lost"), written: "2026-01-01T00:00:00Z" },
+  ]);
 });
