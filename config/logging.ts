@@ -33,6 +33,10 @@ function formatFact(fact: Fact): string | undefined {
       return `${paint("red", "parked")}: ${fact.reason}`;
     case "finished":
       return `finished ${fact.status}${fact.reason ? `: ${fact.reason}` : ""}`;
+    case "interrupted":
+      return `${paint("yellow", "interrupted")}: ${fact.reason}`;
+    case "restarted":
+      return "begins anew";
     case "fenced":
       return "taken over from a worker that is gone";
     default:

@@ -27,6 +27,7 @@ import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
+import { createMakeSafe } from "#functions/make-safe.ts";
 import { precedence } from "#functions/precedence.ts";
 import { createRestrictions } from "#functions/restrictions.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
@@ -97,6 +98,7 @@ export function createSiteWorker(
   const worker = createWorkerOn(base, {
     ports: { ...ports },
     guards: (sources) => guardsOver({ ...sources, ports }),
+    makeSafe: createMakeSafe(ports),
     approvals: config.approvals,
     machines: knownMachines(ports),
     log,

@@ -134,7 +134,8 @@ function describeUnsigned({ type, subject, lsactor, source }: CloudEvent<unknown
   return `${what} for ${about}, claimed to be from ${who}, has no valid signature: it was not sent by this site's API or one of its workers`;
 }
 
-function upcast(definition: EventDefinition, event: CloudEvent<unknown>): { data: unknown } | { unusable: string } {
+/** The data of a stored event in the present version of its schema. */
+export function upcast(definition: EventDefinition, event: CloudEvent<unknown>): { data: unknown } | { unusable: string } {
   let data = event.data;
   if (event.lsversion > definition.version) {
     return { unusable: `${event.type} has schema version ${event.lsversion}; this Lightsout knows ${definition.version}: upgrade it` };

@@ -50,8 +50,10 @@ export const hasActed = (entries: readonly Entry[], verb?: ActVerb): boolean =>
 
 /** The entry about which the run waits for a person, if there is one: its newest question, or a parked act. */
 export function waitsFor(entries: readonly Entry[]): Extract<Entry, { is: "asked" | "parked" }> | undefined {
-  const last = entries.findLast((entry) => ["asked", "decided", "parked", "word", "finished"].includes(entry.is));
-  return last?.is === "asked" || last?.is === "parked" ? last : undefined;
+  const index = entries.findLastIndex((entry) => ["asked", "decided", "parked", "word", "finished"].includes(entry.is));
+  const last = entries[index];
+  if (last?.is === "asked") return entries.slice(index).some(({ is }) => is === "interrupted" || is === "restarted") ? undefined : last;
+  return last?.is === "parked" ? last : undefined;
 }
 
 /** The newest intent without a clear outcome: nobody knows yet whether the act happened. */
@@ -96,10 +98,11 @@ export function lastDisruption(entries: readonly Entry[]): { readonly until: num
   return act && { until: outcomeOf(entries, act)?.at ?? Number.POSITIVE_INFINITY };
 }
 
-/** The event position from which a wait counts: the trigger, the last act or the last match, whichever is latest. */
+/** The event position from which a wait counts: the beginning, the last act or the last match, whichever is latest. */
 export function waitPosition(entries: readonly Entry[]): number {
   return entries.reduce((latest, entry) => {
-    const here = entry.is === "started" || entry.is === "outcome" || entry.is === "done" ? (entry.position ?? 0) : 0;
+    const counts = entry.is === "started" || entry.is === "restarted" || entry.is === "outcome" || entry.is === "done";
+    const here = counts ? (entry.position ?? 0) : 0;
     return Math.max(latest, here);
   }, 0);
 }

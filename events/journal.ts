@@ -17,7 +17,7 @@ export const runOfSource = (site: string, source: string): string | undefined =>
   source.startsWith(runSource(site)) ? source.slice(runSource(site).length) : undefined;
 
 /** The format version of the journal entries that this code writes. A worker does not take runs whose journal has a newer format. */
-export const journalFormat = 1;
+export const journalFormat = 2;
 
 /** A mark that a run has set on a machine or its Node and must remove. */
 export interface Obligation {
@@ -45,6 +45,8 @@ export interface Obligation {
 
 export type ActResult = "done" | "already" | "not-done" | "cannot-tell";
 export type RunStatus = "ok" | "failed" | "refused" | "observed" | "denied" | "cancelled" | "superseded";
+/** Why a journal is not replayed: another revision of its function wrote it, or it comes from a backup. */
+export type InterruptionCause = "revision" | "restored";
 export type ResumeDecision = "happened" | "did-not-happen" | "abandon";
 
 /** One guard's answer. `wait` holds the act back, `ask` needs a person, `observe` only reports what would be done. */
@@ -64,7 +66,19 @@ export interface Verdict {
 
 /** The content of a journal entry. Steps are identified by name. */
 export type Fact =
-  | { readonly is: "started"; readonly function: string; readonly key: string; readonly event: CloudEvent; readonly position: number }
+  | {
+      readonly is: "started";
+      readonly function: string;
+      /** The revision of the function; absent in format 1. */
+      readonly revision?: number;
+      readonly key: string;
+      readonly event: CloudEvent;
+      readonly position: number;
+    }
+  /** The steps before this are not replayed, and an open question is withdrawn. */
+  | { readonly is: "interrupted"; readonly cause: InterruptionCause; readonly reason: string }
+  /** The function begins anew, at this event position. */
+  | { readonly is: "restarted"; readonly revision: number; readonly position: number }
   | { readonly is: "fenced"; readonly victim: string }
   /** The run's worker is stopping. Another worker may take the run immediately, without waiting until the lease expires. */
   | { readonly is: "released" }

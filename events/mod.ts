@@ -53,6 +53,8 @@ export {
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
+export type { PastAct } from "./interruptions.ts";
+export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
 export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
@@ -109,11 +111,15 @@ export type {
   FunctionSpec,
   Guard,
   HandlerContext,
+  IfInterrupted,
+  InterruptedRun,
   Observation,
   Precedence,
   RunOptions,
+  Sequel,
   Step,
 } from "./runtime/function.ts";
+export type { Interrupted, MakeSafe } from "./runtime/interruption.ts";
 export type { ActVerb, Permit } from "./runtime/permit.ts";
 export { admit, cutsPower, switchesOff, switchesOn } from "./runtime/permit.ts";
 export { isDecidedByPerson, noAnswer } from "./runtime/run/approve.ts";

@@ -2,6 +2,7 @@ import { batteryBackRequested, nodeReady, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { hasNoProofOfBoot, probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { restoreMains } from "./fragments/outlets.ts";
 import { stayOffSince } from "./fragments/power.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
@@ -11,6 +12,7 @@ import { switchOn } from "./fragments/switch-on.ts";
 export default defineFunction(
   {
     id: "battery-back",
+    ifInterrupted: beginningAnew,
     on: batteryBackRequested,
     uses: ["inventory", "power", "cluster", "os", "netboot", "history", "shed", "mains", "drills"],
     acts: ["power-on", "mains-on", "boot-once"],

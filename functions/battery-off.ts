@@ -1,5 +1,6 @@
 import { type Act, type ActOutcome, batteryOffRequested, type Observation, RefusedError, withTimeout } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteWakeUndone } from "./fragments/falling-asleep.ts";
 import { whileDown } from "./fragments/mains.ts";
 import { doubtThatOff } from "./fragments/off.ts";
@@ -19,6 +20,7 @@ import { needsAgent, wakesOnly } from "./rules/ways.ts";
 export default defineFunction(
   {
     id: "battery-off",
+    ifInterrupted: beginningAnew,
     on: batteryOffRequested,
     uses: ["inventory", "power", "os", "talos", "shed", "capacity", "policy", "mains", "drills"],
     acts: ["os-shutdown", "power-off", "force-off", "mains-off"],

@@ -1,5 +1,6 @@
 import { bootstrapRequested, etcdBootstrapRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { controlPlanesOf } from "./etcd-picture.ts";
 import { agreement, planCluster } from "./fragments/cluster-plan.ts";
 import { mustDispatch } from "./fragments/dispatch.ts";
 import { memberHealthy } from "./fragments/joined.ts";
@@ -9,13 +10,21 @@ import { allReady, certifyKubelets, installation, installWorkers, keepKubeconfig
 export default defineFunction(
   {
     id: "bootstrap",
+    revision: 1,
     on: bootstrapRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "childRuns", "cni", "kubeconfig", "policy", "restrictions"],
     timeout: "3d",
   },
   async ({ event, step, ports }) => {
     const { reason = "a new cluster" } = event.data;
-    const plan = await step.read("look at every machine", (signal) => planCluster(ports, signal), { timeout: "2m" });
+    const startOn = (machine: string) => `start etcd on ${machine}`;
+    const look = async (signal: AbortSignal) => {
+      const earlier = step.self.restarts ? controlPlanesOf(ports) : [];
+      const starts = await Promise.all(earlier.map((one) => ports.childRuns.ended(step.self.run, startOn(one), etcdBootstrapRequested)));
+      const isOurs = starts.some((ended) => ended?.status === "ok");
+      return await planCluster(ports, signal, isOurs);
+    };
+    const plan = await step.read("look at every machine", look, { timeout: "2m" });
     const controlPlanes = plan.machines.filter(({ role }) => role === "control-plane");
     const [first] = controlPlanes;
     if (!first) throw new TerminalError("The plan names no control plane");
@@ -23,7 +32,7 @@ export default defineFunction(
 
     for (const { machine, found } of controlPlanes)
       if (found !== "installed") await mustDispatch(installation(machine, reason), step, ports);
-    const start = { name: `start etcd on ${first.machine}`, event: etcdBootstrapRequested, within: "24h" } as const;
+    const start = { name: startOn(first.machine), event: etcdBootstrapRequested, within: "24h" } as const;
     await mustDispatch({ ...start, data: { machine: first.machine } }, step, ports);
     await keepKubeconfig(first.machine, step, ports);
     await step.run("install a network for pods", (signal) => ports.cni.install(signal), { timeout: "15m", planned: plan.network });

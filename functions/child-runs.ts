@@ -14,6 +14,7 @@ import {
   runOfSource,
   sourceOfRun,
   stableId,
+  withValidApprovals,
 } from "#events";
 
 /** How child runs ended. For functions that work on many machines: they claim none themselves and start a run for each. */
@@ -83,8 +84,9 @@ export function createChildRuns(options: {
       if (by === undefined || id !== stableId(by, given.emitted)) return undefined;
       const summary = await runs.unfinished(by);
       if (summary?.function !== given.function) return undefined;
-      const { entries } = await readJournal(store, summary.subject);
-      if (isFinished(entries)) return undefined;
+      const journal = await readJournal(store, summary.subject);
+      if (isFinished(journal.entries)) return undefined;
+      const entries = withValidApprovals(journal.entries);
       const decided = entries.find((entry) => entry.is === "decided" && entry.step === given.asked && entry.approved);
       if (decided?.is !== "decided") return undefined;
       const asked = entries.find((entry) => entry.is === "asked" && entry.step === given.asked && entry.digest === decided.digest);

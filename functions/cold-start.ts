@@ -6,6 +6,7 @@ import { agreement, allBack, etcdServes, planColdStart, startStage, waitForStage
 export default defineFunction(
   {
     id: "cold-start",
+    revision: 1,
     on: coldStartRequested,
     uses: ["inventory", "power", "os", "talos", "etcd", "restrictions", "childRuns", "policy", "cluster", "capacity"],
     timeout: "24h",

@@ -1,5 +1,6 @@
 import { componentUpgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { proveComponent, requireNotNewer, requireNotOlder, withVersion } from "./fragments/component.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
@@ -10,6 +11,8 @@ import { wakeFirst } from "./fragments/wake-first.ts";
 export default defineFunction(
   {
     id: "component-upgrade",
+    revision: 1,
+    ifInterrupted: beginningAnew,
     on: componentUpgradeRequested,
     uses: [
       "inventory",

@@ -1,5 +1,6 @@
 import { servingRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { approveServing } from "./fragments/kubelet-certificates.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 
@@ -7,6 +8,8 @@ import { noteSleep } from "./fragments/sleeper.ts";
 export default defineFunction(
   {
     id: "csr-approver",
+    revision: 1,
+    ifInterrupted: beginningAnew,
     on: servingRequested,
     uses: ["inventory", "cluster", "talos", "policy", "capacity"],
     acts: ["approve-serving"],

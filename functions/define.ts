@@ -10,7 +10,21 @@ import type { Powers } from "#adapters/power/port.ts";
 import type { Scheduling } from "#adapters/scheduling/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
-import type { ActVerb, CloudEvent, Duration, EventDefinition, FunctionSpec, Intent, Json, Obligation, Rate, Step } from "#events";
+import type {
+  ActVerb,
+  CloudEvent,
+  Duration,
+  EventDefinition,
+  FunctionSpec,
+  IfInterrupted,
+  Intent,
+  InterruptedRun,
+  Json,
+  Obligation,
+  Rate,
+  Step,
+} from "#events";
+import { LightsoutError } from "#events";
 import type { ChildRuns } from "./child-runs.ts";
 import type { Drills } from "./drills.ts";
 import type { Gpus } from "./gpus/port.ts";
@@ -51,9 +65,19 @@ export interface Ports {
   readonly policy: Policy;
 }
 
+/** A run that cannot be replayed, with the ports that its function uses. */
+export type Unfinished<Use extends keyof Ports> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<Ports, Use> };
+
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof Ports> {
   readonly id: string;
+  /**
+   * Raise it when you change the function's steps or their results. A run that another revision began is then not replayed, but made safe.
+   * Default 0.
+   */
+  readonly revision?: number;
+  /** How a run of another revision goes on. Default: it begins anew if it has done no more than cordon its machine, and parks otherwise. */
+  readonly ifInterrupted?: IfInterrupted<Unfinished<NoInfer<Use>>>;
   readonly on: EventDefinition<string, Data>;
   readonly uses: readonly Use[];
   /** The only acts the function may perform; default none. A function with acts claims its event's machine for the whole run. */
@@ -99,9 +123,16 @@ export function defineFunction<Data, const Use extends keyof Ports>(
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
   handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<Ports, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
-  const { acts = [], certain = [], keeps = [], recovery = false } = options;
+  const { acts = [], certain = [], keeps = [], recovery = false, revision = 0 } = options;
+  if (!Number.isSafeInteger(revision) || revision < 0) {
+    throw new LightsoutError("LO_FUNCTION", `the revision of ${options.id} is ${JSON.stringify(revision)}, not a whole number from 0 on`, {
+      hint: "Write revision: 1, and raise it with every change of the function's steps",
+    });
+  }
   return {
     id: options.id,
+    revision,
+    ifInterrupted: options.ifInterrupted,
     on: options.on as unknown as EventDefinition,
     uses: options.uses,
     acts,

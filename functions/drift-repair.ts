@@ -1,5 +1,6 @@
 import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { agreeToEvict, evictsMore, unlessItEvictsMore } from "./fragments/evicting.ts";
 import { settleNode } from "./fragments/settle.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
@@ -8,6 +9,8 @@ import { noteSleep } from "./fragments/sleeper.ts";
 export default defineFunction(
   {
     id: "drift-repair",
+    revision: 1,
+    ifInterrupted: beginningAnew,
     on: driftFound,
     uses: ["inventory", "cluster", "configs", "history", "policy", "capacity"],
     acts: ["settle-node"],

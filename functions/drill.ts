@@ -1,8 +1,9 @@
-import { drillPassed, drillRequested, TerminalError } from "#events";
+import { drillPassed, drillRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { hardwareOf } from "./drills.ts";
 import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { finishRestart, takingDown } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { agreeToDrill, proveOutlets, switchOffForDrill } from "./fragments/drilled-outlets.ts";
 import { stayOff } from "./fragments/power.ts";
@@ -19,6 +20,16 @@ import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "drill",
+    revision: 1,
+    ifInterrupted: {
+      after: takingDown,
+      async finish(run) {
+        await finishRestart(run);
+        throw new RefusedError(`The drill was interrupted, so it has measured nothing. ${run.machine} serves again`, {
+          hint: `lightsout drill ${run.machine}`,
+        });
+      },
+    },
     on: drillRequested,
     uses: [
       ...(["inventory", "power", "mains", "cluster", "os", "storage", "talos", "netboot", "drills", "restrictions"] as const),

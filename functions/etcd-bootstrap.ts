@@ -9,6 +9,17 @@ import { onlyIf } from "./fragments/steps.ts";
 export default defineFunction(
   {
     id: "etcd-bootstrap",
+    revision: 1,
+    ifInterrupted: {
+      after: ["bootstrap"],
+      async finish({ acts, machine, ports, step }) {
+        // If its request was refused and etcd runs all the same, somebody else has started it, perhaps without the snapshot.
+        if (!acts.some(({ attempt, outcome }) => outcome?.attempt === attempt))
+          return { is: "park", why: "Somebody else may have started etcd" };
+        await memberHealthy(machine, step, ports);
+        return { is: "done" };
+      },
+    },
     on: etcdBootstrapRequested,
     uses: ["inventory", "power", "talos", "snapshots", "cluster", "restrictions"],
     acts: ["bootstrap"],

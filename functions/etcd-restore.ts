@@ -10,6 +10,14 @@ import { planRestore, questionOf, type RestorePlan, requireDeadCluster } from ".
 export default defineFunction(
   {
     id: "etcd-restore",
+    revision: 1,
+    ifInterrupted: {
+      after: [],
+      async finish({ event, ports, step }) {
+        await apiAnswers(etcdRestoreRequested.schema.parse(event.data).machine, step, ports);
+        return { is: "done" };
+      },
+    },
     on: etcdRestoreRequested,
     uses: ["inventory", "power", "cluster", "talos", "snapshots", "childRuns", "restrictions"],
     timeout: "7d",

@@ -1,5 +1,6 @@
 import { gpuReleaseRequested, openFaults } from "#events";
 import { defineFunction } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { allowGpuPods } from "./fragments/gpu-pods.ts";
 import { uncordon } from "./fragments/service.ts";
 import { setAside } from "./rules/gpu-repair.ts";
@@ -9,7 +10,14 @@ import { setAside } from "./rules/gpu-repair.ts";
  * so it ends a repair that is only waiting, and removes any marks that a repair has left. Nothing is restarted.
  */
 export default defineFunction(
-  { id: "gpu-release", on: gpuReleaseRequested, uses: ["inventory", "gpus", "cluster", "capacity"], acts: ["settle-node"], timeout: "2h" },
+  {
+    id: "gpu-release",
+    ifInterrupted: beginningAnew,
+    on: gpuReleaseRequested,
+    uses: ["inventory", "gpus", "cluster", "capacity"],
+    acts: ["settle-node"],
+    timeout: "2h",
+  },
   async ({ event, step, ports }) => {
     const { machine, reason } = event.data;
     const why = `released by ${event.lsactor}${reason ? `: ${reason}` : ""}`;

@@ -1,5 +1,6 @@
 import { gpuRepairRequested, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
+import { anewWhenBack } from "./fragments/bring-back.ts";
 import { repairPorts } from "./fragments/gpu-repair.ts";
 import gpuRepair from "./gpu-repair.ts";
 import { setAside } from "./rules/gpu-repair.ts";
@@ -8,6 +9,7 @@ import { setAside } from "./rules/gpu-repair.ts";
 export default defineFunction(
   {
     id: "gpu-repair-now",
+    ifInterrupted: anewWhenBack,
     on: gpuRepairRequested,
     uses: repairPorts,
     acts: gpuRepair.acts,

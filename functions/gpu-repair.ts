@@ -1,5 +1,6 @@
 import { gpuRepairDue, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
+import { anewWhenBack } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
 import { conclude, examine, examineAgain, prove, repairPorts, type State, whyOutdated } from "./fragments/gpu-repair.ts";
@@ -18,6 +19,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
 export default defineFunction(
   {
     id: "gpu-repair",
+    ifInterrupted: anewWhenBack,
     on: gpuRepairDue,
     uses: repairPorts,
     acts: ["cordon", "settle-node", "os-reboot", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on", "boot-once", "power-on"],

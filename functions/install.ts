@@ -15,6 +15,8 @@ import { requireUnused } from "./fragments/unused.ts";
 export default defineFunction(
   {
     id: "install",
+    revision: 1,
+    ifInterrupted: { after: ["power-on", "configure"] },
     on: installRequested,
     uses: ["inventory", "power", "cluster", "talos", "configs", "netboot", "childRuns", "policy", "restrictions", "capacity"],
     acts: ["boot-once", "power-on", "configure", "approve-serving"],

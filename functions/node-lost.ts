@@ -1,6 +1,7 @@
 import { nodeLost, nodeReady, nodeRetired, RefusedError } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { finishingRecovery } from "./fragments/bring-back.ts";
 import { fence } from "./fragments/fence.ts";
 import { askIfFoundOff, collectEvidence, verifyLoss } from "./fragments/lost.ts";
 import { stayOff } from "./fragments/power.ts";
@@ -16,6 +17,8 @@ import { wakeLost } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "node-lost",
+    revision: 1,
+    ifInterrupted: finishingRecovery,
     on: nodeLost,
     uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity", "mains", "drills"],
     acts: ["cordon", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],

@@ -2,6 +2,7 @@ import { powerCycle, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { finishingRestart } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import type { Cutting } from "./fragments/mains.ts";
 import { stayOff } from "./fragments/power.ts";
@@ -20,6 +21,8 @@ import { isFulfilled } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "power-cycle",
+    revision: 1,
+    ifInterrupted: finishingRestart,
     on: powerCycle,
     uses: [
       "inventory",

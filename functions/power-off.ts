@@ -1,6 +1,7 @@
 import { powerOffRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { proveGone } from "./fragments/alive.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { doubtThatOff } from "./fragments/off.ts";
 import { takeOutOfService } from "./fragments/service.ts";
@@ -13,6 +14,8 @@ import { requireWayToSwitchOff } from "./fragments/wake-only.ts";
 export default defineFunction(
   {
     id: "power-off",
+    revision: 1,
+    ifInterrupted: beginningAnew,
     on: powerOffRequested,
     uses: ["inventory", "power", "cluster", "os", "storage", "talos", "mains", "drills", "restrictions"],
     acts: ["cordon", "os-shutdown", "power-off", "force-off", "mains-off", "mains-on"],

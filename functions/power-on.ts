@@ -2,6 +2,7 @@ import { powerOnRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { probeWhileOff, proveAlive } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { stayOffSince } from "./fragments/power.ts";
 import { noteBefore, proveReturned, uncordon, untilTheClusterAnswers } from "./fragments/service.ts";
@@ -12,6 +13,8 @@ import { switchOn } from "./fragments/switch-on.ts";
 export default defineFunction(
   {
     id: "power-on",
+    revision: 1,
+    ifInterrupted: beginningAnew,
     on: powerOnRequested,
     uses: [
       "inventory",

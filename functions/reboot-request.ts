@@ -1,5 +1,6 @@
 import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import { anewWhenBack } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { untilBack } from "./fragments/gpu-proof.ts";
 import { repairPorts } from "./fragments/gpu-repair.ts";
@@ -17,6 +18,7 @@ import { seriousFaults } from "./rules/gpu-storms.ts";
 export default defineFunction(
   {
     id: "reboot-request",
+    ifInterrupted: anewWhenBack,
     on: rebootLabelled,
     uses: repairPorts,
     acts: ["cordon", "os-reboot", "power-off", "force-off", "boot-once", "power-on"],

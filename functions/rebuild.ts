@@ -12,6 +12,8 @@ import { agreeToWipe } from "./fragments/wipe-question.ts";
 export default defineFunction(
   {
     id: "rebuild",
+    revision: 1,
+    ifInterrupted: { after: ["etcd-remove-member", "os-reset", "force-off", "boot-once", "power-on", "configure"] },
     on: rebuildRequested,
     uses: [
       "inventory",

@@ -1,5 +1,6 @@
 import { nodeReady, nodeRetired, recoveryRequested } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { finishingRecovery } from "./fragments/bring-back.ts";
 import nodeLost from "./node-lost.ts";
 
 /**
@@ -9,6 +10,7 @@ import nodeLost from "./node-lost.ts";
 export default defineFunction(
   {
     id: "recover",
+    ifInterrupted: finishingRecovery,
     on: recoveryRequested,
     uses: [...(nodeLost.uses as readonly (keyof Ports)[]), "history"],
     acts: nodeLost.acts,

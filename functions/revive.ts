@@ -1,6 +1,7 @@
 import { RefusedError, reviveRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
+import { finishRestart } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { agreeToCut, cutMains, type HowToCut } from "./fragments/mains.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./fragments/revival.ts";
@@ -25,6 +26,19 @@ import { revivalFailed } from "./mains.ts";
 export default defineFunction(
   {
     id: "revive",
+    ifInterrupted: {
+      after: ["mains-off"],
+      async finish(run) {
+        const { machine, ports, step } = run;
+        await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
+        const staysOff = await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine));
+        if (!staysOff) await finishRestart(run);
+        const answers = await (staysOff ? restoreMainsAndLeaveOff : untilBmcAnswers)(machine, step, ports);
+        if (answers) return { is: "done", reason: "its BMC answers again" };
+        const { hint, message } = revivalFailed(machine, step.self.run);
+        throw new TerminalError(message, { ...(hint && { hint }) });
+      },
+    },
     on: reviveRequested,
     uses: [
       ...(["inventory", "power", "mains", "drills", "cluster", "os", "talos", "storage", "netboot", "restrictions"] as const),

@@ -7,6 +7,7 @@ import { planRollout, rollOut } from "./fragments/rollout.ts";
 export default defineFunction(
   {
     id: "rollout",
+    revision: 1,
     on: rolloutRequested,
     uses: ["inventory", "cluster", "talos", "configs", "storage", "restrictions", "childRuns", "history", "policy", "capacity"],
     timeout: "30d",

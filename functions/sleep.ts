@@ -1,5 +1,6 @@
 import { sleepRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { untilDetached } from "./fragments/detached.ts";
 import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./fragments/falling-asleep.ts";
 import { cutMains } from "./fragments/mains.ts";
@@ -16,6 +17,7 @@ import { staysAwake } from "./scaling/fleet.ts";
 export default defineFunction(
   {
     id: "sleep",
+    ifInterrupted: beginningAnew,
     on: sleepRequested,
     uses: [
       "inventory",

@@ -2,6 +2,7 @@ import { upgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { forfeitLeadership } from "./fragments/etcd.ts";
+import { finishUpgrade } from "./fragments/finish-upgrade.ts";
 import { startNewSystem } from "./fragments/new-system.ts";
 import { cordonAndDrain, uncordon, untaint } from "./fragments/service.ts";
 import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
@@ -23,6 +24,8 @@ import { wakeFirst } from "./fragments/wake-first.ts";
 export default defineFunction(
   {
     id: "upgrade",
+    revision: 1,
+    ifInterrupted: { after: ["upgrade", "os-reboot"], finish: finishUpgrade },
     on: upgradeRequested,
     uses: [
       "inventory",

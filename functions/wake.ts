@@ -1,5 +1,6 @@
 import { milliseconds, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { isColdStart } from "./fragments/cold-start.ts";
 import { uncordon } from "./fragments/service.ts";
 import { certifyKubelet, sleepOf, untilPodsArrive, wakeSleeper } from "./fragments/waking.ts";
@@ -12,6 +13,7 @@ import { unneeded } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "wake",
+    ifInterrupted: beginningAnew,
     on: wakeRequested,
     uses: [
       "inventory",

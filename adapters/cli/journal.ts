@@ -32,6 +32,10 @@ function entryText(entry: Entry): string {
   switch (entry.is) {
     case "started":
       return `started: ${entry.function} for ${entry.key}, because of ${entry.event.type}`;
+    case "interrupted":
+      return `${warning("interrupted")}: ${entry.reason}`;
+    case "restarted":
+      return `begins anew, with revision ${entry.revision}`;
     case "fenced":
       return `taken over from ${entry.victim}`;
     case "released":

@@ -1,6 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { type Clock, encodeToken, isSameJson, type Json, type Kv, type KvEntry, LightsoutError, milliseconds, RefusedError } from "#events";
-import { type Arm, type Arms, type Evidence, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
+import { type Arm, type Arms, type Evidence, isArmOf, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
 import { checkProfile } from "./profile.ts";
 
 /** An arm as it is stored. */
@@ -51,11 +51,12 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
   }
 
   return {
-    async arm(machine, { run, profile, within }) {
+    async arm(machine, { run, restarts, profile, within }) {
       checkProfile(machine, profile);
       await change(machine, (now) => {
-        if (now?.run !== run && isOpen(now)) throw armedByAnother(now);
-        if (now?.run === run && !wipesAfterReading(now, profile)) {
+        const isOurs = isArmOf(now, { run, restarts });
+        if (!isOurs && isOpen(now)) throw armedByAnother(now);
+        if (now && isOurs && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw spent(now);
           if (isOpen(now) && !isSameJson(now.profile, profile)) throw armedByAnother(now);
           if (isOpen(now)) return { answer: undefined };
@@ -63,7 +64,10 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
         const expires = clock.now() + milliseconds(within);
         const wiping = profile.wipe === true;
         const fresh: Stored = { machine, run, profile, state: "armed", wiping, expires, evidence: [], refused: [] };
-        return { next: noted(fresh, "armed", `until ${new Date(expires).toISOString()}`), answer: undefined };
+        return {
+          next: noted(restarts ? { ...fresh, restarts } : fresh, "armed", `until ${new Date(expires).toISOString()}`),
+          answer: undefined,
+        };
       });
     },
     async of(machine) {

@@ -70,6 +70,10 @@ export interface Arms {
   disarm(machine: string, options: { readonly run?: string; readonly why: string }): Promise<Arm | undefined>;
 }
 
+/** Whether the run has made this arm since it last began. */
+export const isArmOf = (arm: Arm | undefined, { restarts = 0, run }: Pick<ArmRequest, "restarts" | "run">): boolean =>
+  arm?.run === run && (arm.restarts ?? 0) === restarts;
+
 /** The only case in which a run may arm a machine twice: it has booted the machine to read its disks, and now wipes it. */
 export const wipesAfterReading = ({ profile, state }: Arm, next: BootProfile): boolean =>
   state === "consumed" && profile.wipe !== true && next.wipe === true;
@@ -86,6 +90,8 @@ export interface Refusal {
 /** What a run requests. */
 export interface ArmRequest {
   readonly run: string;
+  /** How often the run has begun anew; default 0. It may arm the machine once each time. */
+  readonly restarts?: number | undefined;
   readonly profile: BootProfile;
   /** Counted from now. After this time the arm gives access to nothing. */
   readonly within: Duration;
@@ -118,6 +124,8 @@ export interface Evidence {
 export interface Arm {
   readonly machine: string;
   readonly run: string;
+  /** As in its request; absent if 0. */
+  readonly restarts?: number;
   readonly profile: BootProfile;
   readonly state: "armed" | "consumed" | "disarmed";
   /** The next script wipes the disk instead of installing. */

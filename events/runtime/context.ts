@@ -6,6 +6,7 @@ import type { Fact, Journal } from "../journal.ts";
 import type { EventStore } from "../store.ts";
 import type { Control } from "./control.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
+import type { MakeSafe } from "./interruption.ts";
 
 /** What a worker has before it has ports and guards. This is enough to read the store and to accept events. */
 export interface BaseContext extends FleetRecords {
@@ -22,6 +23,7 @@ export interface BaseContext extends FleetRecords {
 export interface RuntimeContext extends BaseContext {
   readonly ports: Readonly<Record<string, unknown>>;
   readonly guards: readonly Guard[];
+  readonly makeSafe: MakeSafe;
   readonly slots: Slots;
   /** Fires every 5 s, to count the working time of runs. */
   readonly workTimer: SharedTimer;

@@ -19,7 +19,9 @@ export type End =
   /** This worker stops. The run continues on another worker or later. */
   | { readonly kind: "stopped" }
   /** Run the handler again from the top (tests replay after every step). */
-  | { readonly kind: "replay" };
+  | { readonly kind: "replay" }
+  /** An interrupted run is safe, and its function begins anew. */
+  | { readonly kind: "anew" };
 
 /** Requests to a run that is being executed. The run checks them between its steps, never between an intent and its outcome. */
 export interface Control {

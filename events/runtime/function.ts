@@ -1,5 +1,6 @@
 import type { EventDefinition, Intent, StoredCloudEvent } from "../define-event.ts";
 import type { Duration } from "../duration.ts";
+import type { PastAct } from "../interruptions.ts";
 import type { Entry, Obligation, Verdict } from "../journal.ts";
 import type { Json, StepResult } from "../json.ts";
 import type { Rate } from "../reservations.ts";
@@ -115,6 +116,8 @@ export interface Step {
     readonly position: number;
     /** Whether this is only a plan (`--plan`), which skips every step that changes something. */
     readonly isPlan: boolean;
+    /** How often the run has begun anew after an interruption; absent if never. */
+    readonly restarts?: number;
   };
   /**
    * The mark of this kind that the run has set or inherited, and not removed. It changes as the run goes on, so use it only inside a
@@ -192,10 +195,37 @@ export interface HandlerContext {
   readonly ports: never;
 }
 
+/** A run whose journal cannot be replayed. Its arm is revoked, and each of its intents has an outcome. */
+export interface InterruptedRun extends HandlerContext {
+  readonly machine: string;
+  /** Its acts that have happened or may have, oldest first. */
+  readonly acts: readonly PastAct[];
+  /** Its journal. Another revision wrote it, so results may have any shape. */
+  readonly entries: readonly Entry[];
+}
+
+/** How an interrupted run goes on: its function begins from the top, it ends ok, or it waits for a person. */
+export type Sequel =
+  | { readonly is: "anew" }
+  | { readonly is: "done"; readonly reason?: string | undefined }
+  | { readonly is: "park"; readonly why?: string };
+
+/** What a function does with a run whose journal it cannot replay. */
+export interface IfInterrupted<Run = InterruptedRun> {
+  /** The run begins anew, unless it has done one of these acts. */
+  readonly after: readonly ActVerb[];
+  /** Continues a run that has done one of them, or has started child runs. Without it, a run that has done one of them parks. */
+  finish?(run: Run): Promise<Sequel>;
+}
+
 /** A function as the runtime knows it. Functions are written with `defineFunction`, which types event and ports. */
 export interface FunctionSpec {
   /** Must never change, because every run's id is derived from it. */
   readonly id: string;
+  /** Names the function's steps and their results: a journal is replayed only by the revision that wrote it. Default 0. */
+  readonly revision?: number | undefined;
+  /** Default: an interrupted run that has done more than cordon its machine parks. */
+  readonly ifInterrupted?: IfInterrupted | undefined;
   readonly on: EventDefinition;
   readonly uses: readonly string[];
   /** The only acts it may perform. A function with acts claims its event's machine before anything else. */

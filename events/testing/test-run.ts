@@ -124,6 +124,9 @@ export function line(entry: Entry): string {
       return `resumed "${entry.step}"`;
     case "inherited":
       return `inherited ${entry.obligations.map((open) => open.kind).join(", ")}`;
+    case "interrupted":
+      return `interrupted: ${entry.reason}`;
+    case "restarted":
     case "fenced":
     case "released":
       return entry.is;

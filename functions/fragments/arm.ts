@@ -1,4 +1,4 @@
-import type { Arm, BootProfile } from "#adapters/netboot/port.ts";
+import { type Arm, type BootProfile, isArmOf } from "#adapters/netboot/port.ts";
 import { type Duration, explain, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { untilItAnswers } from "./steps.ts";
@@ -10,7 +10,7 @@ const within: Duration = "3h";
 
 /** Allows the machine to load `profile` once. Calling it again while the arm is open changes nothing. */
 export async function arm(machine: string, profile: BootProfile, step: Pick<Step, "self">, ports: Arming): Promise<void> {
-  await ports.netboot.arms.arm(machine, { run: step.self.run, profile, within });
+  await ports.netboot.arms.arm(machine, { run: step.self.run, restarts: step.self.restarts, profile, within });
 }
 
 /**
@@ -62,5 +62,5 @@ export async function endArm(machine: string, purpose: string, step: Step, ports
 /** The current arm of this run, or `undefined` if it was disarmed. */
 export async function armOf(machine: string, step: Step, ports: Arming): Promise<Arm | undefined> {
   const found = await ports.netboot.arms.of(machine);
-  return found?.run === step.self.run && found.state !== "disarmed" ? found : undefined;
+  return isArmOf(found, step.self) && found?.state !== "disarmed" ? found : undefined;
 }

@@ -29,9 +29,11 @@ type Planning = Pick<Ports, "inventory" | "power" | "cluster" | "talos" | "confi
 /**
  * Looks at every machine that has Talos declared. Refuses if the cluster already exists, and otherwise names everything that prevents its
  * creation, such as machines that run something and wrong configurations.
+ *
+ * @param isOurs this run has started the cluster's etcd, and was interrupted
  */
-export async function planCluster(ports: Planning, signal?: AbortSignal): Promise<ClusterPlan> {
-  await requireNoCluster(ports, signal);
+export async function planCluster(ports: Planning, signal?: AbortSignal, isOurs = false): Promise<ClusterPlan> {
+  if (!isOurs) await requireNoCluster(ports, signal);
   const declared = ports.inventory.machines().filter(({ name }) => ports.configs.has(name));
   const ordered = [...declared.filter(({ role }) => role === "control-plane"), ...declared.filter(({ role }) => role === "worker")];
   const looked = await Promise.all(ordered.map(({ name, role }) => planMachine(name, role, ports, signal)));

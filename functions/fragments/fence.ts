@@ -1,4 +1,14 @@
-import { type Act, DeniedError, type Duration, explain, isDecidedByPerson, RefusedError, type Step, TerminalError } from "#events";
+import {
+  type Act,
+  DeniedError,
+  type Duration,
+  explain,
+  isDecidedByPerson,
+  type PastAct,
+  RefusedError,
+  type Step,
+  TerminalError,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { answerOrReason } from "../lost.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets, unprovenNow } from "../mains.ts";
@@ -49,6 +59,26 @@ export async function fence(
   const isProven = cut.by === "outlets" ? cut.isProof : await staysOff(machine, witnesses, step, ports);
   if (isProven) await releaseStorage(machine, step, ports);
   return { isRevival: cut.by === "outlets" && !isCutByOutlets(ports.inventory.machine(machine)) };
+}
+
+/**
+ * Completes the fence of a machine whose power an interrupted run has cut. The run's witnesses are lost, so any other node that has gone
+ * since the cut counts as a sign that it hit the wrong machine. Then, and after a cut at outlets, no new taint is set.
+ */
+export async function finishFence(cut: PastAct, step: Step, ports: Cutting): Promise<void> {
+  const { machine } = cut;
+  const look = async (signal: AbortSignal) => {
+    const [{ state }, nodes] = await Promise.all([ports.power.of(machine).state(signal), ports.cluster.nodes(signal)]);
+    const others = nodes.filter((node) => node.machine !== machine);
+    const isAlone = !others.some(({ ready, readySince = "" }) => ready !== "true" && Date.parse(readySince) >= cut.at);
+    const isTainted = nodes.some((node) => node.machine === machine && node.outOfService);
+    return { isOn: state === "on", isTainted, witnesses: isAlone ? await servingNodes(machine, ports, signal) : null };
+  };
+  const found = await step.until("see how far it is fenced", look, { every: "5s", within: patience, countsOutages: true });
+  if (!found || found.isOn) return;
+  const { isTainted, witnesses } = found;
+  if (isTainted || (cut.verb === "force-off" && witnesses && (await staysOff(machine, witnesses, step, ports))))
+    await releaseStorage(machine, step, ports);
 }
 
 /** If a guard or a person refuses, the machine stays as it was, and may serve again. */

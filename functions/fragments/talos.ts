@@ -55,7 +55,7 @@ async function begun(machine: string, receipt: TalosReceipt, { talos }: Asking, 
 }
 
 /** Whether the machine is going down, or has left `boot`. Silence counts as going down. Whether it comes back is checked after the act. */
-async function leftBoot(machine: string, boot: string, ports: Asking, signal: AbortSignal): Promise<Observation> {
+export async function leftBoot(machine: string, boot: string, ports: Asking, signal: AbortSignal): Promise<Observation> {
   try {
     const [bootId, { stage }] = await Promise.all([ports.talos.of(machine).bootId(signal), ports.talos.of(machine).status(signal)]);
     if (bootId !== boot) return { is: "done", seen: `boot id ${bootId}` };

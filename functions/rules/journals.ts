@@ -1,5 +1,5 @@
 // Texts that runbooks write into journals, and that runbooks and the dashboard read again. Stored runs have them, so they never change.
-import type { Entry } from "#events";
+import { type Entry, isObject } from "#events";
 
 /** The step in which a person is asked before outlets are switched off. */
 export const cutQuestion = "agree to cut its mains";
@@ -21,3 +21,17 @@ export const wakePrefix = "wake: ";
 
 /** Whether an entry belongs to such a step. */
 export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(wakePrefix);
+
+/** The last text that `pick` finds in the results of a journal, which any revision may have written. */
+function noted(entries: readonly Entry[], pick: (step: string, result: unknown) => unknown): string | null {
+  const found = entries.map((entry) => entry.is === "done" && pick(entry.step, entry.result));
+  return found.findLast((value): value is string => typeof value === "string" && value !== "") ?? null;
+}
+
+/** The boot id that the run has noted last: in the step for that, or as `bootId` in a result. */
+export const bootIdIn = (entries: readonly Entry[]): string | null =>
+  noted(entries, (step, result) => (step === "note its boot id" ? result : isObject(result) && Reflect.get(result, "bootId")));
+
+/** The system that the machine ran before its restart, as its Node reported it. */
+export const systemIn = (entries: readonly Entry[]): string | null =>
+  noted(entries, (step, result) => step === "note what it runs" && result);

@@ -3,6 +3,7 @@ import {
   type BootProfile,
   type BootWay,
   type Evidence,
+  isArmOf,
   type Netboot,
   type Stage,
   wipesAfterReading,
@@ -57,18 +58,19 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
     answersTalos: true,
     missing: new Map(),
     arms: {
-      async arm(machine, { run, profile, within }) {
+      async arm(machine, { run, restarts, profile, within }) {
         const now = read(machine);
         const refused = (code: "LO_ARMED" | "LO_ARM_SPENT", why: string) => new RefusedError(`${machine}: ${why}`, { code });
-        if (now?.run !== run && isOpen(now)) throw refused("LO_ARMED", `it is armed already, by run ${now.run}`);
-        if (now?.run === run && !wipesAfterReading(now, profile)) {
+        const isOurs = isArmOf(now, { run, restarts });
+        if (!isOurs && isOpen(now)) throw refused("LO_ARMED", `it is armed already, by run ${now.run}`);
+        if (now && isOurs && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw refused("LO_ARM_SPENT", `the arm of run ${run} is used up: it is ${now.state}`);
           if (isOpen(now) && isSameJson(now.profile, profile)) return;
           if (isOpen(now)) throw refused("LO_ARMED", `run ${run} has armed it for ${now.profile.kernel}`);
         }
         const expires = timeline.date() + milliseconds(within);
         const fresh = { machine, run, profile, state: "armed", wiping: profile.wipe === true, expires, evidence: [], refused: [] } as const;
-        note(fresh, "armed", `until ${new Date(expires).toISOString()}`);
+        note(restarts ? { ...fresh, restarts } : fresh, "armed", `until ${new Date(expires).toISOString()}`);
       },
       of: async (machine) => read(machine),
       async consume(machine, run, proof) {

@@ -30,6 +30,7 @@ import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createHistory } from "#functions/history.ts";
+import { createMakeSafe } from "#functions/make-safe.ts";
 import nodeLost from "#functions/node-lost.ts";
 import type { Policy } from "#functions/policy.ts";
 import powerCycle from "#functions/power-cycle.ts";
@@ -138,6 +139,7 @@ export async function startRig(
   const ports: Ports = { ...others, capacity: createCapacity(sources, { needsDrills: options.drills ?? false }) };
   const worker = createWorkerOn(base, {
     ports: { ...ports },
+    makeSafe: createMakeSafe(ports),
     guards: ({ runtime }) => guardsOf(runtime, { ports }, () => rig.stopFile, options.drills),
     ...(options.approvals && { approvals: options.approvals }),
   });

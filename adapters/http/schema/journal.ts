@@ -6,6 +6,7 @@ import { obligation, runStatus, verb, verdict } from "./run.ts";
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
 const position = z.int().describe("in the store's order of events");
+const revision = z.int().describe("of the run's function");
 const attempt = z.int();
 const reason = z.string();
 const door = z.string().exactOptional();
@@ -40,7 +41,9 @@ export const entry = component<Entry>()(
   "JournalEntry",
   z
     .discriminatedUnion("is", [
-      entryOf("started", { function: z.string(), key: z.string(), event: storedEvent, position }),
+      entryOf("started", { function: z.string(), revision: revision.exactOptional(), key: z.string(), event: storedEvent, position }),
+      entryOf("interrupted", { cause: z.enum(["revision", "restored"]), reason }),
+      entryOf("restarted", { revision, position }),
       entryOf("fenced", { victim: z.string() }),
       entryOf("released", {}),
       entryOf("inherited", { from: z.string(), obligations: z.array(obligation) }),

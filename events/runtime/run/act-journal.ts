@@ -1,8 +1,9 @@
+import { replayable } from "../../interruptions.ts";
 import type { Entry, Fact } from "../../journal.ts";
 import { openObligations } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
-import type { Act, Observation } from "../function.ts";
+import type { Observation } from "../function.ts";
 
 // Reads the attempts of an act from the journal, and records how they end.
 
@@ -10,7 +11,7 @@ type Is = Fact["is"];
 
 /** The step's newest journal entry of one of these kinds. */
 export function latest<Kind extends Is>(context: RunContext, step: string, ...kinds: Kind[]): Extract<Entry, { is: Kind }> | undefined {
-  return context.journal.entries.findLast(
+  return replayable(context.journal.entries).findLast(
     (entry): entry is Extract<Entry, { is: Kind }> => kinds.includes(entry.is as Kind) && "step" in entry && entry.step === step,
   );
 }
@@ -21,7 +22,7 @@ export const outcomesOf = (entries: readonly Entry[], step: string) =>
 
 /** The step's outcomes since a person last decided about it. */
 function outcomesSinceDecision(context: RunContext, step: string): ReturnType<typeof outcomesOf> {
-  const { entries } = context.journal;
+  const entries = replayable(context.journal.entries);
   return outcomesOf(entries.slice(entries.findLastIndex((entry) => entry.is === "word" && entry.step === step) + 1), step);
 }
 
@@ -31,7 +32,7 @@ export const attemptsOf = (context: RunContext, step: string): number =>
 
 /** For how long the act has repeatedly been too late to be sent. Time in which a guard held it back does not count. */
 export function lateMs(context: RunContext, step: string): number {
-  const { entries } = context.journal;
+  const entries = replayable(context.journal.entries);
   const from = entries.findLastIndex(
     (entry) => "step" in entry && entry.step === step && (entry.is !== "outcome" || entry.sent !== false) && entry.is !== "intent",
   );
@@ -71,11 +72,12 @@ export async function positionWithRetry(context: RunContext): Promise<number> {
 /**
  * Parks the run, asks a person what became of the act, and lists the commands that undo it.
  *
- * @param act absent if nothing was sent
+ * @param first the commands that come before those that remove its marks
  */
-export async function park(context: RunContext, step: string, reason: string, act?: Act): Promise<never> {
+export async function park(context: RunContext, step: string, reason: string, first: readonly string[] = []): Promise<never> {
   const position = await positionWithRetry(context);
-  await context.journal.append({ is: "parked", step, reason, undo: undoCommands(context, act), position });
+  const undo = [...new Set([...first, ...openObligations(context.journal.entries).map((open) => open.undo)])];
+  await context.journal.append({ is: "parked", step, reason, undo, position });
   throw new RunEnd({ kind: "parked" });
 }
 
@@ -84,10 +86,4 @@ export async function sleepUninterrupted(context: RunContext, ms: number): Promi
   const { clock } = context.runtime;
   await clock.sleep(ms, context.control.signal).catch(() => undefined);
   if (context.control.signal.aborted) throw new RunEnd({ kind: "stopped" });
-}
-
-/** The commands with which a person undoes what this run has done. */
-function undoCommands(context: RunContext, act?: Act): string[] {
-  const obligations = openObligations(context.journal.entries).map((open) => open.undo);
-  return [...(act ? [act.undo] : []), ...obligations];
 }

@@ -43,9 +43,9 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
     if (last?.result === "done" || last?.result === "already") return recorded(context, last);
     const tried = attemptsOf(context, step);
     if (act.within !== undefined && (last?.result === "cannot-tell" || tried >= attempts)) return skipAct(context, step);
-    if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, act);
+    if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
     if (tried >= attempts)
-      return park(context, step, `${act.verb} did not happen in ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, act);
+      return park(context, step, `${act.verb} did not happen in ${tried} attempts (last seen: ${last?.seen ?? "nothing"})`, [act.undo]);
     if (lateMs(context, step) > lateForMs) {
       const late = `${act.verb} could not be sent for ${humanDuration(lateForMs)}: ${last?.seen ?? "something is too slow"}`;
       return act.within === undefined ? park(context, step, late) : skipAct(context, step);
@@ -99,7 +99,8 @@ async function applyDecision(context: RunContext, step: string): Promise<void> {
   if (word?.is !== "word") return;
   if (word.word === "abandon") throw new RunEnd({ kind: "finish", status: "cancelled", reason: `abandoned by ${word.who}` });
   const is = word.word === "happened" ? "done" : "not-done";
-  const attempt = outcomesOf(context.journal.entries, step).length;
+  // Attempts are numbered through the whole journal, and the decision is not about one from before an interruption.
+  const attempt = latest(context, step, "outcome") ? outcomesOf(context.journal.entries, step).length : 0;
   await outcome(context, { step, attempt }, { is, seen: `${word.who} says: ${word.word}` }, is === "done");
 }
 
@@ -139,7 +140,7 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
     const attempts = outcomesOf(context.journal.entries, step).length;
     // After an earlier attempt by this run, it is unknown whether that attempt or somebody else caused the state. A needless act
     // has not happened: `done` would note a restart in the ledger, which fulfils other orders.
-    const result = attempts === 0 || before.isNeedless ? "already" : "done";
+    const result = !latest(context, step, "outcome") || before.isNeedless ? "already" : "done";
     await context.journal.append({ is: "outcome", step, attempt: attempts + 1, result, seen: before.seen, position });
     return undefined;
   }

@@ -3,6 +3,7 @@ import { approvalDecided, approvalRequested } from "../../catalogue/approval.ts"
 import { type CloudEvent, senderOf, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, RefusedError } from "../../errors.ts";
+import { replayable } from "../../interruptions.ts";
 import { type Entry, type Fact, sourceOfRun } from "../../journal.ts";
 import { canonical, type Json } from "../../json.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
@@ -87,7 +88,7 @@ type Decided = Extract<Fact, { is: "decided" }>;
 export async function decide(context: RunContext, step: string, question: Question): Promise<Decided> {
   const { journal, runtime } = context;
   const digest = planDigest(question.plan);
-  const before = journal.entries.findLast(
+  const before = replayable(journal.entries).findLast(
     (entry): entry is Entry & (Asked | Decided) =>
       (entry.is === "asked" || entry.is === "decided") && entry.step === step && entry.digest === digest,
   );

@@ -1,4 +1,5 @@
 import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } from "../../errors.ts";
+import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interruptions.ts";
 import type { Entry, Verdict } from "../../journal.ts";
 import { hasCut } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
@@ -25,10 +26,14 @@ export const previews = (guards: readonly Guard[]): readonly Guard[] =>
 /** The text that represents a person's approval of one thing, for the guard that asked about it. */
 const agreedTo = (guard: string, thing: string): string => `${guard}: ${thing}`;
 
+/** An interrupted run only brings its machine back. A guard does not ask about that again because this revision words it differently. */
+const anyWording = "*";
+
 /** Turns a guard's question into `allow` if a person has approved, in this run, everything that the question is about. */
 function settled(verdict: Verdict, approved: ActIntent["approved"]): Verdict {
   const { about, guard, reason, says } = verdict;
-  if (says !== "ask" || !(about ?? [reason]).every((thing) => approved.has(agreedTo(guard, thing)))) return verdict;
+  const isAgreed = (thing: string) => approved.has(agreedTo(guard, thing));
+  if (says !== "ask" || !(isAgreed(anyWording) || (about ?? [reason]).every(isAgreed))) return verdict;
   return { guard, says: "allow", reason: `${reason}; a person agreed` };
 }
 
@@ -113,7 +118,8 @@ export async function judge(
       ...(held.about && { about: held.about }),
     };
     // An approval of the cordon covers the acts after it, so the question says what the whole run does.
-    const hasBegun = switchesOn(act.verb) || journal.entries.some((entry) => entry.is === "intent" && entry.verb !== "cordon");
+    const hasBegun =
+      switchesOn(act.verb) || sinceBeginning(journal.entries).some((entry) => entry.is === "intent" && entry.verb !== "cordon");
     const ask = `${(!hasBegun && spec.question?.(act.machine)) || `${spec.id} wants to ${act.verb} ${act.machine}.`} ${held.reason}`;
     const wipes = spec.acts.some((verb) => verb === "os-reset" || verb === "configure");
     const answer = await decide(context, `${asks}${held.guard}`, { ask, plan, wipes, withinMs: askMs });
@@ -165,7 +171,7 @@ export async function stillAllowed(
 
 /** Builds the question to the guards about an act of this run. */
 export function intentOf(context: RunContext, step: string, act: Pick<Act, "machine" | "verb">, observed: Observation): ActIntent {
-  const { entries } = context.journal;
+  const entries = sinceBeginning(context.journal.entries);
   return {
     run: context.name.run,
     function: context.spec,
@@ -175,7 +181,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     verb: act.verb,
     first: !entries.some((entry) => entry.is === "intent" || entry.is === "obliged"),
     hasCut: hasCut(entries),
-    approved: new Map(approvedIn(entries)),
+    approved: new Map(approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined)),
     observed,
   };
 }
@@ -189,15 +195,16 @@ interface AskedPlan {
 }
 
 /** What people have approved in this run, in the format of `agreedTo`, and when. */
-function approvedIn(entries: readonly Entry[]): (readonly [string, number])[] {
+function approvedIn(entries: readonly Entry[], isInterrupted: boolean): (readonly [string, number])[] {
   const decided = entries.filter((entry) => entry.is === "decided" && entry.approved);
   return entries.flatMap((entry) => {
     if (entry.is !== "asked") return [];
     const yes = decided.find((one) => one.is === "decided" && one.step === entry.step && one.digest === entry.digest);
     if (!yes) return [];
     const { about, because = "", settles = {} } = (entry.plan ?? {}) as AskedPlan;
-    const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: about ?? [because] } : settles;
-    return Object.entries(answered).flatMap(([guard, things]) => things.map((thing) => [agreedTo(guard, thing), yes.at] as const));
+    const things = isInterrupted ? [anyWording] : (about ?? [because]);
+    const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: things } : settles;
+    return Object.entries(answered).flatMap(([guard, agreed]) => agreed.map((thing) => [agreedTo(guard, thing), yes.at] as const));
   });
 }
 

@@ -3,15 +3,20 @@ import { stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, RefusedError } from "../../errors.ts";
 import { isRecovery } from "../../incidents.ts";
+import { replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
 import { portsOf, type RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
-import type { HandlerContext } from "../function.ts";
+import type { HandlerContext, Step } from "../function.ts";
 import { claimMachine } from "./claim.ts";
 import { epilogue } from "./finish.ts";
+import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";
 import { createStepMemory, type StepMemory } from "./step-memory.ts";
 import { createStep } from "./steps.ts";
+import { persist } from "./waits.ts";
+
+const unwritten = "its end cannot be written";
 
 /** The state of a run after an execution: finished, parked until a person decides, given up, or taken by another worker before this one began. */
 export type RunLeft = "finished" | "parked" | "let-go" | "taken";
@@ -30,10 +35,10 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
     if (!isFinished(journal.entries)) {
       // The position separates what people ordered before the machine was back from what they ordered after it.
       const switches = isRecovery(context.spec.on.type) || hasActed(journal.entries, "power-on");
-      const position = switches && { position: await persist(context, () => runtime.bus.position()) };
+      const position = switches && { position: await persist(context, unwritten, () => runtime.bus.position()) };
       await journal.append({ is: "finished", status: end.status, ...(end.reason ? { reason: end.reason } : {}), ...position });
     }
-    await persist(context, () => epilogue(runtime, context.spec, name, journal.entries));
+    await persist(context, unwritten, () => epilogue(runtime, context.spec, name, journal.entries));
     const last = journal.entries.at(-1);
     context.show({
       status: "finished",
@@ -51,29 +56,47 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
 async function work(context: RunContext): Promise<End> {
   const { journal, control } = context;
   if (isFinished(journal.entries)) return { kind: "finish", status: "ok", reason: "" };
-  if (isParked(journal.entries) && !control.ended) return { kind: "parked" };
-  const stopWatching = watchTimeout(context);
   try {
-    await claimMachine(context);
-    for (;;) {
-      const end = await runHandler(context);
-      if (end.kind !== "replay") return end;
+    const isInterrupted = await interruptIfNeeded(context);
+    if (isParked(journal.entries) && !control.ended) return { kind: "parked" };
+    if (isInterrupted) {
+      await settleIntents(context);
+      // A run that has done nothing may be waiting for its machine, and need not have it to begin anew.
+      const end = await runSteps(context, goOn, hasActed(journal.entries));
+      if (end.kind !== "anew") return end;
     }
+    return await runSteps(context, callHandler, true);
   } catch (error) {
     return endOfError(error);
+  }
+}
+
+/** The steps of a run, and the end that they come to. */
+type Steps = (context: RunContext, step: Step) => Promise<End>;
+
+async function runSteps(context: RunContext, steps: Steps, needsMachine: boolean): Promise<End> {
+  const stopWatching = watchTimeout(context);
+  try {
+    if (needsMachine) await claimMachine(context);
+    for (;;) {
+      const end = await runFromTop(context, steps);
+      if (end.kind !== "replay") return end;
+    }
   } finally {
     stopWatching();
   }
 }
 
-/** Runs the handler once from the top. */
-async function runHandler(context: RunContext): Promise<End> {
-  const { runtime, spec, event, control } = context;
+const callHandler: Steps = async ({ runtime, spec, event, control }, step) => {
+  const summary = await spec.handler({ event, step, ports: portsOf(runtime, spec) } as unknown as HandlerContext);
+  return control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
+};
+
+async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   const memory = createStepMemory(context);
   let end: End;
   try {
-    const summary = await spec.handler({ event, step: createStep(memory), ports: portsOf(runtime, spec) } as unknown as HandlerContext);
-    end = control.ended?.kind === "stopped" ? control.ended : { kind: "finish", status: "ok", reason: summary ?? "" };
+    end = await steps(context, createStep(memory));
   } catch (error) {
     end = endOfError(error);
   }
@@ -108,7 +131,7 @@ async function announceParked(context: RunContext): Promise<void> {
   if (parked?.is !== "parked") return;
   context.show({ status: "parked", reason: parked.reason, step: parked.step });
   const machine = spec.acts.length > 0 ? { machine: name.key } : {};
-  await persist(context, () =>
+  await persist(context, unwritten, () =>
     runtime.bus.publish(
       runParked,
       { run: name.run, function: name.function, ...machine, step: parked.step, reason: parked.reason, undo: [...parked.undo] },
@@ -126,26 +149,10 @@ async function release({ journal, name, runtime }: RunContext): Promise<void> {
   await runtime.bus.publish(runReleased, { run: name.run, function: name.function }, { id, source }).catch(() => undefined);
 }
 
-/** Retries until `work` succeeds. Unlike `retryStore`, it does not stop when the run is ended, because what follows the end must be done. */
-async function persist<Answer>(context: RunContext, work: () => Promise<Answer>): Promise<Answer> {
-  const { clock, log } = context.runtime;
-  for (let attempt = 0; ; attempt += 1) {
-    if (context.control.signal.aborted) throw new RunLostError(context.name.run);
-    try {
-      return await work();
-    } catch (error) {
-      if (context.control.stopping) throw new RunLostError(context.name.run);
-      if (attempt === 0)
-        log.note("warn", `run ${context.name.run}: its end cannot be written yet: ${explain(error)}`, { run: context.name.run });
-      await clock.sleep(Math.min(500 * 2 ** attempt, 5000), context.control.signal).catch(() => undefined);
-    }
-  }
-}
-
 /** Ends the run when its working time is used up. Waiting for people, guards, a machine or another worker does not count. */
 function watchTimeout({ runtime: { clock, workTimer }, spec, journal, control }: RunContext): () => void {
   const limit = milliseconds(spec.timeout);
-  let used = workedMs(journal.entries);
+  let used = workedMs(replayable(journal.entries));
   let before = clock.mono();
   return workTimer.join(() => {
     const now = clock.mono();

@@ -1,4 +1,5 @@
 import { explain, LightsoutError, RefusedError } from "../../errors.ts";
+import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
@@ -11,7 +12,8 @@ export interface StepMemory {
   readonly context: RunContext;
   /** Starts a step. Throws if the run was ended, another step is in progress, or the name was used before. */
   enter<Result>(name: string, work: () => Promise<Result>): Promise<Result>;
-  done(name: string): Done | undefined;
+  /** @param isLasting the step counts also if it was done before an interruption */
+  done(name: string, isLasting?: boolean): Done | undefined;
   /** Records a step's result. With `replay`, the handler then starts again from the top. */
   record(name: string, result: Json | undefined, more?: Pick<Done, "position" | "timedOut">): Promise<void>;
   /** The step in progress. */
@@ -26,7 +28,9 @@ export function createStepMemory(context: RunContext): StepMemory {
   const { journal, control, runtime } = context;
   let open: StepMemory["open"];
   let over: StepMemory["over"];
-  const done = (name: string) => journal.entries.find((entry): entry is Done => entry.is === "done" && entry.step === name);
+  // Notes belong to the order, and cannot be read again later.
+  const done: StepMemory["done"] = (name, isLasting = name === context.spec.notes?.step) =>
+    (isLasting ? journal.entries : replayable(journal.entries)).find((entry): entry is Done => entry.is === "done" && entry.step === name);
   let caught: { readonly step: string; readonly error: RefusedError } | undefined;
   /**
    * A handler that catches a refusal takes another path, for example to remove its cordon. So the refusal is journaled before the next step,
@@ -36,7 +40,7 @@ export function createStepMemory(context: RunContext): StepMemory {
     if (caught)
       await journal.append({ is: "failed", step: caught.step, attempt: 1, error: explain(caught.error), refused: caught.error.code });
     caught = undefined;
-    for (const entry of journal.entries) {
+    for (const entry of replayable(journal.entries)) {
       if (entry.is === "failed" && entry.step === step && entry.refused) throw new RefusedError(entry.error, { code: entry.refused });
     }
     try {

@@ -1,8 +1,9 @@
 import { type EventDefinition, stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
 import { DeniedError, explain, LightsoutError, RefusedError, TerminalError } from "../../errors.ts";
+import { marksFound, replayable } from "../../interruptions.ts";
 import { type Obligation, RunLostError, sourceOfRun } from "../../journal.ts";
-import { inheritedMarks, inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
+import { inheritedRuns, openObligations, waitPosition } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -23,14 +24,16 @@ export function createStep(memory: StepMemory): Step {
   const { context } = memory;
   const { runtime, journal, control } = context;
   const { clock } = runtime;
+  const restarts = journal.entries.filter(({ is }) => is === "restarted").length;
 
   const step: Step = {
     self: {
       run: context.name.run,
       inherited: inheritedRuns(journal.entries),
-      marks: inheritedMarks(journal.entries),
+      marks: marksFound(journal.entries),
       position: context.position,
       isPlan: false,
+      ...(restarts > 0 && { restarts }),
     },
     left: (kind) => openObligations(journal.entries).find((open) => open.kind === kind),
     read: (name, work, options) => step.run(name, (signal) => work(signal), options),
@@ -129,7 +132,7 @@ export function createStep(memory: StepMemory): Step {
 
     emit: (name, event, data) =>
       memory.enter(name, async () => {
-        if (memory.done(name)) return;
+        if (memory.done(name, true)) return;
         if (event.intends && context.spec.acts.length > 0 && event.key(data) === context.name.key) {
           throw new LightsoutError(
             "LO_EMIT_SELF",
@@ -202,7 +205,7 @@ async function withAttempts<Result>(
 ): Promise<Result> {
   const { attempts, timeoutMs, marks, halt } = how;
   const { journal, runtime, control } = context;
-  let failed = journal.entries.filter((entry) => entry.is === "failed" && entry.step === step).length;
+  let failed = replayable(journal.entries).filter((entry) => entry.is === "failed" && entry.step === step).length;
   let tries = failed;
   for (;;) {
     control.boundary();

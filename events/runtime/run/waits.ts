@@ -1,4 +1,5 @@
 import { DeviceError, explain, LightsoutError } from "../../errors.ts";
+import { replayable } from "../../interruptions.ts";
 import { type Entry, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -29,7 +30,7 @@ export async function countdown(context: RunContext, step: string, withinMs: num
   const { journal, runtime } = context;
   const { clock } = runtime;
   const isOurs = ({ by }: Entry) => by === runtime.worker() || withinMs > clocksApartMs;
-  const noted = journal.entries.findLast(
+  const noted = replayable(journal.entries).findLast(
     (entry): entry is Extract<Entry, { is: "waiting" }> =>
       entry.is === "waiting" && entry.step === step && (entry.until !== undefined || entry.left !== undefined) && isOurs(entry),
   );
@@ -156,6 +157,25 @@ export async function retryStore<Result>(context: RunContext, ask: () => Promise
         nextWake: context.runtime.clock.now() + pause,
       });
       await context.control.wait(pause);
+    }
+  }
+}
+
+/**
+ * Retries until `work` succeeds. Unlike `retryStore`, it does not stop when the run is ended, because the work must be done however it ends.
+ *
+ * @param trouble what is logged if the first attempt fails
+ */
+export async function persist<Answer>(context: RunContext, trouble: string, work: () => Promise<Answer>): Promise<Answer> {
+  const { clock, log } = context.runtime;
+  for (let attempt = 0; ; attempt += 1) {
+    if (context.control.signal.aborted) throw new RunLostError(context.name.run);
+    try {
+      return await work();
+    } catch (error) {
+      if (context.control.stopping) throw new RunLostError(context.name.run);
+      if (attempt === 0) log.note("warn", `run ${context.name.run}: ${trouble} yet: ${explain(error)}`, { run: context.name.run });
+      await clock.sleep(Math.min(500 * 2 ** attempt, 5000), context.control.signal).catch(() => undefined);
     }
   }
 }

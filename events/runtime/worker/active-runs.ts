@@ -1,4 +1,4 @@
-import type { StoredEvent } from "../../bus.ts";
+import { type StoredEvent, upcast } from "../../bus.ts";
 import { type StoredCloudEvent, senderOf } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
 import { createJournal, type Entry, type Journal, type ResumeDecision, RunLostError } from "../../journal.ts";
@@ -188,7 +188,9 @@ function activeRunOf(
       return stored;
     },
   };
-  const event = started.event as StoredCloudEvent;
+  // Another revision may have recorded the event in an older form.
+  const present = (started.revision ?? 0) === (spec.revision ?? 0) ? undefined : upcast(spec.on, started.event);
+  const event = { ...started.event, ...(present && "data" in present && present) } as StoredCloudEvent;
   const base = { runtime, spec, name, event, position: started.position, journal: watched, control };
   const { show, flushed, listed } = createIndexWriter(runs, base, revision);
   if (revision === 0) show({ status: "running", reason: "accepted", nextWake: clock.now() });

@@ -66,7 +66,8 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
   const listedLater = spec.acts.length === 0 && spec.on.lane !== "op";
   const revision = listedLater ? 0 : await list();
   const journal = createJournal({ store, clock, worker, run, subject, entries: [], last: 0, signal: halted });
-  const started = { is: "started", function: spec.id, key, event: item.event as never, position: item.position } as const;
+  const of = { function: spec.id, revision: spec.revision ?? 0 };
+  const started = { is: "started", ...of, key, event: item.event as never, position: item.position } as const;
   const ours = await journal.append(started).then(
     () => true,
     (error: unknown) => {

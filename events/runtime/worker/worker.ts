@@ -10,6 +10,7 @@ import { createRuns, type Runs } from "../../runs.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts";
+import { leaveToPeople, type MakeSafe } from "../interruption.ts";
 import { type Accepted, accept, type Prepare } from "./accept.ts";
 import { createActiveRuns } from "./active-runs.ts";
 import { defaultRetention, type Retention, tidyEveryHour } from "./housekeeping.ts";
@@ -42,6 +43,8 @@ export interface WorkerOptions {
   readonly ports: Readonly<Record<string, unknown>>;
   /** Creates the guards that are asked before every act. Called once, while the worker is created. */
   readonly guards: (sources: GuardSources) => readonly Guard[];
+  /** Default: an interrupted run that has acted is left to a person. */
+  readonly makeSafe?: MakeSafe;
   readonly log?: RuntimeLog;
   /** How many runs may work at the same time; default 32. Operators' runs do not count. */
   readonly slots?: number;
@@ -117,6 +120,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   const shared: GuardSources["runtime"] = {
     ...base.runtime,
     ports: options.ports,
+    makeSafe: options.makeSafe ?? leaveToPeople,
     slots: createSlots(options.slots ?? 32),
     workTimer: createSharedTimer(clock, 5000),
     indexTimer: createSharedTimer(clock, 250),

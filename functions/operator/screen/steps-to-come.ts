@@ -4,6 +4,7 @@ import {
   type Entry,
   type FunctionSpec,
   hasActed,
+  interruptionOf,
   isAsleep,
   isGpuRepair,
   lastDisruption,
@@ -70,7 +71,7 @@ const look = (what: string): StepToCome => ({ is: "look", what });
 export function stepsToCome(name: string, journal: readonly Entry[], member: Member | undefined, sources: PlanSources): StepToCome[] {
   const [started] = journal;
   const spec = sources.runtime.specs.find(({ id }) => id === name);
-  if (!spec || started?.is !== "started") return [];
+  if (!spec || started?.is !== "started" || interruptionOf(journal)) return [];
   // A site's own function may do each of its acts at any time, and more than once.
   if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
   const run = { spec, member, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };

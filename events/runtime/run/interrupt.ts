@@ -1,0 +1,170 @@
+import { explain } from "../../errors.ts";
+import {
+  interruptionOf,
+  isCommitted,
+  type PastAct,
+  pastActs,
+  replayable,
+  restOfWork,
+  revisionOf,
+  sinceBeginning,
+  whyNotReplayed,
+  withValidApprovals,
+} from "../../interruptions.ts";
+import { type Entry, type InterruptionCause, sourceOfRun } from "../../journal.ts";
+import { inheritedRuns, openObligations } from "../../journal-queries.ts";
+import { createRuns, maxClockSkewMs, type RunSummary } from "../../runs.ts";
+import { machineOf, type RunContext } from "../context.ts";
+import type { End } from "../control.ts";
+import type { Observation, Step } from "../function.ts";
+import type { Interrupted } from "../interruption.ts";
+import { switchesOff, switchesOn } from "../permit.ts";
+import { outcome, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
+import { persist, withinTime } from "./waits.ts";
+
+/** `isWhole`: the journal has every act that the run did. If not, nothing follows from it without a person. */
+const causes: Readonly<Record<InterruptionCause, { readonly isWhole: boolean; why(context: RunContext): string }>> = {
+  revision: {
+    isWhole: true,
+    why: ({ journal, spec }) =>
+      `revision ${revisionOf(journal.entries)} of ${spec.id} began it, and this is revision ${spec.revision ?? 0}`,
+  },
+  restored: { isWhole: false, why: () => "the store was restored from a backup, which may lack what the run did later" },
+};
+
+const lookMs = 20_000;
+const looks = 3;
+const lookAgainMs = 5000;
+
+/**
+ * Interrupts the run if its journal must not be replayed, and revokes its arm. That comes before anything else, also for a run that is
+ * parked or cancelled: whatever starts the machine next must not boot what wipes it. Returns whether the run is interrupted.
+ */
+export async function interruptIfNeeded(context: RunContext): Promise<boolean> {
+  const { journal, name, runtime, spec } = context;
+  const cause = whyNotReplayed(spec, journal.entries);
+  if (cause === undefined) return false;
+  if (!interruptionOf(journal.entries)) await journal.append({ is: "interrupted", cause, reason: causes[cause].why(context) });
+  if (!openObligations(journal.entries).some(({ kind }) => kind === "arm")) return true;
+  await persist(context, "its arm cannot be revoked", () =>
+    runtime.makeSafe.disarm(name.key, [name.run, ...inheritedRuns(journal.entries)]),
+  );
+  await journal.append({ is: "cleared", kind: "arm" });
+  return true;
+}
+
+const isWhole = ({ journal }: RunContext): boolean => causes[interruptionOf(journal.entries)?.cause ?? "revision"].isWhole;
+
+/** Gives every intent its outcome. Parks the run at its last act if what comes next depends on it, and nobody can tell. */
+export async function settleIntents(context: RunContext): Promise<void> {
+  const { control, journal, runtime, spec } = context;
+  if (control.stopping) control.boundary();
+  await applyWordOnAct(context);
+  for (const act of pastActs(journal.entries).filter((one) => !one.outcome)) {
+    await journal.append({ is: "resumed", step: act.step, attempt: act.attempt });
+    const reason = `${act.verb} may have been sent before the restart: waiting until its effect must be visible`;
+    context.show({ status: "waiting", reason, step: act.step, nextWake: runtime.clock.now() + act.settleMs });
+    await sleepUninterrupted(context, act.settleMs);
+    await outcome(context, act, await observe(context, act));
+  }
+  control.boundary();
+  const last = pastActs(journal.entries).at(-1);
+  // An optional act of this worker is left to its step.
+  if (last?.outcome?.result !== "cannot-tell" || !isWhole(context) || !isPast(journal.entries, last)) return;
+  const seen = await observe(context, last);
+  if (seen.is !== "cannot-tell") return outcome(context, last, seen);
+  // A second press of a button may switch a starting machine off. Other acts look at the machine before they are sent again.
+  if (switchesOn(last.verb) || isCommitted(spec, [last]))
+    await park(context, last.step, `it is unknown whether ${last.verb} happened (${seen.seen})`, switchOnCommands(context));
+}
+
+/** Whether the act is from before the steps that this worker executes. */
+const isPast = (entries: readonly Entry[], act: PastAct): boolean => !replayable(entries).some(({ id }) => id === act.id);
+
+async function observe(context: RunContext, act: PastAct): Promise<Observation> {
+  const { journal, runtime, spec } = context;
+  if (!isWhole(context)) return { is: "cannot-tell", seen: "what the machine does now may be the result of later acts" };
+  const own = sinceBeginning(journal.entries);
+  const before = own.slice(
+    0,
+    own.findIndex(({ id }) => id === act.id),
+  );
+  const look = () => withinTime(context, lookMs, (signal) => runtime.makeSafe.observe(act, before, signal));
+  for (let count = 1; ; count += 1) {
+    const seen = await runtime.slots.with(spec.on.lane, look).catch((error): Observation => ({ is: "cannot-tell", seen: explain(error) }));
+    if (seen.is !== "cannot-tell" || count === looks) return seen;
+    await sleepUninterrupted(context, lookAgainMs);
+  }
+}
+
+/** Records what a person has said about a parked act as its outcome, because the step that parked may never be executed again. */
+async function applyWordOnAct(context: RunContext): Promise<void> {
+  const own = sinceBeginning(context.journal.entries);
+  const word = own.findLast(({ is }) => is === "parked" || is === "word" || is === "outcome");
+  if (word?.is !== "word") return;
+  const { step, who } = word;
+  if (word.word === "abandon") return context.control.end({ kind: "finish", status: "cancelled", reason: `abandoned by ${who}` });
+  if (step === restOfWork) return;
+  const attempt = own.filter((entry) => entry.is === "intent").findLast((intent) => intent.step === step)?.attempt ?? 0;
+  const is = word.word === "happened" ? "done" : "not-done";
+  await outcome(context, { step, attempt }, { is, seen: `${who} says: ${word.word}` }, is === "done");
+}
+
+/** Takes the place of an interrupted run's handler. Returns `anew` when the function may begin from the top. */
+export async function goOn(context: RunContext, step: Step): Promise<End> {
+  const { control, event, journal, name, runtime, spec } = context;
+  const { entries } = journal;
+  const run: Interrupted = {
+    ...{ spec, event, step, machine: name.key, ports: runtime.ports as never },
+    acts: pastActs(entries).filter((act) => isPast(entries, act)),
+    entries: sinceBeginning(entries.slice(0, entries.length - replayable(entries).length)),
+    children: (which) => childrenOf(context, which),
+  };
+  const word = withValidApprovals(entries).findLast((entry) => entry.is === "word" && entry.step === restOfWork);
+  if (word?.is === "word" && word.word === "happened") {
+    await runtime.makeSafe.tidy(run);
+    return { kind: "finish", status: "ok", reason: `${word.who} says that its work is complete` };
+  }
+  const sequel = word ? ({ is: "anew" } as const) : isWhole(context) ? await runtime.makeSafe.conclude(run) : ({ is: "park" } as const);
+  if (sequel.is === "done") return { kind: "finish", status: "ok", reason: sequel.reason ?? "" };
+  control.boundary();
+  if (sequel.is === "park") return parkWithCommands(context, "why" in sequel ? sequel.why : undefined);
+  await journal.append({ is: "restarted", revision: spec.revision ?? 0, position: await positionWithRetry(context) });
+  return { kind: "anew" };
+}
+
+function parkWithCommands(context: RunContext, why: string | undefined): Promise<never> {
+  const { journal, name } = context;
+  const verbs = [...new Set(pastActs(journal.entries).map(({ verb }) => verb))];
+  const resume = `lightsout resume ${name.run}`;
+  const reason = [
+    `it cannot go on where it was, because ${interruptionOf(journal.entries)?.reason}`,
+    ...(verbs.length > 0 ? [`Its acts so far: ${verbs.join(", ")}`] : []),
+    ...(why === undefined ? [] : [why]),
+    `To finish it, let it begin anew: ${resume} did-not-happen`,
+    `If its work is complete: ${resume} happened`,
+  ].join(". ");
+  const isHalfInstalled = openObligations(journal.entries).some(({ kind }) => kind === "half-installed");
+  const cancel = `lightsout cancel ${name.run}${isHalfInstalled ? ` --confirm ${name.key}` : ""}`;
+  return park(context, restOfWork, reason, [cancel, ...switchOnCommands(context)]);
+}
+
+/** The command that brings the machine back, if the run may have left it off. */
+function switchOnCommands({ journal, name, spec }: RunContext): string[] {
+  const last = pastActs(journal.entries).findLast(({ verb }) => switchesOff(verb) || switchesOn(verb));
+  const mayBeOff = last && machineOf(spec, name.key) && (switchesOff(last.verb) || last.outcome?.result !== "done");
+  return mayBeOff ? [`lightsout power on ${name.key}`] : [];
+}
+
+async function childrenOf({ journal, name, runtime }: RunContext, which: "open" | "all"): Promise<RunSummary[]> {
+  const source = sourceOfRun(runtime.site, name.run);
+  const runs = createRuns(runtime.store);
+  if (which === "open") return (await runs.open()).filter((run) => run.event.source === source && run.status !== "finished");
+  const since = (journal.entries[0]?.at ?? 0) - maxClockSkewMs;
+  const children: RunSummary[] = [];
+  for await (const run of runs.newest()) {
+    if (run.status === "finished" && Date.parse(run.updatedAt) < since) break;
+    if (run.event.source === source) children.push(run);
+  }
+  return children;
+}

@@ -1,0 +1,109 @@
+import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type PastAct, switchesOff, switchesOn } from "#events";
+import type { Unfinished } from "../define.ts";
+import { bootTimeout } from "../lost.ts";
+import { bmcAnswers } from "../mains.ts";
+import { bootIdIn, systemIn } from "../rules/journals.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
+import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
+import { clearNextStart } from "./boot.ts";
+import { finishFence } from "./fence.ts";
+import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
+import { switchOn, untilBmcAnswers } from "./switch-on.ts";
+
+// What an interrupted run does with a machine that it has taken down in order to restart it. It never takes the machine down again.
+
+/** An interrupted run with the ports that bring its machine back. */
+export type Restarting = Unfinished<"inventory" | "power" | "cluster" | "os" | "netboot" | "mains" | "drills" | "restrictions">;
+
+/** The acts with which a restart begins. */
+export const takingDown: readonly ActVerb[] = ["force-off", "mains-off", "power-off", "os-shutdown", "os-reboot", "reset"];
+
+/** The acts after which a machine has had its restart, or is in it. A machine that was off needs only to be switched on. */
+const switching: readonly ActVerb[] = [...takingDown, "power-on", "mains-on"];
+
+/** The run's last act on the power of its machine. */
+export const lastSwitch = (acts: readonly PastAct[]): PastAct | undefined => acts.findLast(({ verb }) => switching.includes(verb));
+
+/** Long enough for a GPU, a BMC and a power supply to lose their charge. */
+const leastOffMs = 30_000;
+const bmcStart: Duration = "10m";
+
+/** Switches the machine on if the run has left it off. Returns what its sign of life showed while it was off. */
+export async function switchBackOn({ acts, machine, ports, step }: Restarting): Promise<WhileOff> {
+  const last = lastSwitch(acts);
+  if (!last || !(switchesOff(last.verb) || last.verb === "mains-on")) return null;
+  const facts = ports.inventory.machine(machine);
+  let whileOff: WhileOff = null;
+  if (!switchesOn(last.verb)) {
+    await clearNextStart(machine, step, ports);
+    await step.sleep("let it be off long enough", `${Math.max(leastOffMs, milliseconds(facts.offFor))}ms`, { since: last.step });
+    whileOff = await probeWhileOff(machine, step, ports);
+  } else if (facts.bmc)
+    await step.until("its BMC has started", (signal) => bmcAnswers(machine, ports, signal), { every: "15s", within: bmcStart });
+  return (await switchOn(machine, step, ports)) === "already" ? null : whileOff;
+}
+
+/** Switches the machine on if need be, and checks that it has returned. It stays cordoned. Returns what is proven without a cluster. */
+export async function bringBack(run: Restarting): Promise<string | undefined> {
+  const { acts, entries, machine, ports, step } = run;
+  const whileOff = await switchBackOn(run);
+  if (ports.cluster.absent) return await proveAlive(machine, whileOff, step, ports);
+  await untilTheClusterAnswers(step, ports);
+  // A machine that was only switched on may have resumed without a boot.
+  const bootBefore = acts.some(({ verb }) => takingDown.includes(verb)) ? bootIdIn(entries) : null;
+  await proveReturned(machine, step, ports, bootBefore, systemIn(entries));
+  return undefined;
+}
+
+/** Brings the machine back into service. */
+export async function finishRestart(run: Restarting): Promise<string | undefined> {
+  const proof = await bringBack(run);
+  await uncordon(run.machine, run.step, run.ports);
+  return proof;
+}
+
+/** For a function whose work is done when its machine is back. */
+export const finishingRestart: IfInterrupted<Restarting> = {
+  after: switching,
+  finish: async (run) => ({ is: "done", reason: await finishRestart(run) }),
+};
+
+/** For a recovery: a machine that is off is fenced to the end before it comes on. */
+export const finishingRecovery: IfInterrupted<Restarting> = {
+  after: switching,
+  async finish(run) {
+    const { acts, machine, ports, step } = run;
+    const last = lastSwitch(acts);
+    const isRevival = acts.some(({ verb }) => verb === "mains-off") && !isCutByOutlets(ports.inventory.machine(machine));
+    if (isRevival) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
+    if (last && switchesOff(last.verb)) await finishFence(last, step, ports);
+    await finishRestart(run);
+    if (isRevival) await untilBmcAnswers(machine, step, ports);
+    return { is: "done" };
+  },
+};
+
+/** For a function that looks before each act, and takes no machine down in order to bring it back. */
+export const beginningAnew = { after: [] } as const;
+
+/** For a function that records each restart before it sends it, and so never repeats one when it begins anew. */
+export const anewWhenBack: IfInterrupted<Restarting> = {
+  after: takingDown,
+  async finish(run) {
+    const { acts, entries, machine, ports, step } = run;
+    await switchBackOn(run);
+    const down = acts.findLast(({ verb }) => takingDown.includes(verb));
+    const before = bootIdIn(
+      entries.slice(
+        0,
+        entries.findIndex(({ id }) => id === down?.id),
+      ),
+    );
+    const isBack = async (signal: AbortSignal) => {
+      const node = await ports.cluster.node(machine, signal);
+      return node?.ready === "true" && node.bootID !== before;
+    };
+    if (await step.until("it is back", isBack, { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
+    return { is: "park", why: `${machine} has not come back from its restart` };
+  },
+};

@@ -1,0 +1,33 @@
+import { type Sequel, upgradeRequested } from "#events";
+import type { Unfinished } from "../define.ts";
+import { bootIdIn } from "../rules/journals.ts";
+import { uncordon, untaint } from "./service.ts";
+import { runningNow } from "./talos.ts";
+import { notStartedCold, requireServing, runsTarget, targetOf } from "./upgrade.ts";
+
+type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity">;
+
+/** Ends an interrupted upgrade that has installed its system, if the machine comes up with it. It sends nothing to the machine. */
+export async function finishUpgrade({ acts, entries, event, machine, ports, step }: Upgrading): Promise<Sequel> {
+  const { cold, version } = upgradeRequested.schema.parse(event.data);
+  const target = await step.read("what it should run", () => ({ ...targetOf(machine, version, ports) }));
+  const install = entries.findLastIndex((entry) => entry.is === "intent" && entry.verb === "upgrade");
+  const bootBefore = bootIdIn(entries.slice(0, install));
+  const isRebooted = acts.some(({ verb }) => verb === "os-reboot");
+  const settled = async (signal: AbortSignal) => {
+    const now = await runningNow(machine, ports, signal);
+    return now.stage === "running" && now.ready && (now.bootId === bootBefore ? now.pending && !isRebooted : !now.pending) && now;
+  };
+  const now = await step.until("see what it comes up with", settled, { every: "5s", within: ports.policy.upgrade.within });
+  if (!now) return { is: "park", why: `${machine} has not come up in a new boot` };
+  if (now.pending) return { is: "park", why: `The new system is installed beside ${now.version}, and starts at the next boot` };
+  await step.run("it has restarted", () => undefined, { clears: "pending-upgrade" });
+  if (!runsTarget(now, target))
+    return { is: "park", why: `${machine} has restarted, but runs ${now.version} and not ${target.version} as declared` };
+  await requireServing(machine, step, ports);
+  await untaint(machine, step, ports);
+  await uncordon(machine, step, ports);
+  const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
+  if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
+  return { is: "done", reason: cold && !isRebooted ? notStartedCold : undefined };
+}

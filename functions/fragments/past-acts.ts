@@ -1,0 +1,97 @@
+import type { ActVerb, Entry, Observation, PastAct } from "#events";
+import { openObligations } from "#events";
+import type { Ports } from "../define.ts";
+import { outletStates } from "../mains.ts";
+import { bootIdIn } from "../rules/journals.ts";
+import { hasOnlyOutlets } from "../rules/mains.ts";
+import { etcdAnywhere, findMember } from "./etcd.ts";
+import { forceOff, powerOn } from "./power.ts";
+import { haltOs } from "./switch-off.ts";
+import { installed, leftBoot } from "./talos.ts";
+
+// Shows whether an act has happened when only its intent is known, because the step that would observe it belongs to another revision.
+
+interface Look {
+  readonly machine: string;
+  /** The entries before the intent. */
+  readonly before: readonly Entry[];
+  readonly ports: Ports;
+  readonly signal: AbortSignal;
+}
+
+type Observer = (look: Look) => Promise<Observation>;
+
+const shows = (isDone: boolean, seen: string): Observation => ({ is: isDone ? "done" : "not-done", seen });
+
+/** A machine that is still on may yet go off. Without a BMC that answers, only its silence can be seen. */
+const shutDown: Observer = async ({ machine, ports, signal }) => {
+  const silence = () => haltOs(machine, ports).observe(signal);
+  if (hasOnlyOutlets(ports.inventory.machine(machine))) return await silence();
+  const { is, seen } = await forceOff(machine, ports).observe(signal).catch(silence);
+  return { is: is === "done" ? is : "cannot-tell", seen };
+};
+
+/** The run's mark names the outlets that it has switched off, the last one last. Without it, they were all off. */
+const outlets =
+  (to: "on" | "off"): Observer =>
+  async ({ before, machine, ports, signal }) => {
+    const marked = openObligations(before).find(({ kind }) => kind === "no-mains")?.outlets;
+    const meant = to === "off" ? marked?.slice(-1) : marked;
+    const states = (await outletStates(machine, ports, signal)).filter(({ name }) => meant?.includes(name) ?? true);
+    const seen = states.map(({ name, raw, state }) => `${name} is ${state === "unknown" ? raw : state}`).join(", ");
+    if (states.some(({ state }) => state === to)) return { is: "done", seen };
+    return { is: states.length === 0 || states.some(({ state }) => state === "unknown") ? "cannot-tell" : "not-done", seen };
+  };
+
+const rebooted: Observer = async ({ before, machine, ports, signal }) => {
+  const boot = bootIdIn(before);
+  return boot === null ? { is: "cannot-tell", seen: "the run has noted no boot id" } : await leftBoot(machine, boot, ports, signal);
+};
+
+const observers: Partial<Record<ActVerb, Observer>> = {
+  "power-on": ({ machine, ports, signal }) => powerOn(machine, ports).observe(signal),
+  "force-off": ({ machine, ports, signal }) => forceOff(machine, ports).observe(signal),
+  "power-off": shutDown,
+  "os-shutdown": shutDown,
+  "os-reset": shutDown,
+  "mains-off": outlets("off"),
+  "mains-on": outlets("on"),
+  "os-reboot": rebooted,
+  reset: rebooted,
+  async upgrade(look) {
+    const left = await rebooted(look);
+    return left.is === "not-done" && (await look.ports.talos.of(look.machine).upgradePending(look.signal)) ? installed : left;
+  },
+  async cordon({ machine, ports, signal }) {
+    const isCordoned = (await ports.cluster.node(machine, signal))?.unschedulable === true;
+    return shows(isCordoned, isCordoned ? "unschedulable" : "not cordoned");
+  },
+  async "taint-out-of-service"({ machine, ports, signal }) {
+    const isTainted = Boolean((await ports.cluster.node(machine, signal))?.outOfService);
+    return shows(isTainted, isTainted ? "tainted" : "not tainted");
+  },
+  // An override that is gone may have been used up, or may be the one that the act took back.
+  async "boot-once"({ machine, ports, signal }) {
+    const { raw, target } = await ports.power.of(machine).bootOverride(signal);
+    return { is: target === "none" ? "cannot-tell" : "done", seen: `boot override ${raw}` };
+  },
+  async configure({ machine, ports, signal }) {
+    const { is, seen } = await ports.talos.of(machine).presence(signal);
+    return { is: is === "ours" ? "done" : is === "maintenance" ? "not-done" : "cannot-tell", seen };
+  },
+  async bootstrap({ ports, signal }) {
+    const { is, why } = await etcdAnywhere(ports, signal);
+    return { is: is === "somewhere" ? "done" : "cannot-tell", seen: why };
+  },
+  async "etcd-remove-member"({ machine, ports, signal }) {
+    const member = await findMember(machine, ports, signal);
+    return shows(member === null, member ? `it is the etcd member ${member.id}` : "it is no member of etcd");
+  },
+};
+
+/** Looks at the machine for the effect of an act. What an act has written to a Node or a configuration only its step could recognize. */
+export async function observePast(act: PastAct, before: readonly Entry[], ports: Ports, signal: AbortSignal): Promise<Observation> {
+  const observe = observers[act.verb];
+  if (!observe) return { is: "cannot-tell", seen: "only the revision that sent it knows what it was to change" };
+  return await observe({ machine: act.machine, before, ports, signal });
+}
