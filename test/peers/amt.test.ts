@@ -8,11 +8,15 @@ import { useRig } from "#test/adapters/power/amt/rig.ts";
 import { eventually } from "#test/eventually.ts";
 import { missing, peer } from "./peer.ts";
 
-const module = "github.com/device-management-toolkit/go-wsman-messages/v2@v2.52.2";
+const module = "github.com/device-management-toolkit/go-wsman-messages/v2";
 const client =
   process.env.AMT_CLIENT ?? missing("Intel's AMT client", "Go: go build -C test/peers/amt-client -o <file>, and name it in AMT_CLIENT");
 const sources =
-  process.env.AMT_SOURCES ?? missing("Intel's recordings of AMT", `Go: go mod download ${module}, and name its folder in AMT_SOURCES`);
+  process.env.AMT_SOURCES ??
+  missing(
+    "Intel's recordings of AMT",
+    `They come with the module that the client builds on. Build it, and name in AMT_SOURCES what this prints: go list -C test/peers/amt-client -m -f {{.Dir}} ${module}`,
+  );
 
 describe.skipIf(!client)("Intel's Go client, with digest and TLS", () => {
   async function start() {

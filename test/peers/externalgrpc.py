@@ -1,4 +1,4 @@
-"""A client of cluster-autoscaler's own externalgrpc.proto. Reads [generation, call, request] as lines of JSON, and prints each answer."""
+"""A client of cluster-autoscaler's own externalgrpc.proto. Reads [generation, call, request] as lines of JSON, and prints each answer with its bytes."""
 
 import json
 import os
@@ -46,11 +46,15 @@ for line in sys.stdin:
     method = service.methods_by_name[name]
     node = pools[generation].FindMessageTypeByName("k8s.io.api.core.v1.Node")
     Request, Response, Node = map(message_factory.GetMessageClass, (method.input_type, method.output_type, node))
-    call = channel.unary_unary(f"/{service.full_name}/{name}", Request.SerializeToString, Response.FromString)
+    path, sent = f"/{service.full_name}/{name}", json_format.ParseDict(request, Request()).SerializeToString(deterministic=True)
+    wire = {"path": path, "sent": sent.hex(), "status": 0}
     try:
-        response = call(json_format.ParseDict(request, Request()), timeout=30)
+        received = channel.unary_unary(path)(sent, timeout=30)
+        wire["received"] = received.hex()
+        response = Response.FromString(received)
         response = Node.FromString(response.nodeBytes) if hasattr(response, "nodeBytes") else response
         answer = json_format.MessageToDict(response, always_print_fields_with_no_presence=True)
     except grpc.RpcError as error:
+        wire["status"] = error.code().value[0]
         answer = {"error": f"{error.code().name}: {error.details()}"}
-    print(json.dumps(answer), flush=True)
+    print(json.dumps({"answer": answer, **wire}, sort_keys=True), flush=True)

@@ -3,25 +3,61 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
 import { startScaled } from "#test/adapters/autoscaler/scene.ts";
-import { missing } from "./peer.ts";
+import { recording, serveFixedGroup } from "#test/adapters/autoscaler/wire.ts";
+import { toLines } from "#test/grpc.ts";
+import { createLabCertificate } from "#test/lab/kube-cert.ts";
+import { withCheckouts } from "./peer.ts";
 
-const python =
-  (process.env.AUTOSCALER_SOURCES && process.env.GRPC_PYTHON) ||
-  missing(
-    "grpcio",
-    "PyPI: grpcio-tools, and Go: the sources of cluster-autoscaler. Set GRPC_PYTHON and AUTOSCALER_SOURCES as .ci/run does",
-  );
+const python = withCheckouts("AUTOSCALER_SOURCES");
 
-test.skipIf(!python)("grpcio scales a pool to zero and back with the messages of cluster-autoscaler", { timeout: 180_000 }, async () => {
-  const { listen, login, providerId: providerID, scene } = await startScaled();
-  const child = spawn(python ?? "", [join(import.meta.dirname, "externalgrpc.py"), listen]);
+/** Returns a function that makes one call, and gives its answer and its bytes. */
+function startClient(address: string, login: object) {
+  const child = spawn(python ?? "", [join(import.meta.dirname, "externalgrpc.py"), address]);
   onTestFinished(() => void child.kill());
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   child.stdin.write(`${JSON.stringify(login)}\n`);
-  const call = async (name: string, request: object = {}, generation = "old") => {
+  return async (name: string, request: object = {}, generation = "old") => {
     child.stdin.write(`${JSON.stringify([generation, name, request])}\n`);
     return JSON.parse((await lines.next()).value ?? expect.unreachable((await child.stderr.toArray()).join("")));
   };
+}
+
+test.skipIf(!python)("the recorded bytes are what grpcio sends and reads with the messages of cluster-autoscaler", async () => {
+  const [server, client] = [createLabCertificate("lightsout"), createLabCertificate("autoscaler", "client")];
+  const { address, orders } = await serveFixedGroup({ ...server, ca: client.ca });
+  const exchange = startClient(address, { ...client, ca: server.ca });
+  const [id, node] = ["big", { name: "gpu", providerID: "id-1", labels: { a: "b" } }];
+  const defaults = (end: string, of: (seconds: number) => unknown) => ({
+    scaleDownUtilizationThreshold: 0.5,
+    [`scaleDownUnneeded${end}`]: of(600),
+    [`scaleDownUnready${end}`]: of(1200),
+    [`MaxNodeProvision${end}`]: of(9000),
+  });
+  const calls = [
+    ...["Refresh", "Cleanup", "GPULabel", "GetAvailableGPUTypes", "PricingNodePrice", "PricingPodPrice", "NodeGroups"].map((name) => [
+      name,
+    ]),
+    ...["NodeGroupTargetSize", "NodeGroupNodes", "NodeGroupTemplateNodeInfo"].map((name) => [name, { id }]),
+    ["NodeGroupTemplateNodeInfo", { id }, "new"],
+    ["NodeGroupForNode", { node }],
+    ["NodeGroupForNode", { node: { name: "other-1" } }],
+    ["NodeGroupGetOptions", { id, defaults: defaults("Time", (seconds) => ({ duration: `${seconds}000000000` })) }],
+    ["NodeGroupGetOptions", { id, defaults: defaults("Duration", (seconds) => `${seconds}s`) }, "new"],
+    ["NodeGroupIncreaseSize", { id, delta: 3 }],
+    ["NodeGroupDecreaseTargetSize", { id, delta: -1 }],
+    ["NodeGroupDecreaseTargetSize", { id, delta: -2 }],
+    ["NodeGroupDeleteNodes", { id, nodes: [node] }],
+  ];
+  const seen = [];
+  for (const [name, request = {}, generation = "old"] of calls)
+    seen.push({ generation, request, ...(await exchange(name, request, generation)), orders: orders.splice(0) });
+  await expect(toLines(seen)).toMatchFileSnapshot(recording);
+});
+
+test.skipIf(!python)("grpcio scales a pool to zero and back with the messages of cluster-autoscaler", { timeout: 180_000 }, async () => {
+  const { listen, login, providerId: providerID, scene } = await startScaled();
+  const exchange = startClient(listen, login);
+  const call = async (...args: Parameters<typeof exchange>) => (await exchange(...args)).answer;
   const [id, node] = ["big", { name: "gpu", providerID, labels: { a: "b" } }];
   const instances = async () => (await call("NodeGroupNodes", { id })).instances;
 

@@ -21,6 +21,15 @@ export function missing(program: string, how: string): undefined {
   return undefined;
 }
 
+/**
+ * The Python with grpcio-tools, if a developer has named checkouts of other projects in `variable`. Nobody has to, even with
+ * `PEERS_REQUIRED=1`: what these tests show is recorded for tests that always run.
+ */
+export function withCheckouts(variable: string): string | undefined {
+  if (!process.env[variable]) return undefined;
+  return process.env.GRPC_PYTHON || void console.warn(`${variable} is not used. Name a Python with grpcio-tools (PyPI) in GRPC_PYTHON`);
+}
+
 /** Every nats-server that there is, by name: Debian's, and the newest. */
 export const natsServers = (): Readonly<Record<string, string | undefined>> => ({
   "nats-server": peer("nats-server"),

@@ -1,4 +1,4 @@
-"""A client that is generated from Talos's own protos. It prints their descriptors, drives one machine, and prints what it has seen."""
+"""A client that is generated from Talos's own protos. It prints their descriptors, drives one machine, and prints what it has seen and sent."""
 
 import base64
 import io
@@ -14,7 +14,7 @@ from grpc_tools import protoc
 
 address, installer = sys.argv[1:]
 with tempfile.TemporaryDirectory() as out:
-    # Talos imports one file of googleapis, which its module does not contain.
+    # Talos imports one file of googleapis, which not every checkout contains.
     status = "google/rpc/status.proto"
     paths = [f"{os.environ['TALOS_SOURCES']}/api", f"{os.path.dirname(protoc.__file__)}/_proto"]
     paths.append(f"{status}={os.path.dirname(__file__)}/../../adapters/os/talos/proto/status.proto")
@@ -26,7 +26,18 @@ with tempfile.TemporaryDirectory() as out:
     sys.path.append(out)
     from machine import image_pb2, image_pb2_grpc, lifecycle_pb2, lifecycle_pb2_grpc, machine_pb2 as pb, machine_pb2_grpc
 
-channel = grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)])
+sent = []
+
+
+class Recorder(grpc.UnaryUnaryClientInterceptor, grpc.UnaryStreamClientInterceptor):
+    def intercept_unary_unary(self, proceed, details, request):
+        sent.append([details.method, request.SerializeToString().hex()])
+        return proceed(details, request)
+
+    intercept_unary_stream = intercept_unary_unary
+
+
+channel = grpc.intercept_channel(grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]), Recorder())
 machine = machine_pb2_grpc.MachineServiceStub(channel)
 seen = {"version": machine.Version(Empty()).messages[0].version.tag}
 
@@ -56,3 +67,4 @@ events = machine.Events(pb.EventsRequest(with_actor_id=first, tail_events=-1))
 told = (pb.SequenceEvent.FromString(event.data.value) for event in events if event.data.type_url.endswith("SequenceEvent"))
 seen["firstReboot"] = [pb.SequenceEvent.Action.Name(next(told).action) for _ in range(3)]
 print(json.dumps(seen))
+print(json.dumps(sent))

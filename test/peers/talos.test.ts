@@ -7,23 +7,19 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { connect } from "node:tls";
 import { promisify } from "node:util";
-import { createFileRegistry, createRegistry, fromBinary, type Registry } from "@bufbuild/protobuf";
+import { createFileRegistry, fromBinary } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { expect, onTestFinished, test } from "vitest";
 import { checkMachineConfig, composeMachineConfig, diffConfig } from "#adapters/machineconfig/mod.ts";
-import { file_common } from "#adapters/os/talos/gen/common_pb.ts";
-import { file_events } from "#adapters/os/talos/gen/events_pb.ts";
-import { file_image } from "#adapters/os/talos/gen/image_pb.ts";
-import { file_machine } from "#adapters/os/talos/gen/machine_pb.ts";
 import { authority, createRig, until } from "#test/adapters/os/talos/rig.ts";
+import { ourProtos, recordedFields, recordedRequests, wireFormOf } from "#test/adapters/os/talos/wire.ts";
+import { toLines } from "#test/grpc.ts";
 import { createLabEtcd } from "#test/lab/talos-etcd.ts";
-import { missing, peer } from "./peer.ts";
+import { peer, withCheckouts } from "./peer.ts";
 
 const talosctl = process.env.TALOSCTL ?? peer("talosctl", "conda-forge: talosctl, and name it in TALOSCTL");
 const etcdctl = peer("etcdctl", "etcd-client");
-const python =
-  (process.env.TALOS_SOURCES && process.env.GRPC_PYTHON) ||
-  missing("grpcio", "PyPI: grpcio-tools, and Go: the sources of Talos. Set GRPC_PYTHON and TALOS_SOURCES as .ci/run does");
+const python = withCheckouts("TALOS_SOURCES");
 const run = promisify(execFile);
 const controlPlane = () => createRig({ role: "control-plane", etcd: createLabEtcd(), member: false });
 
@@ -56,15 +52,6 @@ test.skipIf(!talosctl || !etcdctl)(
     await until(() => expect(host.power()).toBe("off"));
   },
 );
-
-/** Every field, value and method, with what decides about its form on the wire. */
-const membersOf = (registry: Registry): string[] =>
-  [...registry].flatMap((type) => {
-    const named = (members: unknown[][]) => members.map((member) => `${type.typeName} ${member.join(" ")}`);
-    if (type.kind === "message") return named(type.fields.map(({ proto }) => [proto.name, proto.number, proto.type, proto.label]));
-    if (type.kind === "enum") return named(type.values.map(({ name, number }) => [name, number]));
-    return type.kind === "service" ? named(type.methods.map(({ name, methodKind }) => [name, methodKind])) : [];
-  });
 
 test.skipIf(!talosctl)(
   "the patches of a home cluster give what talosctl makes of them, and pass both checks",
@@ -103,7 +90,7 @@ test.skipIf(!python)(
     await once(tunnel, "listening");
     const address = `127.0.0.1:${(tunnel.address() as AddressInfo).port}`;
     const { stdout } = await run(python ?? "", [join(import.meta.dirname, "talos.py"), address, "ghcr.io/siderolabs/installer:v1.13.10"]);
-    const [descriptors = "", seen = ""] = stdout.split("\n");
+    const [descriptors = "", seen = "", sent = ""] = stdout.split("\n");
     expect(JSON.parse(seen)).toEqual({
       version: "v1.13.9",
       unknownKey: "INVALID_ARGUMENT",
@@ -116,8 +103,10 @@ test.skipIf(!python)(
     host.press("reset", "test");
     await until(() => expect(os.boots.at(-1)).toEqual({ how: "firmware", version: "v1.13.10" }));
 
-    const theirs = new Set(membersOf(createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(descriptors, "base64")))));
-    const ours = membersOf(createRegistry(file_common, file_events, file_image, file_machine));
-    expect(ours.filter((member) => !theirs.has(member.replace("machine.EventData", "google.protobuf.Any")))).toEqual([]);
+    const theirs = wireFormOf(createFileRegistry(fromBinary(FileDescriptorSetSchema, Buffer.from(descriptors, "base64"))));
+    expect(wireFormOf(ourProtos)).toEqual(theirs);
+    await expect(toLines(theirs)).toMatchFileSnapshot(recordedFields);
+    // The request for events holds an id that is new each time.
+    await expect(toLines(JSON.parse(sent).filter(([path]) => !path.endsWith("/Events")))).toMatchFileSnapshot(recordedRequests);
   },
 );
