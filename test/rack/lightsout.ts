@@ -1,0 +1,75 @@
+import type { ChildProcess } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parse, stringify } from "yaml";
+import type { RunSummary } from "#events";
+import { kill } from "#test/peers/child.ts";
+import { type ControlPlane, writeKubeconfig } from "./control-plane.ts";
+import { run, start, until } from "./programs.ts";
+import { bmcAccount, type Worker } from "./worker.ts";
+
+const checkout = join(import.meta.dirname, "../..");
+const main = join(checkout, "config/main.ts");
+const url = "http://127.0.0.1:7480";
+const file = "site/lightsout.yaml";
+
+/** Shorter waits and larger budgets than the defaults, so that one story can follow another. */
+const settings = {
+  cluster: { kubeconfig: "./kubeconfig" },
+  patience: "30s",
+  grace: "30s",
+  guards: { storm: { window: "1m", cooldown: "1m" }, budget: { perMachine: ["9/6h"], fleet: "20/24h" } },
+};
+
+/** The Lightsout of this checkout, as its owner uses it. */
+export interface Lightsout {
+  /** Runs the command `lightsout`, and returns what it has printed. */
+  command(...args: string[]): Promise<string>;
+  /** The runs on a machine that have started since a time, newest first. */
+  runs(machine: string, since: number): Promise<RunSummary[]>;
+  /** Writes the file with these keys over the rack's settings. Lightsout reloads by itself. */
+  configure(keys: object): void;
+  /** Sends SIGKILL, and starts it again. */
+  crash(): Promise<void>;
+}
+
+/** Sets Lightsout up as docs/first-rack.md says, and starts it. */
+export async function startLightsout(cluster: ControlPlane, workers: readonly Worker[]): Promise<Lightsout> {
+  // The owner's own settings and logins must not reach the rack.
+  for (const name of Object.keys(process.env)) if (name.startsWith("LIGHTSOUT_")) delete process.env[name];
+  Object.assign(process.env, { BMC_PASSWORD: bmcAccount.password, XDG_CONFIG_HOME: resolve("xdg") });
+  const command = (...args: string[]): Promise<string> => run(process.execPath, [main, ...args], "site");
+
+  mkdirSync("site");
+  for (const roles of ["rbac.yaml", "rbac-scale.yaml"]) await cluster.kubectl("apply", "-f", join(checkout, "deploy/kubernetes", roles));
+  writeKubeconfig(
+    "site/kubeconfig",
+    (await cluster.kubectl("-n", "kube-system", "create", "token", "lightsout", "--duration=8760h")).trim(),
+  );
+  for (const [index, { bmcAddress, name }] of workers.entries())
+    await command("init", bmcAddress, "--name", name, "--user", bmcAccount.user, ...(index > 0 ? ["--add"] : []));
+  const written = parse(readFileSync(file, "utf8"));
+  for (const { name } of workers) Object.assign(written.machines[name], { pool: "gpu", gpus: 1 });
+  const configure = (keys: object): void => writeFileSync(file, stringify({ ...written, ...settings, ...keys }));
+  configure({});
+  await command("doctor");
+
+  const serve = async (): Promise<ChildProcess> => {
+    const child = start("lightsout", process.execPath, [main, "serve"], "site");
+    await until("Lightsout answers", async () => (await fetch(`${url}/healthz`)).ok, 3);
+    return child;
+  };
+  let server = await serve();
+  return {
+    command,
+    async runs(machine, since) {
+      const { runs } = (await (await fetch(`${url}/v1/runs?machine=${machine}`)).json()) as { runs: RunSummary[] };
+      return runs.filter(({ startedAt }) => Date.parse(startedAt) >= since);
+    },
+    configure,
+    async crash() {
+      await kill(server);
+      server = await serve();
+    },
+  };
+}

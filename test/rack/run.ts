@@ -1,0 +1,48 @@
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { homedir, tmpdir } from "node:os";
+import { join } from "node:path";
+import { Argument, Command } from "commander";
+import { stories } from "./stories.ts";
+
+/** The programs that the rack needs, and how to get each. */
+const needed: Readonly<Record<string, string>> = {
+  "apt-get": "use Debian 12: the workers' disk is made from its packages",
+  "qemu-system-x86_64": "apt-get install qemu-system-x86",
+  ipmi_sim: "apt-get install openipmi",
+  etcd: "apt-get install etcd-server",
+  ip: "apt-get install iproute2",
+  mke2fs: "apt-get install e2fsprogs",
+  openssl: "apt-get install openssl",
+  unshare: "apt-get install util-linux",
+  micromamba: "see https://mamba.readthedocs.io; it fetches Kubernetes from conda-forge",
+  go: "install Go 1.24 or newer, from https://go.dev/dl or conda-forge",
+};
+
+const names = Object.keys(stories);
+const command: Command = new Command("test:rack")
+  .description("play stories on two QEMU workers with real kubelets; needs root")
+  .addArgument(new Argument("[story...]", "which to play; default all").choices(names))
+  .parse();
+
+const problems = Object.entries(needed)
+  .filter(([program]) => spawnSync("/bin/sh", ["-c", `command -v ${program}`]).status !== 0)
+  .map(([program, how]) => `${program} is not on the PATH: ${how}`);
+if (process.getuid?.() !== 0) problems.unshift('The rack needs root for its own network: sudo env "PATH=$PATH" npm run test:rack');
+if (problems.length > 0) command.error(problems.join("\n"));
+
+const built = join(process.env.XDG_CACHE_HOME || join(homedir(), ".cache"), "lightsout-rack");
+if (spawnSync(join(import.meta.dirname, "build.sh"), [built], { stdio: "inherit" }).status !== 0)
+  command.error(`The workers' disk could not be built in ${built}: see the error above. If a package was not found, run apt-get update`);
+
+// The rack's network has no way out. When this process ends, however it does, the kernel ends all the rack's processes and that network.
+const isolated = ["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"];
+const folder = mkdtempSync(join(tmpdir(), "lightsout-rack-"));
+const play = [process.execPath, join(import.meta.dirname, "play.ts"), built, folder, ...(command.args.length > 0 ? command.args : names)];
+console.log(`The rack's logs are in ${folder}. They are removed unless something fails.`);
+const rack = spawn("setpriv", [...isolated, ...play], { stdio: "inherit" });
+for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => rack.kill("SIGKILL"));
+const [code] = await once(rack, "exit");
+if (code === 0 || rack.killed) rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+process.exitCode = code ?? 1;
