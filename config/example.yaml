@@ -33,7 +33,7 @@ cluster:
 
 trust: observe                   # observe: only show; ask: a person decides; auto: act
 patience: 5m                     # how long a lost machine may take to come back by itself
-# grace: 2m                      # how long machines are only watched after a start
+# grace: 2m                      # how long a Node must renew no lease to be lost; patience follows
 # stopFile: ./STOP               # while this file exists, Lightsout does nothing:  touch STOP
 
 guards:

@@ -61,7 +61,11 @@ export const writtenConfig = section({
   etcd: etcd.optional().describe("Without Talos: how to ask etcd whether a control plane may go down."),
   trust: trust.prefault("observe").describe("How much Lightsout may do: observe shows, ask asks a person, auto acts."),
   patience: duration("24h").prefault("5m").describe("How long a lost machine may take to come back by itself."),
-  grace: duration("2h").prefault("2m").describe("How long machines are only watched after a start, a resume or a clock jump."),
+  grace: duration("2h")
+    .prefault("2m")
+    .describe(
+      "How long a Node must renew no lease to be lost; `patience` follows. It begins again after a start, a resume or a clock jump.",
+    ),
   guards: guards.prefault({}).describe("The limits on recoveries; they can be changed, but not turned off."),
   talos: talos.optional().describe("How to log in to Talos, and what machines are installed with."),
   netboot: netboot.optional().describe("The boot server."),
@@ -98,7 +102,7 @@ export interface Config extends Policies, TriggersConfig {
   /** The trust of machines and pools that set none. */
   readonly trust: Trust;
   readonly patience: Duration;
-  /** How long machines are only watched after a start, a resume or a clock jump. */
+  /** How long a Node must renew no lease to be lost; `patience` follows. It begins again after a start, a resume or a clock jump. */
   readonly grace: Duration;
   readonly guards: z.output<typeof guards>;
   readonly machines: readonly MachineConfig[];

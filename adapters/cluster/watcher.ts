@@ -52,6 +52,8 @@ const heldMs = 3000;
 const wantedOffMs = 60_000;
 /** A machine may renew its lease for this long after a request to shut down. */
 const shutdownMs = 60_000;
+/** On a busy host a check may come this late although the process was not stopped, however short the grace period is. */
+const lateMs = 5000;
 
 /**
  * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
@@ -237,12 +239,13 @@ export function watchCluster(options: {
   };
 
   const ticking = async () => {
+    const gapMs = Math.max(graceMs / 2, tickMs + lateMs);
     let before = { mono: clock.mono(), wall: clock.now() };
     while (!stop.signal.aborted) {
       await clock.sleep(tickMs, stop.signal).catch(() => undefined);
       const now = { mono: clock.mono(), wall: clock.now() };
-      const paused = now.mono - before.mono > graceMs / 2;
-      const jumped = Math.abs(now.wall - before.wall - (now.mono - before.mono)) > graceMs / 2;
+      const paused = now.mono - before.mono > gapMs;
+      const jumped = Math.abs(now.wall - before.wall - (now.mono - before.mono)) > gapMs;
       before = now;
       if ((paused || jumped) && seeingSince !== undefined) {
         seeingSince = now.mono;

@@ -18,7 +18,9 @@ interface Seen {
   readonly data: Record<string, unknown>;
 }
 
-async function watching(options: { time?: FakeTime; store?: EventStore; world?: FakeWorld; functions?: readonly FunctionSpec[] } = {}) {
+async function watching(
+  options: { time?: FakeTime; store?: EventStore; world?: FakeWorld; functions?: readonly FunctionSpec[]; graceMs?: number } = {},
+) {
   const time = options.time ?? createFakeTime();
   const clock = time.clock();
   const store = options.store ?? createMemoryStore({ clock });
@@ -28,7 +30,12 @@ async function watching(options: { time?: FakeTime; store?: EventStore; world?: 
   const log: RuntimeLog = { fact: () => undefined, note: (_, message) => notes.push(message) };
   const worker = createWorker({ site: "test", store, clock, functions, ports: { box: undefined }, guards: () => [], log });
   await worker.start();
-  const stop = await watchCluster({ cluster: world.ports.cluster, runtime: worker.runtime, runs: worker.runs, graceMs });
+  const stop = await watchCluster({
+    cluster: world.ports.cluster,
+    runtime: worker.runtime,
+    runs: worker.runs,
+    graceMs: options.graceMs ?? graceMs,
+  });
   onTestFinished(async () => {
     await stop();
     await worker.stop();
@@ -180,6 +187,21 @@ test("a process that was suspended still finds lost machines, one grace period l
   expect(await lost()).toEqual([]);
   await other.sleep(15_000);
   expect(await lost()).toEqual(["gpu-02"]);
+});
+
+test.each([1, 1000, 2000, 5000])("a grace period of %i ms finds a lost machine, also if checks come late", async (graceMs) => {
+  const { clock, time, world, lost, notes } = await watching({ graceMs });
+  const other = time.clock();
+  await clock.sleep(60_000);
+  world.machine("gpu-02").hang();
+  for (let late = 0; late < 15; late += 1) {
+    clock.stop();
+    await other.sleep(3000);
+    clock.resume();
+    await other.sleep(500);
+  }
+  expect(await lost()).toEqual(["gpu-02"]);
+  expect(notes.join()).not.toContain("a new grace period");
 });
 
 test("a jump of the wall clock gives every Node a new grace period", async () => {
