@@ -1,4 +1,4 @@
-import { powerOffRequested } from "#events";
+import { listed, powerOffRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { proveGone } from "./fragments/alive.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
@@ -27,13 +27,16 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { machine, hard } = event.data;
     const warning = await requireWayToSwitchOff(machine, hard, step, ports);
-    const { power, undone } = await takeOutOfService(machine, step, ports, hard);
+    const { left, power, undone } = await takeOutOfService(machine, step, ports, hard);
     if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
     // If the machine is off and the cluster does not answer, skip the act: its guards would wait for the cluster.
     const outcome = power !== "off" || undone === undefined ? await switchOff(machine, hard, step, ports) : undefined;
     await proveGone(machine, step, ports);
     const wasSent = outcome?.result === "done";
     const doubt = warning ?? (power !== "off" && (hard || !wasSent) ? await doubtThatOff(machine, wasSent, step, ports) : undefined);
-    return [doubt, undone].filter(Boolean).join(". ") || undefined;
+    return [doubt, undone, left && stillBound(machine, left)].filter(Boolean).join(". ") || undefined;
   },
 );
+
+const stillBound = (machine: string, pods: readonly string[]): string =>
+  `The drain left ${listed(pods)}. A StatefulSet replaces such a pod only when ${machine} is on again, or after kubectl delete pod --force`;

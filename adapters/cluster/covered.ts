@@ -1,6 +1,6 @@
 import type { RuntimeContext } from "#events";
 import type { Inventory } from "../inventory/port.ts";
-import { type Cluster, workloadsOn } from "./port.ts";
+import { type Cluster, hasEnded, workloadsOn } from "./port.ts";
 
 /** The cluster is asked about a machine at most this often. */
 const keptMs = 90_000;
@@ -18,7 +18,7 @@ export function createIsCovered(
   const answers = new Map<string, { readonly at: number; readonly covered: boolean }>();
   async function ask(machine: string): Promise<boolean> {
     const signal = AbortSignal.timeout(5000);
-    const pods = (await cluster.pods(machine, signal)).filter(({ phase }) => phase !== "Succeeded" && phase !== "Failed");
+    const pods = (await cluster.pods(machine, signal)).filter((pod) => !hasEnded(pod));
     if (pods.some(({ irreplaceable }) => irreplaceable === "pet")) return false;
     // A recovery removes the pods. The incident remembers them.
     const incident = await incidents.of(machine);

@@ -196,6 +196,8 @@ export interface PodView {
   readonly daemonSet: boolean;
   readonly mirror: boolean;
   readonly phase: string;
+  /** It is marked for deletion. Its phase may be Succeeded or Failed already, but a StatefulSet replaces it only when it is gone. */
+  readonly deleting?: true;
   /** Its priority is below -10, so it keeps no machine awake. */
   readonly expendable?: true;
   /** Why the pod cannot be replaced elsewhere: no controller, a hostPath or local volume, or labelled/annotated `lightsout.dev/pet=true`. */
@@ -204,6 +206,9 @@ export interface PodView {
   readonly risk?: "gpu" | "privileged" | "pinned";
   readonly toleratesOutOfService: boolean;
 }
+
+/** Whether a pod has ended and only stays as a record, such as that of a Job. Nothing waits for it, and it needs nothing of its machine. */
+export const hasEnded = ({ deleting, phase }: PodView): boolean => !deleting && (phase === "Succeeded" || phase === "Failed");
 
 /** How long a drain may take, and the callback for its progress. */
 export interface DrainRequest {

@@ -1,3 +1,4 @@
+import { hasEnded } from "#adapters/cluster/port.ts";
 import type { SavedNode } from "#adapters/scheduling/port.ts";
 import { explain, isPossibleDraw, LightsoutError, listed, type Obligation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
@@ -67,9 +68,7 @@ async function servingNode(machine: string, ports: Sleeping, signal: AbortSignal
 
 async function requireEmpty(machine: string, { cluster }: Sleeping, signal: AbortSignal): Promise<void> {
   const pods = (await cluster.pods(machine, signal))
-    .filter(
-      ({ daemonSet, expendable, mirror, phase }) => !daemonSet && !mirror && !expendable && phase !== "Succeeded" && phase !== "Failed",
-    )
+    .filter((pod) => !pod.daemonSet && !pod.mirror && !pod.expendable && !hasEnded(pod))
     .map(({ name, namespace }) => `${namespace}/${name}`);
   if (pods.length > 0) throw staysAwake(machine, `it runs ${listed(pods)}`, `To evict its pods: lightsout sleep ${machine} --drain`);
 }

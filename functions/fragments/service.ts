@@ -77,14 +77,19 @@ export async function uncordon(machine: string, step: Step, ports: Serving): Pro
 /**
  * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With
  * `hard` the power will be cut, so nothing is drained. With `hard`, or if the machine is already off, the run does not wait for a cluster
- * that does not answer: `undone` says what was skipped.
+ * that does not answer: `undone` says what was skipped. `left` has the pods that the person agreed to leave on the machine.
  */
 export async function takeOutOfService(
   machine: string,
   step: Step,
   ports: Switching,
   hard: boolean,
-): Promise<{ readonly power: PowerStatus["state"]; readonly undone?: string; readonly isCordoned?: true }> {
+): Promise<{
+  readonly power: PowerStatus["state"];
+  readonly undone?: string;
+  readonly isCordoned?: true;
+  readonly left?: readonly string[];
+}> {
   const power = await step
     .read("see that its BMC answers", async (signal) => (await ports.power.of(machine).state(signal)).state)
     .catch((error: unknown) => {
@@ -99,8 +104,8 @@ export async function takeOutOfService(
   if (node === null) return { power };
   if (typeof node !== "string") return { power, undone: node.undone };
   await cordon(machine, step, ports, { unlessAway: hard });
-  if (!hard) await drain(machine, step, ports);
-  return { power, isCordoned: true };
+  const left = hard ? [] : await drain(machine, step, ports);
+  return { power, isCordoned: true, ...(left.length > 0 && { left }) };
 }
 
 async function nodeNow(
@@ -127,8 +132,8 @@ export async function cordonAndDrain(machine: string, step: Step, ports: Serving
   await drain(machine, step, ports);
 }
 
-/** Drains a cordoned machine. A person is asked about pods that cannot be moved. */
-export async function drain(machine: string, step: Step, ports: Serving): Promise<void> {
+/** Drains a cordoned machine. A person is asked about pods that cannot be moved. Returns those, each with the reason. */
+export async function drain(machine: string, step: Step, ports: Serving): Promise<readonly string[]> {
   const evict = async (signal: AbortSignal, onBlocked: (reason: string) => Promise<void>) => {
     const { evicted, irreplaceable, left } = await ports.cluster.drain(machine, { deadlineMs: 600_000, onBlocked }, signal);
     return { left: left.map(({ pod, why }) => `${pod} (${why})`), irreplaceable, evicted: evicted.length };
@@ -139,10 +144,11 @@ export async function drain(machine: string, step: Step, ports: Serving): Promis
     guarded: true,
     planned: { left: [], irreplaceable: [], evicted: 0 },
   });
-  if (report.left.length === 0) return;
+  if (report.left.length === 0) return [];
   const ask = `${machine} still runs: ${report.left.join("; ")}. Stop them and continue?`;
   const plan = { machine, left: report.left, ...(report.irreplaceable.length > 0 && { settles: { pet: report.irreplaceable } }) };
   await orBackInService(machine, step, ports, () => step.approve("go on with these pods", { ask, plan, within: "4h" }));
+  return report.left;
 }
 
 /**

@@ -82,19 +82,19 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       const machine = withNode(name, "drain");
       machine.did.drain += 1;
       const here = machine.pods.filter((pod) => !pod.daemonSet && !pod.mirror);
-      const stays = here.filter((pod) => pod.blockedBy !== undefined || pod.irreplaceable !== undefined);
+      const end = clock.mono() + deadlineMs;
+      const isTerminating = (pod: FakePod) => pod.terminating === true && machine.pods.includes(pod);
       const blocked = here.find((pod) => pod.blockedBy !== undefined);
       if (blocked) await onBlocked?.(`${nameOf(blocked)} (PodDisruptionBudget ${blocked.blockedBy})`);
       await clock.sleep(blocked ? deadlineMs : api.drainMs, signal);
+      while (here.some(isTerminating) && clock.mono() < end) await clock.sleep(1000, signal);
       of(name, "drain");
+      const stays = here.filter((pod) => pod.blockedBy !== undefined || pod.irreplaceable !== undefined || isTerminating(pod));
       const evicted = here.filter((pod) => !stays.includes(pod));
       machine.pods = machine.pods.filter((pod) => !evicted.includes(pod));
       return {
         evicted: evicted.map(nameOf),
-        left: stays.map((pod) => ({
-          pod: nameOf(pod),
-          why: pod.blockedBy === undefined ? `irreplaceable: ${pod.irreplaceable}` : `PodDisruptionBudget ${pod.blockedBy}`,
-        })),
+        left: stays.map((pod) => ({ pod: nameOf(pod), why: whyItStays(pod) })),
         irreplaceable: stays.filter((pod) => pod.irreplaceable !== undefined).map(nameOf),
       };
     },
@@ -231,13 +231,19 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
 /** `namespace/name`. */
 export const nameOf = (pod: FakePod) => `${pod.namespace ?? "default"}/${pod.name}`;
 
+function whyItStays({ blockedBy, irreplaceable }: FakePod): string {
+  if (blockedBy !== undefined) return `PodDisruptionBudget ${blockedBy}`;
+  return irreplaceable === undefined ? "still terminating" : `irreplaceable: ${irreplaceable}`;
+}
+
 const podView = (pod: FakePod): PodView => ({
   name: pod.name,
   namespace: pod.namespace ?? "default",
   ...(pod.owner === undefined ? {} : { owner: pod.owner }),
   daemonSet: pod.daemonSet ?? false,
   mirror: pod.mirror ?? false,
-  phase: "Running",
+  phase: pod.terminating ? "Succeeded" : "Running",
+  ...(pod.terminating && { deleting: true }),
   ...(pod.irreplaceable === undefined ? {} : { irreplaceable: pod.irreplaceable }),
   ...(pod.risk === undefined ? {} : { risk: pod.risk }),
   toleratesOutOfService: pod.toleratesOutOfService ?? false,

@@ -81,6 +81,8 @@ export interface HostFaults {
   hasOtherSupply: boolean;
   /** How many GPUs are missing. Default 0. */
   gpusMissing: number;
+  /** From Ready until the Node offers its GPUs. With a real kubelet that takes some seconds. Default 0. */
+  gpusLateMs?: number;
   /** A DRA driver offers its GPUs, and no device plugin. */
   hasDra?: boolean;
   /** The Node reports that it is not ready, for this reason. */
@@ -130,6 +132,8 @@ export interface FakePod {
   readonly toleratesOutOfService?: boolean;
   /** The PodDisruptionBudget that blocks the pod's eviction. */
   readonly blockedBy?: string;
+  /** It is marked for deletion and its containers have ended, but it stays until the test removes it, as with a volume that is busy. */
+  readonly terminating?: boolean;
 }
 
 export const healthyBmc = (): BmcFaults => ({

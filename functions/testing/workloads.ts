@@ -32,8 +32,10 @@ export const labelsOf = ({ facts, node }: FakeMachine): Record<string, string> =
 });
 
 /** How many GPUs a machine's Node offers. */
-export const gpusOf = ({ facts, gpus, host, node }: FakeMachine): number =>
-  node.reported ? Math.max(0, facts.gpus - host.gpusMissing - gpus.failed()) : 0;
+export function gpusOf({ facts, gpus, host, lastUp, listensFrom, node, up }: FakeMachine): number {
+  const isEarly = host.gpusLateMs && up() && lastUp() < listensFrom() + host.readyMs + host.gpusLateMs;
+  return node.reported && !isEarly ? Math.max(0, facts.gpus - host.gpusMissing - gpus.failed()) : 0;
+}
 
 /** A scheduler that binds each pod to the first machine with room. It shares no code with the rules that it tests. */
 export function createFakeScheduler(machines: readonly FakeMachine[]) {

@@ -22,6 +22,18 @@ test("a blocked drain shows its reason in lists and in the journal, and its ques
   expect((await rig.summary(run))?.reason.match(/default\/\S+/g)).toEqual(["default/web-1", "default/db-0"]);
 });
 
+test("a power-off that leaves a terminating pod asks first, and its result names the pod", async () => {
+  const rig = await startRig({ machines: rack });
+  const box = rig.world.machine("gpu-01");
+  box.pods = [{ name: "db-0", owner: "StatefulSet/db", terminating: true }];
+  const run = await rig.say("power-off-requested", { machine: "gpu-01" });
+  await shows(rig, run, "default/db-0 (still terminating). Stop them and continue?");
+  expect(box.power()).toBe("on");
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  expect((await rig.lines(run)).at(-1)).toMatch(/The drain left default\/db-0 .*only when gpu-01 is on again/);
+});
+
 async function hangInDrain(order: string) {
   const rig = await startRig({ machines: rack, watch: true });
   const box = rig.world.machine("gpu-01");

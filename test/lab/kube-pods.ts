@@ -26,8 +26,12 @@ export interface PodSpec {
   readonly phase?: string;
   /** An admission webhook denies its eviction. */
   readonly unevictable?: boolean;
-  /** Its process ignores the signal and a finalizer keeps it: it never goes. */
+  /** Its containers never end. */
   readonly sticky?: boolean;
+  /** From the end of its containers until its kubelet has unmounted its volumes and deletes it. @default 1000 */
+  readonly unmountMs?: number;
+  /** They keep the object after its kubelet has deleted it. */
+  readonly finalizers?: string[];
 }
 
 /** Scheduler, ReplicaSet, StatefulSet and DaemonSet controllers, taint eviction, PodGC and attach/detach, as far as a lost node needs them. */
@@ -39,7 +43,8 @@ export interface KubePods {
   tick(): void;
 }
 
-const STOP_MS = 2000;
+const STOP_MS = 1000;
+const UNMOUNT_MS = 1000;
 const START_MS = 2000;
 /** The default tolerationSeconds for unreachable nodes. */
 const EVICT_MS = 300_000;
@@ -51,6 +56,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
   const { store, clock, nodes, gcMs } = options;
   const unevictable = new Set<string>();
   const sticky = new Set<string>();
+  const unmountMs = new Map<string, number>();
   const since = new Map<string, number>();
   const missing = new Map<string, SimPod>();
   const keyOf = (pod: SimPod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
@@ -62,6 +68,11 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
   };
 
   const remove = (pod: SimPod) => {
+    if (pod.metadata.finalizers?.length) {
+      const { deletionTimestamp = kubeTime(clock) } = pod.metadata;
+      store.put("pods", { ...pod, metadata: { ...pod.metadata, deletionTimestamp, deletionGracePeriodSeconds: 0 } } as SimPod);
+      return;
+    }
     store.remove("pods", pod.metadata.name, pod.metadata.namespace);
     since.delete(`stop ${pod.metadata.uid}`);
     const owner = pod.metadata.ownerReferences?.[0]?.kind;
@@ -105,7 +116,11 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
     const node = pod.spec.nodeName;
     if (!node || !nodes.kubeletUp(node)) return;
     if (pod.metadata.deletionTimestamp) {
-      if (!sticky.has(keyOf(pod)) && age(`stop ${pod.metadata.uid}`) >= STOP_MS) remove(pod);
+      // A kubelet reports the end of the containers first, and deletes the pod only after it has unmounted the volumes.
+      const endedMs = sticky.has(keyOf(pod)) ? -1 : age(`stop ${pod.metadata.uid}`) - STOP_MS;
+      if (endedMs < 0) return;
+      if (!["Succeeded", "Failed"].includes(pod.status.phase)) store.put("pods", { ...pod, status: { phase: "Succeeded" } } as SimPod);
+      else if (endedMs >= (unmountMs.get(keyOf(pod)) ?? UNMOUNT_MS)) remove(pod);
     } else if (pod.status.phase === "Pending" && age(`start ${pod.metadata.uid}`) >= START_MS) {
       store.put("pods", { ...pod, status: { phase: "Running" } } as SimPod);
     }
@@ -144,6 +159,7 @@ export function createKubePods(options: { store: KubeStore; clock: Clock; nodes:
       const pod = store.put("pods", podObject(spec)) as SimPod;
       if (spec.unevictable) unevictable.add(keyOf(pod));
       if (spec.sticky) sticky.add(keyOf(pod));
+      if (spec.unmountMs !== undefined) unmountMs.set(keyOf(pod), spec.unmountMs);
       const owner = pod.metadata.ownerReferences?.[0];
       if (owner?.kind === "DaemonSet") {
         const metadata = { name: owner.name, namespace: pod.metadata.namespace ?? "default", uid: owner.uid };
@@ -178,6 +194,7 @@ function podObject(spec: PodSpec): SimPod {
       namespace: spec.namespace ?? "default",
       labels: { app: name, ...spec.labels },
       annotations,
+      ...(spec.finalizers && { finalizers: spec.finalizers }),
       ...(managed
         ? {
             ownerReferences: [

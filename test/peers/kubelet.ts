@@ -20,10 +20,15 @@ export interface StandIn {
 }
 
 const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
+/** From the end of a pod's containers until its volumes are unmounted. */
+const unmountMs = 1500;
+/** From Ready until the device plugin has registered. */
+const pluginMs = 1000;
 
 /**
  * Acts as a kubelet while the host's operating system is up: registers or adopts the Node once for each boot, reports its status, renews
- * its lease, marks its pods as running and finishes their deletion. Returns a function that stops it.
+ * its lease, and marks its pods as running. Like a real one, it is Ready before it has its GPUs, and it reports the end of a pod before it
+ * deletes it. Returns a function that stops it.
  */
 export function startKubelet(call: Call, { devices, host, labels = {}, renewMs = 5000 }: StandIn): () => Promise<void> {
   const path = `/api/v1/nodes/${host.name}`;
@@ -33,7 +38,11 @@ export function startKubelet(call: Call, { devices, host, labels = {}, renewMs =
       if (refusal(error)?.status !== 409) throw error;
     });
   let registered: string | undefined;
+  let registeredAt = 0;
   let renewedAt = Number.NEGATIVE_INFINITY;
+  let offersGpus = false;
+  /** When the containers of each pod that is being deleted have ended, by its uid. */
+  const endedAt = new Map<string | undefined, number>();
 
   const report = async () => {
     const node = (await call("GET", path)) as SimNode;
@@ -42,7 +51,7 @@ export function startKubelet(call: Call, { devices, host, labels = {}, renewMs =
       host,
       kubelet: kubelet(),
       address: "127.0.0.1",
-      gpus: host.gpusUp(),
+      gpus: offersGpus ? host.gpusUp() : 0,
       networked: true,
       clock: systemClock,
     });
@@ -50,21 +59,33 @@ export function startKubelet(call: Call, { devices, host, labels = {}, renewMs =
     const owned = (object: { metadata: object }) => ({ ...object, metadata: { ...object.metadata, ownerReferences } });
     const renewed = owned(lease(host.name, systemClock));
     if (!(await create(leases, renewed))) await call("PATCH", `${leases}/${host.name}`, renewed);
-    if (devices) await create("/apis/resource.k8s.io/v1/resourceslices", owned(resourceSlice(host.name, devices)));
+    if (devices && offersGpus) await create("/apis/resource.k8s.io/v1/resourceslices", owned(resourceSlice(host.name, devices)));
     await call("PATCH", `${path}/status`, { status });
     renewedAt = systemClock.mono();
+  };
+  const end = async (pod: string, uid: string | undefined): Promise<void> => {
+    const since = endedAt.get(uid);
+    if (since === undefined) {
+      await call("PATCH", `${pod}/status`, { status: { phase: "Succeeded", conditions: [{ type: "Ready", status: "False" }] } });
+      endedAt.set(uid, systemClock.mono());
+    } else if (systemClock.mono() - since > unmountMs) await call("DELETE", pod, { gracePeriodSeconds: 0, preconditions: { uid } });
   };
   const tick = async () => {
     if (registered !== host.bootId()) {
       await create("/api/v1/nodes", newNode(kubelet()));
       registered = host.bootId();
+      offersGpus = false;
+      registeredAt = systemClock.mono();
+      await report();
+    } else if (!offersGpus && systemClock.mono() - registeredAt > pluginMs) {
+      offersGpus = true;
       await report();
     } else if (systemClock.mono() - renewedAt > renewMs) await report();
     const { items } = (await call("GET", `/api/v1/pods?fieldSelector=spec.nodeName=${host.name}`)) as { items: SimPod[] };
     for (const { metadata, status } of items) {
       const pod = `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}`;
       const conditions = [...(status.conditions ?? []), { type: "Ready", status: "True" }];
-      if (metadata.deletionTimestamp) await call("DELETE", pod, { gracePeriodSeconds: 0 });
+      if (metadata.deletionTimestamp) await end(pod, metadata.uid);
       else if (status.phase === "Pending") await call("PATCH", `${pod}/status`, { status: { phase: "Running", conditions } });
     }
   };

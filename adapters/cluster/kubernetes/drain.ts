@@ -1,5 +1,5 @@
 import { type Clock, DeviceError, listed } from "#events";
-import type { DrainReport, DrainRequest } from "../port.ts";
+import { type DrainReport, type DrainRequest, hasEnded } from "../port.ts";
 import { refusal } from "./failures.ts";
 import type { NodeAccess } from "./nodes.ts";
 import { type PodRead, readPods } from "./pods.ts";
@@ -17,10 +17,10 @@ const usualMs = 30_000;
 const nameOf = (pod: PodRead) => `${pod.namespace}/${pod.name}`;
 
 /**
- * Evicts pods through the eviction API (policy/v1) until no evictable pod is left or the deadline has passed. Skips DaemonSet, mirror and
- * finished pods. Never evicts irreplaceable pods, but lists them in `irreplaceable` and, with the reason, in `left`. A pod counts as
- * evicted only when it is gone. Refused evictions are retried until the deadline. So is every request while the API does not answer, except
- * for the very first read.
+ * Evicts pods through the eviction API (policy/v1) until no evictable pod is left or the deadline has passed. Skips DaemonSet and mirror
+ * pods, and finished pods that nobody deletes. Never evicts irreplaceable pods, but lists them in `irreplaceable` and, with the reason, in
+ * `left`. A pod counts as evicted only when its object is gone: a kubelet reports the end first, and deletes the object after unmounting.
+ * Refused evictions are retried until the deadline. So is every request while the API does not answer, except for the very first read.
  */
 export async function drain(access: NodeAccess, machine: string, options: DrainOptions): Promise<DrainReport> {
   const { clock, deadlineMs, everyMs, onBlocked, signal } = options;
@@ -37,13 +37,13 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
 
   let pods = await readPods(access, machine, signal);
   for (;;) {
-    const here = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !pod.finished);
+    const here = pods.filter((pod) => !pod.daemonSet && !pod.mirror && !hasEnded(pod));
     const irreplaceable = here.filter((pod) => pod.irreplaceable !== undefined);
     const going = here.filter((pod) => pod.irreplaceable === undefined);
     for (const pod of going) {
       if (pod.deleting) {
         asked.set(pod.uid, nameOf(pod));
-        why.set(pod.uid, `still terminating; its grace period is ${pod.graceSeconds}s and its node has not confirmed the end`);
+        why.set(pod.uid, whyNotGone(pod));
       } else if (clock.mono() >= (notBefore.get(pod.uid) ?? 0) && clock.mono() < end) {
         const blocked = await evict(access, machine, pod, signal);
         if (!blocked) asked.set(pod.uid, nameOf(pod));
@@ -66,6 +66,13 @@ export async function drain(access: NodeAccess, machine: string, options: DrainO
       return pods;
     });
   }
+}
+
+/** What a pod that is marked for deletion still waits for. */
+function whyNotGone({ finalizers, finished, graceSeconds }: PodRead): string {
+  if (graceSeconds === 0 && finalizers.length > 0) return `still terminating; it waits for its finalizers: ${finalizers.join(", ")}`;
+  if (finished) return "still terminating; its containers have ended, but its node has not confirmed that its volumes are unmounted";
+  return `still terminating; its grace period is ${graceSeconds}s and its node has not confirmed the end`;
 }
 
 const keptFor = {

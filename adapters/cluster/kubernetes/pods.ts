@@ -6,9 +6,10 @@ import { isReady, OUT_OF_SERVICE } from "./view.ts";
 /** A pod of one Node, with the fields that only the drain needs. */
 export interface PodRead extends PodView {
   readonly uid: string;
-  /** Marked for deletion; its node has not confirmed yet. */
-  readonly deleting: boolean;
+  /** Once it is marked for deletion, 0 means that its kubelet has confirmed the end, or was not waited for. */
   readonly graceSeconds: number;
+  readonly finalizers: readonly string[];
+  /** Its containers have ended. Its kubelet may still have to unmount its volumes. */
   readonly finished: boolean;
 }
 
@@ -60,7 +61,7 @@ export async function countReplicas(
 }
 
 /** Removes the fields that are not part of `PodView`. */
-export function podView({ uid: _, deleting: _d, graceSeconds: _g, finished: _f, ...view }: PodRead): PodView {
+export function podView({ uid: _, finalizers: _d, graceSeconds: _g, finished: _f, ...view }: PodRead): PodView {
   return view;
 }
 
@@ -95,7 +96,8 @@ export function podRead(pod: unknown, local: ReadonlySet<string>): PodRead | und
     ...(risk === undefined ? {} : { risk }),
     toleratesOutOfService: items(field(pod, "spec", "tolerations")).some(coversOutOfService),
     uid: text(field(pod, "metadata", "uid")) ?? "",
-    deleting: text(field(pod, "metadata", "deletionTimestamp")) !== undefined,
+    ...(text(field(pod, "metadata", "deletionTimestamp")) !== undefined && { deleting: true }),
+    finalizers: items(field(pod, "metadata", "finalizers")).flatMap((one) => text(one) ?? []),
     graceSeconds: typeof grace === "number" && Number.isFinite(grace) ? grace : 30,
     finished,
   };

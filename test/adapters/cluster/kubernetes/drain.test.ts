@@ -177,3 +177,34 @@ test("stops when its signal is aborted", async () => {
   stop.abort();
   await expect(draining).rejects.toThrow();
 });
+
+test("waits for a pod whose containers have ended until its object is gone, and says why", async () => {
+  const { cluster, api } = await createRack();
+  await cluster.cordon("m1", owner("r1"));
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", unmountMs: 2 * enough });
+  await cluster.drain("m1", { deadlineMs: 5000 });
+  await until(async () => expect(await cluster.pods("m1")).toMatchObject([{ phase: "Succeeded", deleting: true }]));
+  expect(await cluster.drain("m1", { deadlineMs: 5000 })).toMatchObject({
+    evicted: [],
+    left: [{ pod: "default/db-0", why: expect.stringContaining("its containers have ended") }],
+  });
+});
+
+test("a pod with a slow unmount is gone when the drain ends", async () => {
+  const { cluster, api } = await createRack();
+  await cluster.cordon("m1", owner("r1"));
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", unmountMs: 60_000 });
+  expect(await cluster.drain("m1", { deadlineMs: enough })).toEqual({ evicted: ["default/db-0"], left: [], irreplaceable: [] });
+  expect(api.pods("w1")).toEqual([]);
+});
+
+test("names the finalizers that keep a pod", async () => {
+  const { cluster, api } = await createRack();
+  await cluster.cordon("m1", owner("r1"));
+  api.addPod({ name: "db-0", node: "w1", owner: "StatefulSet", finalizers: ["example.com/backup"] });
+  await until(async () =>
+    expect((await cluster.drain("m1", { deadlineMs: 5000 })).left).toEqual([
+      { pod: "default/db-0", why: "still terminating; it waits for its finalizers: example.com/backup" },
+    ]),
+  );
+});
