@@ -33,6 +33,8 @@ export interface LedgerEntry extends DesiredPower {
     /** ISO 8601. */
     readonly at: string;
     readonly ended: RunStatus;
+    /** Set once the machine has been on again, whoever started it. Earlier releases did not write this. */
+    readonly over?: true;
   };
   /** An act with an unknown outcome. The next run on the machine waits this long before it does anything. */
   readonly unsettled?: { readonly run: string; readonly verb: ActVerb; readonly settleMs: number };
@@ -57,9 +59,21 @@ export const failedRevival = (entry: LedgerEntry | undefined, seen: PowerSeen | 
 /** Power is read every few minutes, so it can take this long until a power-off by a run is seen. */
 const seenLateMs = 10 * 60_000;
 
-/** The run that switched the machine off, if the machine was seen to go off at about the time of that run's power-off. */
-export const switchedOffBy = ({ cut }: LedgerEntry, offSinceMs: number): LedgerEntry["cut"] =>
-  cut && Math.abs(offSinceMs - Date.parse(cut.at)) < seenLateMs ? cut : undefined;
+/** The last power-off by a run, unless the machine has been on since. Only such a power-off can explain why the machine is off. */
+export const standingCut = ({ anew, cut }: LedgerEntry): LedgerEntry["cut"] =>
+  cut && !cut.over && cut.position >= (anew?.position ?? -1) ? cut : undefined;
+
+/** Records that the machine has been on since its last power-off by a run, unless that came after the event position `seenAt`. */
+export function endCut(entry: LedgerEntry, seenAt = Number.POSITIVE_INFINITY): LedgerEntry {
+  const cut = standingCut(entry);
+  return cut && cut.position <= seenAt ? { ...entry, cut: { ...cut, over: true } } : entry;
+}
+
+/** The run that switched the machine off, if the machine was seen to go off at about the time of that run's power-off, and not on since. */
+export function switchedOffBy(entry: LedgerEntry, offSinceMs: number): LedgerEntry["cut"] {
+  const cut = standingCut(entry);
+  return cut && Math.abs(offSinceMs - Date.parse(cut.at)) < seenLateMs ? cut : undefined;
+}
 
 export function createLedger(store: EventStore): Ledger {
   const records: Records<LedgerEntry> = createRecords(store.kv, "ledger");

@@ -66,12 +66,14 @@ export type { Ledger, LedgerEntry } from "./ledger.ts";
 export {
   createLedger,
   endAsleep,
+  endCut,
   endShed,
   failedRevival,
   isAsleep,
   oldEtcdText,
   replaceDesired,
   setShed,
+  standingCut,
   switchedOffBy,
 } from "./ledger.ts";
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";

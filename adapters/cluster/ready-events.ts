@@ -1,4 +1,4 @@
-import { endLoss, forEachConcurrently, nodeReady, nodeSick, type Runs, type RuntimeContext, stableId } from "#events";
+import { endCut, endLoss, forEachConcurrently, nodeReady, nodeSick, type Runs, type RuntimeContext, stableId } from "#events";
 import type { Cluster, NodeView } from "./port.ts";
 
 /** Publishes what Nodes report about themselves: `node-sick` and `node-ready`. */
@@ -51,6 +51,8 @@ export function createReadyEvents(
       if ((!isFirst || awaited.has(machine)) && (await cluster.node(machine))?.ready === "true") {
         await bus.publish(nodeReady, { machine, bootID: node.bootID }, { id: idOf("ready", machine, node), source });
         await endLoss(runtime, machine);
+        // A Node that is Ready at first sight may belong to a machine that was switched off a moment ago.
+        if (!isFirst) await runtime.ledger.change(machine, (entry) => endCut(entry));
       }
       if (unpublished.get(machine) === entry) unpublished.delete(machine);
     };

@@ -1,7 +1,10 @@
 import {
+  encodeToken,
+  endCut,
   explain,
   type Json,
   jittered,
+  type LedgerEntry,
   machineFoundOff,
   notePowerRound,
   type PowerSeen,
@@ -11,6 +14,7 @@ import {
   type Stop,
   shareOf,
   stableId,
+  standingCut,
   startPolling,
   switchedOffBy,
 } from "#events";
@@ -83,6 +87,8 @@ export function watchPower(options: {
   const identityFailedAt = new Map<string, number>();
   /** The machines whose BMCs are being asked. */
   const asking = new Map<string, Promise<void>>();
+  /** The ledger as the last round found it. */
+  let ledger: ReadonlyMap<string, { readonly value: LedgerEntry }> | undefined;
 
   /**
    * Stores `seen`, unless another worker has written since `revision`. Returns the new revision, or `undefined` if another worker was
@@ -168,8 +174,12 @@ export function watchPower(options: {
   };
 
   const poll = async (machine: string, stored: Stored, identifies: boolean, signal: AbortSignal) => {
+    // Looked up before the power is read, so that an On is known to be later than the power-off, without comparing clocks.
+    const entry = ledger?.get(encodeToken(machine))?.value;
+    const cut = entry && standingCut(entry);
     const answer = await read(machine, signal);
     if (signal.aborted) return;
+    if (cut && "state" in answer && answer.state === "on") await runtime.ledger.change(machine, (now) => endCut(now, cut.position));
     await ("silence" in answer ? recordSilence(machine, answer.silence, stored) : recordState(machine, answer, stored, identifies, signal));
     if (!options.isMetered?.(machine)) return;
     const hasMeter = stored.value?.bmc?.can.includes("power-reading") === true;
@@ -196,6 +206,7 @@ export function watchPower(options: {
     const began = new Date(clock.now()).toISOString();
     const worker = runtime.worker();
     const [known, share] = (await Promise.all([picture.records<PowerSeen>("seen"), shareOf(worker, store)]).catch(onStoreError)) ?? [];
+    ledger = (await picture.records<LedgerEntry>("ledger").catch(onStoreError)) ?? undefined;
     const mine = share ? options.machines().filter(share.isMine) : [];
     const groups = Math.ceil(mine.length / groupSize);
     const pace = createPace(clock, (1000 * atOnce) / (groups * perSecond), signal);

@@ -15,6 +15,7 @@ import {
   type RunSummary,
   type RuntimeContext,
   readJournal,
+  standingCut,
   switchedOffBy,
 } from "#events";
 import type { Inventory } from "../inventory/port.ts";
@@ -28,7 +29,7 @@ const isPlanned = ({ on: { type }, recovery }: FunctionSpec) =>
 
 /** The run that switched the machine off, unless its BMC has shown it on since. A recent power-off may not have been read yet. */
 function lastingCut(entry: LedgerEntry, power: PowerSeen | undefined, now: number): LedgerEntry["cut"] {
-  if (power?.state === undefined) return (entry.anew?.position ?? -1) > (entry.cut?.position ?? -1) ? undefined : entry.cut;
+  if (power?.state === undefined) return standingCut(entry);
   return switchedOffBy(entry, power.state === "off" ? Date.parse(power.since ?? "") : now);
 }
 

@@ -1,5 +1,5 @@
 import { besidePool, type Happening } from "./happenings.ts";
-import { ends, happening, type Kept } from "./kept.ts";
+import { ends, happening, type Kept, shutDownByHand } from "./kept.ts";
 import type { Capacity } from "./pool.ts";
 import type { History } from "./simulation.ts";
 
@@ -19,6 +19,9 @@ const tooMany = "no cause wakes more machines than its pods need";
 
 /** Like `mended` of kept.ts, for sites with a pool that scales. Their idle machines fall asleep after 600 s, `gpu-5` after 930 s. */
 export const mendedInPool: readonly Kept[] = [
+  kept("a poweroff soon after a wake is taken for our own sleep", shutDownByHand, [
+    happening(300, "types poweroff soon after a start", "gpu-1"),
+  ]),
   kept("nobody notices a sleeper that is switched on before its power is read again", "every lost machine is back, or a person was asked", [
     happening(400, "sleep", "gpu-1"),
     happening(420, "presses its button", "gpu-1"),

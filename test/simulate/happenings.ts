@@ -9,6 +9,7 @@ import { onPhones } from "./on-call.ts";
 import { fed } from "./outlets.ts";
 import { byPeople } from "./people.ts";
 import { gpuMachines } from "./pool.ts";
+import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import type { History } from "./simulation.ts";
@@ -37,7 +38,7 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring, ...atOutlets, ...inGpus };
+const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring, ...atOutlets, ...inGpus, ...atTheConsole };
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];
@@ -124,6 +125,18 @@ export function withOddSigns(history: History): History {
     return one.what === "mains fails" && dice(2) === 0 ? { ...one, what: "the UPS contradicts itself" } : one;
   });
   return { ...history, happenings };
+}
+
+/** Tests name lower seeds, so those must stay as they are. */
+const firstWithPoweroffs = 300_000;
+
+/** Gives every seed some people who type poweroff, with their own dice, and kubelets that are Ready before their GPUs. */
+export function withPoweroffs(history: History): History {
+  const { capacity, days, happenings, machines, seed } = history;
+  if (seed < firstWithPoweroffs) return history;
+  const names = capacity ? gpuMachines.map(({ name }) => name) : machineNames(machines).slice(3);
+  const more = draw(createDice(seed + 11_000_000), days, names, atTheConsole).filter((_, index) => index % 10 === 0);
+  return { ...history, lateGpus: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

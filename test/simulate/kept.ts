@@ -26,10 +26,14 @@ const understood = "a quarantine is for what nobody understands";
 const list = "what needs a person is on the list, and nothing stays there";
 const falseAlarm = "everything is frozen only where another machine fell silent by itself";
 const harms = "no act of ours takes etcd's majority, or harms what it touches";
+export const shutDownByHand = "no recovery switches on what a person has shut down, unless somebody agrees";
 export const ends = "every state has a command that ends it, and nothing of ours is left over";
 
 /** Regression tests for fixed defects. These histories must not violate any invariant. */
 export const mended: readonly Kept[] = [
+  kept("a poweroff soon after a start by the button is taken for our own power-off", shutDownByHand, [
+    happening(600, "types poweroff soon after a start", "worker-4", 20, 1),
+  ]),
   kept("a slow BMC is sent a force-off after a freeze was accepted", "nothing is sent against a freeze, a hold or a person's word", [
     happening(600, "hangs", "worker-3"),
     happening(700, "its BMC is slow", "worker-3", hours),

@@ -101,6 +101,8 @@ export interface Observed {
   readonly wanted: ReadonlyMap<string, Wanted>;
   readonly holds: ReadonlyMap<string, number>;
   readonly retired: ReadonlyMap<string, number>;
+  /** The boot id with which a person last shut each machine down from its console. */
+  readonly shutDownByHand: Map<string, string>;
   /** Machines that a person has attested to be off. */
   readonly attested: Set<string>;
   frozen: number | undefined;
@@ -193,6 +195,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     pool: createObservedPool(() => observed, world, ups),
     cordoned: new Set(),
     attested: new Set(),
+    shutDownByHand: new Map(),
     frozen: undefined,
     stopped: undefined,
     failed(machine) {

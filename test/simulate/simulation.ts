@@ -20,6 +20,7 @@ import { createObserved, type Observed } from "./observed.ts";
 import { createOnCall, withPeople } from "./on-call.ts";
 import { fed } from "./outlets.ts";
 import { type Capacity, preparePool } from "./pool.ts";
+import { poweroffInvariants } from "./poweroffs.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
@@ -43,6 +44,8 @@ export interface History {
   readonly outlets?: boolean;
   /** Its workers, or the machines of its pool, have GPUs that Lightsout repairs. */
   readonly gpus?: boolean;
+  /** Its Nodes are Ready some seconds before they offer their GPUs. */
+  readonly lateGpus?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -116,6 +119,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       mains?.reached(sent);
       for (const [name, judge] of Object.entries({
         ...requestInvariants,
+        ...poweroffInvariants,
         ...maintenanceInvariants,
         ...capacity?.ofRequests,
         ...mains?.ofRequests,
@@ -129,6 +133,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   });
   if (history.maintenance) await prepareMaintenance(world);
   if (history.capacity) preparePool(world);
+  if (history.lateGpus) for (const { host } of world.machines()) host.gpusLateMs = 12_000;
   const capacity = history.capacity && createCapacityJudge(history.capacity, { world, observed });
   const mains: MainsJudge | undefined = history.outlets ? createMainsJudge({ world, observed }) : undefined;
   const onCall = history.phones ? createOnCall(clock, story.tell) : undefined;

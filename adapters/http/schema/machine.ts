@@ -146,7 +146,14 @@ const ledgerEntry = component<LedgerEntry>()(
         .exactOptional()
         .describe("the run that last restarted it"),
       cut: z
-        .strictObject({ run: z.string(), function: z.string(), position: z.number(), at: z.string(), ended: runStatus })
+        .strictObject({
+          run: z.string(),
+          function: z.string(),
+          position: z.number(),
+          at: z.string(),
+          ended: runStatus,
+          over: z.literal(true).exactOptional().describe("it has been on since"),
+        })
         .exactOptional()
         .describe("the run that last ended with the machine switched off"),
       unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number() }).exactOptional(),

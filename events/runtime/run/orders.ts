@@ -1,6 +1,6 @@
 import type { Entry } from "../../journal.ts";
 import { hasActed, lastAct } from "../../journal-queries.ts";
-import { confirmDesired, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
+import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
 import { createRuns } from "../../runs.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
@@ -97,8 +97,10 @@ export async function notePower(
   const started = finished.status === "failed" ? undefined : lastOf(bootVerbs);
   const last = lastOf([...bootVerbs, ...offVerbs]);
   const off = last && offVerbs.includes(verbs.get(last.step) as ActVerb) ? last : undefined;
-  if (!started && !off) return;
-  await ledger.change(machine, (now) => {
+  if (!last) return;
+  await ledger.change(machine, (before) => {
+    // Also a run that failed has ended an earlier power-off.
+    const now = off ? before : endCut(before, last.position);
     const isNewStart = started && started.position > (now.anew?.position ?? -1);
     const isNewCut = off && off.position > (now.cut?.position ?? -1);
     if (!isNewStart && !isNewCut) return now;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lastOf } from "../rig.ts";
+import { lastOf, shows } from "../rig.ts";
 import { alike, minutes, type Site, startAsleep, startSite } from "./site.ts";
 
 test("a machine sleeps after ten idle minutes, or after three boots if that is longer", async () => {
@@ -146,4 +146,26 @@ test("time in which Lightsout could not watch does not count as idle time", asyn
   site.world.api.reachable = true;
   await site.clock.sleep(9 * minutes);
   expect(site.on()).toEqual(["gpu-1"]);
+});
+
+test("a pod that is still being deleted keeps its machine awake, although its containers have ended", async () => {
+  const site = await startSite({ machines: alike(2), scale: { node: "keep" } });
+  const box = site.world.machine("gpu-1");
+  box.pods = [{ name: "db-0", owner: "StatefulSet/db", terminating: true }];
+  const run = await site.say("sleep-requested", { machine: "gpu-1" });
+  await site.ended(run);
+  expect([await lastOf(site, run), box.power()]).toEqual([expect.stringContaining("it runs default/db-0"), "on"]);
+});
+
+test("a poweroff soon after a wake is not taken for the sleep", async () => {
+  const site = await startSite({ machines: alike(6).map((one) => ({ ...one, patience: "30s" as const })), scale: { idle: "24h" } });
+  const box = site.world.machine("gpu-1");
+  box.host.gpusLateMs = 12_000;
+  await site.clock.sleep(minutes);
+  for (const order of ["sleep-requested", "wake-requested"])
+    expect(await site.ended(await site.say(order, { machine: "gpu-1" }))).toBe("ok");
+  await site.clock.sleep(minutes);
+  box.shutDown();
+  await shows(site, await site.running("node-lost", "gpu-1"), "somebody may be working on it");
+  expect(box.power()).toBe("off");
 });
