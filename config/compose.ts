@@ -8,13 +8,14 @@ import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { publishBootRefused } from "#adapters/netboot/mod.ts";
 import type { MachineRow } from "#adapters/operator/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { type Clock, type EventStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
+import { type Clock, type EventStore, type ReadableStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createTally, type Tally } from "#functions/operator/tally.ts";
 import { openCertificate } from "./api-certificate.ts";
 import type { RefusedConfig } from "./attention.ts";
 import { checkAttestation } from "./attested.ts";
+import { dumpStore } from "./backup/dump.ts";
 import { startBmcEvents } from "./bmc-events.ts";
 import { openCluster } from "./cluster.ts";
 import { openDashboard } from "./dashboard.ts";
@@ -62,7 +63,7 @@ export interface Lightsout {
 
 /** Resources that stay open when the configuration is replaced. */
 export interface SharedResources {
-  readonly store: EventStore;
+  readonly store: ReadableStore;
   readonly listeners: Listeners;
   /** Default: the counters begin at zero. */
   readonly tally?: Tally;
@@ -114,7 +115,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
-  const store = shared?.store ?? opened(await openStore(config.store, site, systemClock, log));
+  const store = shared?.store ?? opened(await openStore(config.store, site, systemClock, log, config.keep));
   const listeners = shared?.listeners ?? createListeners();
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);
@@ -170,7 +171,8 @@ async function openInterfaces(config: Config, parts: Parts, { opened, started }:
   const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
   const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
   const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
-  const app = createApp(operator, { pages, ...access, log, triggers, onUse: tokenUses.note });
+  const backup = () => dumpStore(store.reader, { site: config.site, isIdle: false });
+  const app = createApp(operator, { pages, ...access, log, triggers, backup, onUse: tokenUses.note });
   return { operator, chats, sessions, app };
 }
 

@@ -11,6 +11,7 @@ site: home                       # part of every subject and id; never change it
 
 store: { embedded: { path: ./lightsout.db } }     # a file next to this one; or, for any number of workers:
 # store: nats://10.0.10.5:4222                      # docs/nats.md: with a login that only Lightsout has
+# keep: { audit: 365d, deadLetters: forever }       # default 30d and 90d
 
 http:
   listen: 127.0.0.1:7480         # to listen on another address it needs tokens:

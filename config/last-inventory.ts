@@ -1,7 +1,17 @@
 import { createHash, randomUUID } from "node:crypto";
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import { builtinEvents, createBus, type EventStore, inventoryAccepted, LightsoutError, listed } from "#events";
+import {
+  builtinEvents,
+  createBus,
+  type EventStore,
+  inventoryAccepted,
+  type Json,
+  type KvEntry,
+  LightsoutError,
+  listed,
+  type Signer,
+} from "#events";
 import { createRecords } from "#events/records.ts";
 import type { InventoryFile, WrittenInventory } from "./inventory-file.ts";
 import { isRawMap } from "./schema/document.ts";
@@ -87,6 +97,19 @@ const recentlyRemoved = (kept: Kept | undefined) =>
 const partLength = 500_000;
 const signedText = (sha256: string) => `inventory ${sha256}`;
 const digest = (text: string) => createHash("sha256").update(text).digest("hex");
+
+/** An entry of the bucket without its signature. `undefined` if it needs a valid one and has none. */
+export function unsignedInventory(signer: Signer | undefined, { key, value }: Omit<KvEntry, "revision">): Json | undefined {
+  if (key !== "last") return value;
+  const { signature, ...kept } = value as unknown as Kept;
+  return !signer || signer.verify(signedText(kept.sha256), signature) ? kept : undefined;
+}
+
+/** An entry of the bucket as a store with this signer keeps it. */
+export function signedInventory(signer: Signer | undefined, { key, value }: Omit<KvEntry, "revision">): Json {
+  const kept = value as unknown as Kept;
+  return signer && key === "last" ? { ...kept, signature: signer.sign(signedText(kept.sha256)) } : value;
+}
 
 /** Keeps the machines that are in use now, for the next start. */
 export async function keepInventory(store: EventStore, { id: file, written }: Pick<InventoryFile, "id" | "written">): Promise<void> {

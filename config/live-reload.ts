@@ -59,7 +59,7 @@ export async function startServing(
   options: Omit<ComposeOptions, "shared"> & { readonly choose?: (store: EventStore) => Promise<Start> },
 ): Promise<Serving> {
   const { choose = async (): Promise<Start> => ({ config: first }), log } = options;
-  const store = await openStore(first.store, first.site, systemClock, log);
+  const store = await openStore(first.store, first.site, systemClock, log, first.keep);
   if (first.store.kind === "nats") {
     const { warnOfRights } = await import("./doctor/nats.ts");
     warnOfRights(first.store, first.site, log).catch((error) =>
@@ -98,7 +98,7 @@ export async function startServing(
       return lightsout;
     },
     async replace(next, from) {
-      const fixed = (["site", "store"] as const).filter((key) => !same(config[key], next[key]));
+      const fixed = (["site", "store", "keep"] as const).filter((key) => !same(config[key], next[key]));
       if (fixed.length > 0) {
         throw new LightsoutError("LO_RELOAD", `${fixed.join(" and ")} cannot change while Lightsout runs`, {
           hint: "Restart Lightsout to change it",

@@ -58,6 +58,10 @@ const cli = createCli({
     const { personLink } = await import("./person-link.ts");
     return personLink(asked, process.env);
   },
+  store: {
+    backup: async (asked) => (await import("./backup/backup.ts")).backup(asked, process.env),
+    restore: async (asked) => (await import("./backup/restore.ts")).restore(asked, process.env),
+  },
   async init(asked) {
     const { init } = await import("./init/init.ts");
     return init(asked, process.env);

@@ -8,6 +8,7 @@ import { findings } from "./schema/findings.ts";
 import { nvsentinel } from "./schema/gpu-faults.ts";
 import { guards } from "./schema/guards.ts";
 import { http } from "./schema/http.ts";
+import { type KeepConfig, keep } from "./schema/keep.ts";
 import { machineDefaults, pool, pools, trust, writtenMachine } from "./schema/machine.ts";
 import { type MachineConfig, mergeMachine } from "./schema/merge.ts";
 import { type MqttConfig, mqtt } from "./schema/mqtt.ts";
@@ -48,6 +49,7 @@ const etcd = section({
 export const writtenConfig = section({
   site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
+  keep: keep.prefault({}).describe("How long the audit log and dead letters are kept."),
   http: http.prefault({}).describe("The API."),
   people: people.default({}).describe("Who is told and whose answer counts, by name."),
   notify: notify.prefault({}).describe("Who is told what, and the accounts at the chat services."),
@@ -93,6 +95,7 @@ export const writtenConfig = section({
 export interface Config extends Policies, TriggersConfig {
   readonly site: string;
   readonly store: StoreConfig;
+  readonly keep: KeepConfig;
   readonly http: z.output<typeof http>;
   readonly people: PeopleConfig;
   readonly notify: NotifyConfig;

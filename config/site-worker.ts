@@ -36,6 +36,7 @@ import { withAttestations } from "./attested.ts";
 import { functionIdFor } from "./functions.ts";
 import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import type { Config } from "./schema.ts";
+import { retentionOf } from "./stores.ts";
 
 /** Ports to external systems. The others are created from the configuration and the store. */
 type WorldPorts = Omit<
@@ -100,6 +101,7 @@ export function createSiteWorker(
     guards: (sources) => guardsOver({ ...sources, ports }),
     makeSafe: createMakeSafe(ports),
     approvals: config.approvals,
+    keep: retentionOf(config.keep),
     machines: knownMachines(ports),
     log,
     ...(leases && { leases }),
@@ -110,7 +112,7 @@ export function createSiteWorker(
 /** The digest covers what decides whether a machine's power, Talos and GPUs are watched. */
 function knownMachines({ inventory, talos }: Pick<Ports, "inventory" | "talos">): KnownMachines {
   const lines = inventory.machines().map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
-  return { digest: hash("sha256", lines.sort().join("\n")).slice(0, 16), count: lines.length, host: hostname() };
+  return { digest: hash("sha256", lines.sort().join("\n")).slice(0, 16), count: lines.length, host: hostname(), pid: process.pid };
 }
 
 /**

@@ -47,7 +47,7 @@ export function loadForStart(
  * Loads a configuration without its machines if only the CSV file is invalid. That is enough to open the store, which has the previous
  * machines.
  */
-function loadAny(file: string, from: Parameters<typeof loadConfig>[1]): { loaded: LoadedConfig; broken?: ConfigError } {
+export function loadAny(file: string, from: Parameters<typeof loadConfig>[1]): { loaded: LoadedConfig; broken?: ConfigError } {
   try {
     return { loaded: loadConfig(file, from) };
   } catch (error) {

@@ -1,18 +1,57 @@
-import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
-import { agreeOnKey, type Clock, clearLeases, type EventStore, type RuntimeLog } from "#events";
+import { createEmbeddedStore, openEmbeddedFiller, openEmbeddedReader } from "#adapters/embedded/mod.ts";
+import {
+  agreeOnKey,
+  type Clock,
+  clearLeases,
+  defaultRetention,
+  type ReadableStore,
+  type Retention,
+  type RuntimeLog,
+  type StoreFiller,
+  type StoreReader,
+} from "#events";
+import { type KeepConfig, keptMs } from "./schema/keep.ts";
 import type { NatsAuth } from "./schema/store.ts";
-import type { StoreConfig } from "./schema.ts";
+import type { Config, StoreConfig } from "./schema.ts";
+
+/** Only a site that uses NATS loads its client. */
+const loadNats = () => import("#adapters/nats/mod.ts");
+
+const keptEvents = ({ audit }: KeepConfig): { keepEventsMs?: number } => (audit === undefined ? {} : { keepEventsMs: keptMs(audit) });
+
+/** What housekeeping keeps. The audit log reads the acts of a run from its journal, so that is kept at least as long. */
+export const retentionOf = ({ audit, deadLetters }: KeepConfig): Partial<Retention> => ({
+  ...(audit !== undefined && { finishedMs: Math.max(defaultRetention.finishedMs, keptMs(audit)) }),
+  ...(deadLetters !== undefined && { lettersMs: keptMs(deadLetters), letters: Number.POSITIVE_INFINITY }),
+});
+
+/** Opens the configured store only to read it. An embedded store is locked meanwhile. */
+export async function openReader({ site, store }: Pick<Config, "site" | "store">): Promise<StoreReader & { close(): Promise<void> }> {
+  if (store.kind === "embedded") return openEmbeddedReader(store.path, site);
+  return (await loadNats()).openNatsReader({ ...natsAddress(store), site });
+}
+
+/** Opens the configured store, which must be empty, to fill it. */
+export async function openFiller({ keep, site, store }: Pick<Config, "keep" | "site" | "store">): Promise<StoreFiller> {
+  if (store.kind === "embedded") return openEmbeddedFiller({ path: store.path, site, ...keptEvents(keep) });
+  return (await loadNats()).openNatsFiller({ ...natsAddress(store), site, replicas: store.replicas, ...keptEvents(keep) });
+}
 
 /** Opens the configured store. An embedded store has only one owner, so any leases in it belong to dead processes and are deleted. */
-export async function openStore(store: StoreConfig, site: string, clock: Clock, log?: Pick<RuntimeLog, "note">): Promise<EventStore> {
+export async function openStore(
+  store: StoreConfig,
+  site: string,
+  clock: Clock,
+  log?: Pick<RuntimeLog, "note">,
+  keep: KeepConfig = {},
+): Promise<ReadableStore> {
+  const options = { site, clock, ...keptEvents(keep) };
   if (store.kind === "embedded") {
-    const opened = await createEmbeddedStore({ path: store.path, site, clock, note: (text) => log?.note("warn", text) });
+    const opened = await createEmbeddedStore({ ...options, path: store.path, note: (text) => log?.note("warn", text) });
     await clearLeases(opened);
     return opened;
   }
-  // Only a site that uses NATS loads its client.
-  const { createNatsStore } = await import("#adapters/nats/mod.ts");
-  const opened = await createNatsStore({ ...natsAddress(store), site, replicas: store.replicas, clock });
+  const opened = await (await loadNats()).createNatsStore({ ...natsAddress(store), ...options, replicas: store.replicas });
   await agreeOnKey(opened).catch(async (error: unknown) => {
     await opened.close();
     throw error;

@@ -1,8 +1,8 @@
 import * as catalogue from "./catalogue/mod.ts";
 import { type CloudEvent, type EventDefinition, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
-import type { Json } from "./json.ts";
-import { type EventStore, encodeToken, type LogRecord, type Stop } from "./store.ts";
+import { isObject, type Json } from "./json.ts";
+import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
 /** A stored event: the envelope and its position. Only positions define the order of events. */
 export interface StoredEvent<Data = unknown> {
@@ -53,10 +53,10 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
   const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
 
   const verified = (record: LogRecord): { event: CloudEvent<unknown> } | { unusable: string } => {
-    const { lssignature, ...event } = (record.data ?? {}) as unknown as Signed;
-    if (typeof event.type !== "string") return { unusable: "not an event envelope" };
-    if (signer && !signer.verify(signedText(record.subject, event), lssignature)) return { unusable: describeUnsigned(event) };
-    return { event };
+    const stored = (record.data ?? {}) as unknown as CloudEvent<unknown>;
+    if (typeof stored.type !== "string") return { unusable: "not an event envelope" };
+    const event = unsignedEvent(signer, record) as CloudEvent<unknown> | undefined;
+    return event ? { event } : { unusable: describeUnsigned(stored) };
   };
   const read = (record: LogRecord): StoredEvent | { unusable: string } => {
     const found = verified(record);
@@ -94,8 +94,8 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         data: parsed.data,
       };
       const at = subject(definition as never, event.subject);
-      const written: Signed = signer ? { ...event, lssignature: signer.sign(signedText(at, event)) } : event;
-      const appended = await log.append("events", at, written as unknown as Json, { id: storedId(event, definition) });
+      const written = signedEvent(signer, { subject: at, data: event as unknown as Json });
+      const appended = await log.append("events", at, written, { id: storedId(event, definition) });
       if (!appended.ok) throw new LightsoutError("LO_STORE", `event ${definition.type} was refused by the store`);
       return { position: appended.seq, received: 0, event };
     },
@@ -120,11 +120,19 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
 const storedId = ({ id, source, subject, type }: CloudEvent<unknown>, { intends }: Pick<EventDefinition, "intends">): string =>
   stableId(source, id, type, intends ? "" : subject);
 
-/** An event as stored. It is signed if other programs may write into the store. */
-type Signed = CloudEvent<unknown> & { readonly lssignature?: string };
-
 /** Includes the subject, so that the signature is not valid for a copy of the event under another subject. */
-const signedText = (subject: string, event: CloudEvent<unknown>): string => `${subject}\n${JSON.stringify(event)}`;
+const signedText = (subject: string, event: object): string => `${subject}\n${JSON.stringify(event)}`;
+
+/** An event as a store with this signer keeps it. */
+export const signedEvent = (signer: Signer | undefined, { data, subject }: Pick<LogRecord, "data" | "subject">): Json =>
+  signer && isObject(data) ? ({ ...data, lssignature: signer.sign(signedText(subject, data)) } as Json) : data;
+
+/** A stored event without its signature. `undefined` if it needs a valid one and has none. */
+export function unsignedEvent(signer: Signer | undefined, { data, subject }: Pick<LogRecord, "data" | "subject">): Json | undefined {
+  if (!isObject(data)) return signer ? undefined : data;
+  const { lssignature, ...event } = data;
+  return !signer || signer.verify(signedText(subject, event), lssignature) ? (event as Json) : undefined;
+}
 
 /** Describes an event without a valid signature. Anybody may have written it, so its fields can have any type and length. */
 function describeUnsigned({ type, subject, lsactor, source }: CloudEvent<unknown>): string {

@@ -61,6 +61,8 @@ export interface Incidents {
    * that time, because the person could not know about it.
    */
   resume(machine: string, asOf?: number): Promise<void>;
+  /** Makes the recovery of every open incident ask a person first, with this reason. */
+  doubtAll(doubt: string): Promise<void>;
 }
 
 /** Whether runs of this event type recover a lost machine, either automatically or on a person's order. */
@@ -130,6 +132,10 @@ export function createIncidents(store: EventStore): Incidents {
         } as const;
         return { ...(before ?? unseen), ended };
       });
+    },
+    async doubtAll(doubt) {
+      for (const { key, value } of await records.all())
+        if (value.state === "open") await records.change(key, (now) => now && { ...now, doubt });
     },
     async resume(machine, asOf = Number.POSITIVE_INFINITY) {
       const now = await position();

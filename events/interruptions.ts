@@ -1,5 +1,6 @@
 import type { Entry, Fact, InterruptionCause, Obligation } from "./journal.ts";
 import { inheritedMarks, openObligations } from "./journal-queries.ts";
+import type { Restored } from "./restored.ts";
 import type { ActVerb } from "./runtime/permit.ts";
 
 // A journal is replayed only by the revision that wrote it. Any other worker writes `interrupted`, makes the machine safe, and then ends
@@ -27,11 +28,20 @@ export function revisionOf(entries: readonly Entry[]): number {
 export const interruptionOf = (entries: readonly Entry[]): Of<"interrupted"> | undefined =>
   sinceBeginning(entries).findLast((entry) => entry.is === "interrupted");
 
-/**
- * Why the function must not replay this journal; `undefined` if it may. Nothing else decides that. Whoever knows another cause, such as
- * the restore of a store, appends `interrupted` with that cause to the journal.
- */
-export function whyNotReplayed(spec: { readonly revision?: number | undefined }, entries: readonly Entry[]): InterruptionCause | undefined {
+/** Whether the run's event is in the backup from which the store was last restored, and the run has not been interrupted for that. */
+export function predatesRestore(entries: readonly Entry[], restored: Pick<Restored, "position"> | undefined): boolean {
+  const [started] = entries;
+  if (!restored || started?.is !== "started" || started.position > restored.position) return false;
+  return !entries.some((entry) => entry.is === "interrupted" && entry.position === restored.position);
+}
+
+/** Why the function must not replay this journal; `undefined` if it may. Nothing else decides that. */
+export function whyNotReplayed(
+  spec: { readonly revision?: number | undefined },
+  entries: readonly Entry[],
+  restored?: Restored,
+): InterruptionCause | undefined {
+  if (predatesRestore(entries, restored)) return "restored";
   return interruptionOf(entries)?.cause ?? (revisionOf(entries) === (spec.revision ?? 0) ? undefined : "revision");
 }
 

@@ -75,8 +75,8 @@ export type Fact =
       readonly event: CloudEvent;
       readonly position: number;
     }
-  /** The steps before this are not replayed, and an open question is withdrawn. */
-  | { readonly is: "interrupted"; readonly cause: InterruptionCause; readonly reason: string }
+  /** The steps before this are not replayed, and an open question is withdrawn. `position` is the last event of a restored backup. */
+  | { readonly is: "interrupted"; readonly cause: InterruptionCause; readonly reason: string; readonly position?: number }
   /** The function begins anew, at this event position. */
   | { readonly is: "restarted"; readonly revision: number; readonly position: number }
   | { readonly is: "fenced"; readonly victim: string }

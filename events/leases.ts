@@ -21,6 +21,8 @@ export interface KnownMachines {
   readonly digest: string;
   readonly count: number;
   readonly host: string;
+  /** The worker's process on that host. */
+  readonly pid?: number;
 }
 
 /** A worker's lease in the store, which shows that the worker is alive. */

@@ -16,6 +16,8 @@ export interface Watch {
 export interface SeenHealthy {
   /** Confirms that a worker watches the machines, and returns the current watch. After a gap of 15 minutes, a new watch begins. */
   watch(): Promise<Watch>;
+  /** Ends the current watch as a gap does, because what was seen lately is lost. */
+  interrupt(): Promise<void>;
   /** The last watch in which each machine was seen healthy. */
   all(): Promise<Map<string, number>>;
   note(machine: string, watch: number): Promise<void>;
@@ -24,6 +26,10 @@ export interface SeenHealthy {
 const minuteMs = 60_000;
 /** After this time without a watcher, nobody knows why a machine went off. */
 const gapMs = 15 * minuteMs;
+
+const watchKey = "watch.cluster";
+
+const following = (last: Watch, now: number): Watch => ({ number: last.number + 1, since: now, at: now, before: last.at });
 
 /** Writes only changes, and confirms the watch at most once a minute. */
 export function createSeenHealthy(store: EventStore, clock: Clock): SeenHealthy {
@@ -36,10 +42,13 @@ export function createSeenHealthy(store: EventStore, clock: Clock): SeenHealthy 
       const now = clock.now();
       const next = (last: Watch | undefined): Watch | undefined => {
         if (!last) return { number: 1, since: now, at: now };
-        if (now - last.at > gapMs) return { number: last.number + 1, since: now, at: now, before: last.at };
+        if (now - last.at > gapMs) return following(last, now);
         return now - last.at < minuteMs ? undefined : { ...last, at: now };
       };
-      return (await watches.change("watch.cluster", next)) ?? { number: 1, since: now, at: now };
+      return (await watches.change(watchKey, next)) ?? { number: 1, since: now, at: now };
+    },
+    async interrupt() {
+      await watches.change(watchKey, (last) => last && following(last, clock.now()));
     },
     async all() {
       const mine = (await machines.all()).filter(({ key }) => key.startsWith(prefix));

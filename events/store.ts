@@ -38,7 +38,8 @@ export interface StoreHealth {
 }
 
 /** The streams of a store. Each stream has its own increasing sequence. Retention is configured in the store. */
-export type Stream = "events" | "journal" | "dead" | "runs";
+export const allStreams = ["events", "journal", "dead", "runs"] as const;
+export type Stream = (typeof allStreams)[number];
 
 /**
  * A subject inside a stream: tokens separated by dots, each already encoded (`encodeToken`).
@@ -99,21 +100,23 @@ export interface Log {
 export type Stop = () => Promise<void>;
 
 /** The buckets a store keeps. */
-export type Bucket =
-  | "claims"
-  | "ledger"
-  | "incidents"
-  | "reservations"
-  | "leases"
-  | "runs"
-  | "settings"
-  | "arms"
-  | "seen"
-  | "attention"
-  | "capacity"
-  | "messages"
-  | "sessions"
-  | "inventory";
+export const allBuckets = [
+  "claims",
+  "ledger",
+  "incidents",
+  "reservations",
+  "leases",
+  "runs",
+  "settings",
+  "arms",
+  "seen",
+  "attention",
+  "capacity",
+  "messages",
+  "sessions",
+  "inventory",
+] as const;
+export type Bucket = (typeof allBuckets)[number];
 
 export interface KvEntry {
   readonly key: string;
@@ -160,9 +163,12 @@ export function decodeToken(token: string): string {
   return Buffer.from(bytes).toString("utf8");
 }
 
+/** Whether a subject or key consists of encoded tokens. */
+export const isName = (name: string): boolean => /^[A-Za-z0-9_=-]+(\.[A-Za-z0-9_=-]+)*$/.test(name);
+
 /** Throws if a token of a subject or key was not encoded, because a store could read it as a wildcard or as another name. */
 export function checkName(name: string): void {
-  if (/^[A-Za-z0-9_=-]+(\.[A-Za-z0-9_=-]+)*$/.test(name)) return;
+  if (isName(name)) return;
   throw new LightsoutError("LO_STORE_NAME", `${JSON.stringify(name)} is not a subject or key`, {
     hint: "Encode every token with encodeToken",
   });

@@ -35,6 +35,7 @@ import { demoCommand, serveCommand } from "./commands/serve.ts";
 import { sessionsCommand } from "./commands/sessions.ts";
 import { shadowCommand } from "./commands/shadow.ts";
 import { snapshotCommands } from "./commands/snapshot.ts";
+import { storeCommand } from "./commands/store.ts";
 import { tokenCommand } from "./commands/token.ts";
 import { trustCommand } from "./commands/trust.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
@@ -62,7 +63,7 @@ const groups = {
   Safety: [holdCommand, releaseCommand, freezeCommands, trustCommand],
   "Runs and events": [runsCommand, showCommand, questionsCommand, approveCommand, cancelCommand, resumeCommand, emitCommand, deadCommand],
   Scaling: [capacityCommand, scaleCommands],
-  Maintenance: [maintenanceCommands, upgradeCommand, clusterCommands, snapshotCommands],
+  Maintenance: [maintenanceCommands, upgradeCommand, clusterCommands, snapshotCommands, storeCommand],
   "Configuration and network boot": [configCommand, armsCommands, dnsmasqCommand],
   "Access and tools": [tokenCommand, sessionsCommand, notifyCommand, nkeyCommand, openapiCommand, completionCommands],
 };

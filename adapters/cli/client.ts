@@ -6,6 +6,8 @@ export interface Client {
   get<Answer>(path: string): Promise<Answer>;
   post<Answer>(path: string, body?: unknown): Promise<Answer>;
   remove<Answer>(path: string, body?: unknown): Promise<Answer>;
+  /** The body of a response in parts, however long it takes. */
+  download(path: string): AsyncIterable<Uint8Array>;
   /** The server-sent events after `lastId`. They end when the server ends the stream or the connection breaks. With `post`, a POST asks for them, and its signal ends them. */
   events(path: string, lastId: string, post?: { readonly body: unknown; readonly signal: AbortSignal }): AsyncIterable<ServerEvent>;
 }
@@ -66,6 +68,14 @@ export function createClient(options: {
     get: (path) => call("GET", path),
     post: (path, body) => call("POST", path, body),
     remove: (path, body) => call("DELETE", path, body),
+    async *download(path) {
+      const reply = await send("GET", path, {});
+      try {
+        if (reply.body) yield* reply.body;
+      } catch (error) {
+        throw unreachable(base, error, "GET");
+      }
+    },
     async *events(path, lastId, post) {
       const reply = await send(post ? "POST" : "GET", path, { ...post, headers: lastId === "" ? {} : { "last-event-id": lastId } });
       try {

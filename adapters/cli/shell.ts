@@ -2,6 +2,7 @@ import type { Link } from "#adapters/http/routes/session.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
+import type { StoreHooks } from "./store-hooks.ts";
 
 /** What the command line needs from the program that runs it. */
 export interface CliHooks {
@@ -22,6 +23,8 @@ export interface CliHooks {
   init(asked: InitOptions): Promise<InitResult>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */
   personLink?(asked: { readonly config: string; readonly person: string }): Promise<Link>;
+  /** Backs up and restores stores. */
+  readonly store?: StoreHooks;
   /** Prints a line to the standard output, as `createPrinter` does. */
   out(line: string): void;
   /** Prints a line to the standard error, as `createPrinter` does. */

@@ -4,7 +4,7 @@ import { DatabaseSync } from "node:sqlite";
 import type { Json } from "#events";
 import { sharedFileSystem } from "./disk-space.ts";
 import { ownerOf, SQLITE_BUSY } from "./lock.ts";
-import { belongsTo, checkPages, schemaOf, toStoreError } from "./schema.ts";
+import { checkFile, toStoreError } from "./schema.ts";
 
 /** File systems that lose their files at a restart. Numbers: linux/magic.h. */
 const VOLATILE: ReadonlyMap<number, string> = new Map([
@@ -58,7 +58,7 @@ export type StoreInspection =
 
 /**
  * Reads a store that no other process has locked. Changes nothing, and closes it at once. Throws the same errors as opening it:
- * `LO_STORE_CORRUPT`, `LO_STORE_NEWER`, `LO_STORE_FOREIGN`, `LO_STORE_SITE`, `LO_STORE_ACCESS`.
+ * `LO_STORE_CORRUPT`, `LO_STORE_NEWER`, `LO_STORE_RESTORING`, `LO_STORE_FOREIGN`, `LO_STORE_SITE`, `LO_STORE_ACCESS`.
  *
  * @param options.keys the keys to read from the bucket `settings`
  */
@@ -69,11 +69,9 @@ export function inspectStore(path: string, options: { site: string; keys: readon
     // Do not open it read-only: SQLite would then leave the files of a write-ahead log behind.
     db = new DatabaseSync(path, { timeout: 0 });
     db.exec("PRAGMA query_only = ON");
-    const schema = schemaOf(db, path);
-    checkPages(db, path);
+    const schema = checkFile(db, path, options.site);
     const journal = String(db.prepare("PRAGMA journal_mode").get()?.journal_mode);
     if (schema === 0) return { is: "free", journal, schema, settings: new Map() };
-    belongsTo(db, path, options.site);
     const entry = db.prepare("SELECT value FROM entries WHERE bucket = 'settings' AND key = ?");
     const settings = options.keys.flatMap((key) => {
       const value = entry.get(key)?.value;

@@ -67,6 +67,7 @@ export function createKv(db: DatabaseSync, commits: Commits, closing: AbortSigna
   };
 }
 
-function entryOf(row: Record<string, unknown>): KvEntry {
+/** Parses a row of the table `entries`. */
+export function entryOf(row: Record<string, unknown>): KvEntry {
   return { key: String(row.key), value: JSON.parse(String(row.value)) as Json, revision: Number(row.revision) };
 }

@@ -1,6 +1,7 @@
 import type { DatabaseSync } from "node:sqlite";
 import {
   type Appended,
+  allStreams,
   type Clock,
   checkName,
   coalesced,
@@ -16,7 +17,6 @@ import { createConsumers } from "./consumers.ts";
 import type { StreamTable } from "./stream-table.ts";
 import { BATCH, prepareStatements } from "./stream-table.ts";
 
-const STREAMS: readonly Stream[] = ["events", "journal", "dead", "runs"];
 /** The `Log` port requires at least two minutes. Older ids are deleted from time to time. */
 const DUPLICATE_WINDOW = 120_000;
 const SWEEP_EVERY = 60_000;
@@ -35,7 +35,7 @@ export interface LogOptions {
 /** The log in one SQLite file. */
 export function createLog({ db, commits, clock, closing, keepEvents }: LogOptions): Log {
   const tables = new Map(
-    STREAMS.map((stream) => [stream, { stream, records: prepareStatements(db, stream), listeners: new Set<() => void>() }]),
+    allStreams.map((stream) => [stream, { stream, records: prepareStatements(db, stream), listeners: new Set<() => void>() }]),
   );
   const knownId = db.prepare("SELECT seq, time FROM ids WHERE stream = ? AND id = ?");
   const keepId = db.prepare("INSERT OR REPLACE INTO ids (stream, id, seq, time) VALUES (?, ?, ?, ?)");

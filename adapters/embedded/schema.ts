@@ -1,15 +1,16 @@
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { LightsoutError } from "#events";
+import { checkFormat, checkUsable, LightsoutError, type StoreState, storeFormat } from "#events";
 import { checkFileSystem } from "./disk-space.ts";
 import { lockDatabase } from "./lock.ts";
+import { copyBeforeMigration } from "./old-copy.ts";
 import { createPrivate, restrictAccess } from "./permissions.ts";
 
 /** "LOUT": marks the file as a store of Lightsout in SQLite's header. */
 const APPLICATION_ID = 0x4c4f5554;
 
-/** Each entry upgrades the schema by one version. Never edit an entry that was released: add a new one. */
+/** Each entry upgrades the schema by one version, up to `storeFormat`. Never edit an entry that was released: add a new one. */
 const MIGRATIONS: readonly string[] = [
   ["events", "journal", "dead"]
     .map(
@@ -30,15 +31,21 @@ const MIGRATIONS: readonly string[] = [
   `
       CREATE TABLE log_runs (seq INTEGER PRIMARY KEY AUTOINCREMENT, subject TEXT NOT NULL, time INTEGER NOT NULL, data TEXT NOT NULL);
       CREATE INDEX log_runs_subject ON log_runs (subject, seq);`,
+  "ALTER TABLE about ADD COLUMN restoring INTEGER NOT NULL DEFAULT 0;",
 ];
+
+/** Throws if a file of this or an older format must not be used. It is called before anything is changed. */
+export type Admit = (db: DatabaseSync, path: string) => void;
+
+const admitWhole: Admit = (db, path) => checkUsable(path, stateOf(db, path));
 
 /**
  * Opens the store's file, and creates it and its folder if needed. Locks the file, turns on the write-ahead log and a sync for every
  * commit, checks the pages, upgrades the schema, and removes the access of other users. Every error names the file and what to do.
  *
- * @param note called if other users could read the file until now
+ * @param note called if the file was migrated, or if other users could read it until now
  */
-export function openDatabase(path: string, site: string, note: (text: string) => void = () => undefined): DatabaseSync {
+export function openDatabase(path: string, site: string, note: (text: string) => void = () => undefined, admit?: Admit): DatabaseSync {
   let db: DatabaseSync | undefined;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -50,8 +57,7 @@ export function openDatabase(path: string, site: string, note: (text: string) =>
     db.exec("PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216");
     // A large write would otherwise need a temporary file. In a read-only container there is no folder for it, and the commit would fail.
     db.exec("PRAGMA temp_store = MEMORY");
-    if (existed) checkPages(db, path);
-    migrate(db, path);
+    migrate(db, path, checkFile(db, path, site, admit), note);
     checkSite(db, path, site);
     // Only change the mode of a file that is known to be a store of Lightsout, not that of another program's database.
     if (existed) restrictAccess(path, note);
@@ -62,8 +68,24 @@ export function openDatabase(path: string, site: string, note: (text: string) =>
   }
 }
 
+/** Returns the format of the file, 0 if it is new. Throws if it is damaged, newer, not this site's store, or not admitted. */
+export function checkFile(db: DatabaseSync, path: string, site: string, admit: Admit = admitWhole): number {
+  checkPages(db, path);
+  const format = schemaOf(db, path);
+  if (format === 0) return format;
+  belongsTo(db, path, site);
+  admit(db, path);
+  return format;
+}
+
+/** What a file that is not new records about itself. */
+export const stateOf = (db: DatabaseSync, path: string): StoreState => ({
+  format: schemaOf(db, path),
+  restoring: db.prepare("SELECT * FROM about").get()?.restoring === 1,
+});
+
 /** Throws `LO_STORE_CORRUPT` if SQLite finds a damaged page. */
-export function checkPages(db: DatabaseSync, path: string): void {
+function checkPages(db: DatabaseSync, path: string): void {
   const found = Object.values(db.prepare("PRAGMA quick_check(1)").get() ?? {})[0];
   if (found !== "ok") throw corrupt(path, String(found));
 }
@@ -71,13 +93,7 @@ export function checkPages(db: DatabaseSync, path: string): void {
 /** The version of the file's schema. Throws if the file belongs to a newer Lightsout or to another program. */
 export function schemaOf(db: DatabaseSync, path: string): number {
   const version = numberOf(db, "user_version");
-  if (version > MIGRATIONS.length) {
-    throw new LightsoutError(
-      "LO_STORE_NEWER",
-      `${path} was written by a newer Lightsout: its schema is ${version}, this one knows up to ${MIGRATIONS.length}`,
-      { hint: "Run the newer version, or restore a copy made before the upgrade" },
-    );
-  }
+  checkFormat(path, version);
   const tables = Number(db.prepare("SELECT count(*) AS n FROM sqlite_schema").get()?.n);
   if (tables > 0 && numberOf(db, "application_id") !== APPLICATION_ID) {
     throw new LightsoutError("LO_STORE_FOREIGN", `${path} is another program's SQLite database`, {
@@ -87,11 +103,13 @@ export function schemaOf(db: DatabaseSync, path: string): number {
   return version;
 }
 
-function migrate(db: DatabaseSync, path: string): void {
-  const version = schemaOf(db, path);
-  if (version === MIGRATIONS.length) return;
-  const steps = MIGRATIONS.slice(version).join("\n");
-  db.exec(`BEGIN; ${steps} PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${MIGRATIONS.length}; COMMIT`);
+function migrate(db: DatabaseSync, path: string, format: number, note: (text: string) => void): void {
+  if (format === storeFormat) return;
+  const copy = format === 0 ? undefined : copyBeforeMigration(db, path, format);
+  const steps = MIGRATIONS.slice(format).join("\n");
+  db.exec(`BEGIN; ${steps} PRAGMA application_id = ${APPLICATION_ID}; PRAGMA user_version = ${storeFormat}; COMMIT`);
+  if (copy)
+    note(`${path} was migrated from format ${format} to ${storeFormat}. The old file is ${copy}: delete it when you will not go back`);
 }
 
 function checkSite(db: DatabaseSync, path: string, site: string): void {
@@ -99,7 +117,7 @@ function checkSite(db: DatabaseSync, path: string, site: string): void {
 }
 
 /** Whether the file is marked with this site. Returns false if it has no mark yet. Throws `LO_STORE_SITE` if it belongs to another site. */
-export function belongsTo(db: DatabaseSync, path: string, site: string): boolean {
+function belongsTo(db: DatabaseSync, path: string, site: string): boolean {
   const known = db.prepare("SELECT site FROM about").get()?.site;
   if (known !== undefined && known !== site) {
     throw new LightsoutError("LO_STORE_SITE", `${path} belongs to site ${String(known)}, not ${site}`, {

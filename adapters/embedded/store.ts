@@ -1,12 +1,14 @@
 import { resolve } from "node:path";
-import type { Clock, EventStore } from "#events";
+import type { DatabaseSync } from "node:sqlite";
+import type { Clock, ReadableStore } from "#events";
 import { LightsoutError, systemClock } from "#events";
-import { createCommits } from "./commit.ts";
+import { type Commits, createCommits } from "./commit.ts";
 import type { DiskSpaceOptions } from "./disk-space.ts";
 import { createDiskSpace } from "./disk-space.ts";
 import { createKv } from "./kv.ts";
 import { createLog } from "./log.ts";
-import { openDatabase } from "./schema.ts";
+import { createReader } from "./reader.ts";
+import { type Admit, openDatabase } from "./schema.ts";
 
 const DAY = 86_400_000;
 
@@ -16,7 +18,7 @@ export interface EmbeddedOptions {
   /** The site the file belongs to; written on creation, checked afterwards. */
   readonly site: string;
   readonly clock?: Clock;
-  /** How long events are kept. Default 30 days. The workers clean up journals and dead letters. */
+  /** How long events are kept. Default 30 days; `Infinity` keeps them all. The workers clean up journals and dead letters. */
   readonly keepEventsMs?: number;
   readonly diskSpace?: DiskSpaceOptions;
   /** Called with messages about the file that people should see in the log. */
@@ -29,18 +31,24 @@ export interface EmbeddedOptions {
  * next to it.
  *
  * Rejects with a `LightsoutError` that names the file and the remedy: `LO_STORE_OWNED` (another process has locked it), `LO_STORE_PLACE`
- * (network file system), `LO_STORE_NEWER`, `LO_STORE_CORRUPT`, `LO_STORE_FOREIGN`, `LO_STORE_SITE`, `LO_STORE_ACCESS`. On a full disk,
+ * (network file system), `LO_STORE_NEWER`, `LO_STORE_RESTORING`, `LO_STORE_COPY`, `LO_STORE_CORRUPT`, `LO_STORE_FOREIGN`, `LO_STORE_SITE`, `LO_STORE_ACCESS`. On a full disk,
  * events are refused with `LO_STORE_FULL`, while the journal, claims, leases, deletions and the positions of consumers are still written.
  */
-export async function createEmbeddedStore(options: EmbeddedOptions): Promise<EventStore> {
+export async function createEmbeddedStore(options: EmbeddedOptions): Promise<ReadableStore> {
+  return openEmbedded(options).store;
+}
+
+/** Opens the store, and also returns what it is built on. */
+export function openEmbedded(options: EmbeddedOptions, admit?: Admit): { store: ReadableStore; db: DatabaseSync; commits: Commits } {
   const { site, clock = systemClock, keepEventsMs = 30 * DAY } = options;
   const path = resolve(options.path);
-  const db = openDatabase(path, site, options.note);
+  const db = openDatabase(path, site, options.note, admit);
   const space = createDiskSpace(path, options.diskSpace);
   const closing = new AbortController();
   const commits = createCommits(db, path, space);
-  return {
+  const store: ReadableStore = {
     kind: "embedded",
+    reader: createReader(db, path),
     log: createLog({ db, commits, clock, closing: closing.signal, keepEvents: keepEventsMs }),
     kv: createKv(db, commits, closing.signal),
     async health() {
@@ -58,4 +66,5 @@ export async function createEmbeddedStore(options: EmbeddedOptions): Promise<Eve
       db.close();
     },
   };
+  return { store, db, commits };
 }

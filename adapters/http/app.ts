@@ -22,6 +22,8 @@ export interface AppOptions extends AccessOptions {
   readonly bodyLimitBytes?: number;
   /** Where alerts and signed webhooks go. Default: they are refused. */
   readonly triggers?: Triggers;
+  /** Makes a backup of the store. Default: backups are refused. */
+  readonly backup?: RouteRequest["backup"];
   /** Default 30 000. */
   readonly requestTimeoutMs?: number;
   /** How often an idle stream sends a heartbeat. Default 15 000. */
@@ -56,6 +58,7 @@ export function createApp(operator: OperatorApi, options: AppOptions): App {
     operator,
     streams,
     triggers: options.triggers ?? {},
+    backup: options.backup,
     clock,
     document: () => {
       document ??= createDocument(routes, operator);

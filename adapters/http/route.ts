@@ -27,6 +27,8 @@ export interface RouteRequest<Query = unknown, Body = unknown> {
   /** Reads the body as it was sent, for a route without a schema for it. */
   text(): Promise<string>;
   readonly triggers: Triggers;
+  /** The bytes of a backup of the store, if it can have one. */
+  readonly backup: (() => AsyncIterable<Uint8Array>) | undefined;
   readonly streams: Streams;
   readonly clock: Clock;
   /** The OpenAPI document of all routes. */

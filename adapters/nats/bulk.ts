@@ -1,4 +1,4 @@
-import { nuid } from "@nats-io/transport-node";
+import { type MsgHdrs, nuid } from "@nats-io/transport-node";
 import { readerConfig } from "./follow.ts";
 import type { Link } from "./link.ts";
 
@@ -14,6 +14,9 @@ export interface StoredMessage {
   readonly seq: number;
   readonly subject: string;
   readonly time: Date;
+  /** The client has a name for the headers of each kind of message. */
+  readonly header?: MsgHdrs;
+  readonly headers?: MsgHdrs | undefined;
   string(): string;
 }
 

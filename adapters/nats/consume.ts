@@ -1,4 +1,4 @@
-import type { ConsumerConfig, ConsumerMessages, JsMsg } from "@nats-io/jetstream";
+import type { ConsumerConfig, ConsumerInfo, ConsumerMessages, JsMsg } from "@nats-io/jetstream";
 import { AckPolicy, DeliverPolicy, JetStreamApiCodes, JetStreamApiError } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import type { Stop } from "#events";
@@ -121,25 +121,31 @@ export async function consumeStream(
   };
 }
 
+/** The configuration of a durable consumer that begins at the first message. */
+export const consumerConfig = (durable: string, filter: string, ackWait: number): Partial<ConsumerConfig> => ({
+  durable_name: durable,
+  ack_policy: AckPolicy.Explicit,
+  deliver_policy: DeliverPolicy.All,
+  filter_subject: filter,
+  ack_wait: nanos(ackWait),
+  max_deliver: -1,
+  max_ack_pending: MAX_ACK_PENDING,
+});
+
+/** Returns `undefined` if the consumer does not exist. */
+export const consumerInfo = ({ jsm }: Link, stream: string, durable: string): Promise<ConsumerInfo | undefined> =>
+  jsm.consumers.info(stream, durable).catch((error: unknown) => {
+    if (error instanceof JetStreamApiError && error.code === JetStreamApiCodes.ConsumerNotFound) return undefined;
+    throw error;
+  });
+
 async function openConsumer(link: Link, { stream, filter, name, ackWait }: ConsumerSpec) {
   const durable = encodeToken(name);
-  const wanted: Partial<ConsumerConfig> = {
-    durable_name: durable,
-    ack_policy: AckPolicy.Explicit,
-    deliver_policy: DeliverPolicy.All,
-    filter_subject: filter,
-    ack_wait: nanos(ackWait),
-    max_deliver: -1,
-    max_ack_pending: MAX_ACK_PENDING,
-  };
   return link.request(
     `consume ${filter} as ${durable}`,
     async () => {
-      const found = await link.jsm.consumers.info(stream, durable).catch((error: unknown) => {
-        if (error instanceof JetStreamApiError && error.code === JetStreamApiCodes.ConsumerNotFound) return undefined;
-        throw error;
-      });
-      if (!found) await link.jsm.consumers.add(stream, wanted);
+      const found = await consumerInfo(link, stream, durable);
+      if (!found) await link.jsm.consumers.add(stream, consumerConfig(durable, filter, ackWait));
       else if (found.config.filter_subject !== filter || found.config.ack_wait !== nanos(ackWait)) {
         await link.jsm.consumers.update(stream, durable, { filter_subject: filter, ack_wait: nanos(ackWait) });
       }

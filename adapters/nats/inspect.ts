@@ -1,11 +1,12 @@
-import { checkEventKey, eventKeySetting, type Json } from "#events";
+import { allBuckets, allStreams, checkEventKey, checkUsable, eventKeySetting, type Json } from "#events";
+import { readState } from "./about.ts";
 import type { NatsAddress } from "./dial.ts";
-import { BUCKETS, checkBucket } from "./kv.ts";
+import { checkBucket } from "./kv.ts";
 import { type Link, openLink } from "./link.ts";
 import { bucketName, streamName } from "./names.ts";
 import { type NatsRights, probeRights } from "./rights.ts";
 import { type NatsStoreOptions, signerOf } from "./store.ts";
-import { checkServer, checkStream, configOf, STREAMS, streamInfo } from "./streams.ts";
+import { checkServer, checkStream, configOf, streamInfo } from "./streams.ts";
 import { readSync, type SyncSetting } from "./sync.ts";
 
 /** The state of the NATS servers of a store. */
@@ -38,7 +39,8 @@ export interface NatsInspection {
 }
 
 /**
- * Checks the servers of a store. Creates nothing there, and disconnects. Rejects with `LO_STORE_UNREACHABLE` or `LO_STORE_AUTH`.
+ * Checks the servers of a store. Creates nothing there, and disconnects. Rejects with `LO_STORE_UNREACHABLE`, `LO_STORE_AUTH`,
+ * `LO_STORE_NEWER` or `LO_STORE_RESTORING`.
  *
  * @param options.keys the keys to read from the bucket `settings`
  */
@@ -53,6 +55,7 @@ export async function inspectNats(
     const { connect_urls: known = [], server_id: id = "", tls_required: encrypted = false, version = "" } = link.nc.info ?? {};
     const account = await link.request("look at the account", () => link.jsm.getAccountInfo(), { repeatable: true });
     const limit = account.limits.max_storage;
+    checkUsable(link.where, await readState(link, site));
     const streams = await inspectStreams(link, site, replicas);
     const settings = await readSettings(link, site, [...keys, eventKeySetting]);
     const signer = signerOf(options);
@@ -84,8 +87,8 @@ async function inspectStreams(link: Link, site: string, replicas: number) {
   let present = 0;
   let clock: number | undefined;
   const wanted = [
-    ...STREAMS.map((stream) => ({ name: streamName(site, stream), config: configOf(site, stream, replicas) })),
-    ...BUCKETS.map((bucket) => ({ name: `KV_${bucketName(site, bucket)}`, bucket: bucketName(site, bucket) })),
+    ...allStreams.map((stream) => ({ name: streamName(site, stream), config: configOf(site, stream, replicas) })),
+    ...allBuckets.map((bucket) => ({ name: `KV_${bucketName(site, bucket)}`, bucket: bucketName(site, bucket) })),
   ];
   for (const one of wanted) {
     const info = await streamInfo(link, one.name);

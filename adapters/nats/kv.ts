@@ -3,7 +3,7 @@ import { JetStreamApiError } from "@nats-io/jetstream";
 import type { KV } from "@nats-io/kv";
 import { Kvm } from "@nats-io/kv";
 import type { Bucket, Json, Kv, KvEntry } from "#events";
-import { checkName } from "#events";
+import { allBuckets, checkName } from "#events";
 import type { StoredMessage } from "./bulk.ts";
 import { readBulk } from "./bulk.ts";
 import { followStream } from "./follow.ts";
@@ -12,29 +12,13 @@ import { CONFLICTS, encode, FEW, nextOf, subjectsOf } from "./log.ts";
 import { bucketName } from "./names.ts";
 import { checkServer, checkStream } from "./streams.ts";
 
-export const BUCKETS: readonly Bucket[] = [
-  "claims",
-  "ledger",
-  "incidents",
-  "reservations",
-  "leases",
-  "runs",
-  "settings",
-  "arms",
-  "seen",
-  "attention",
-  "capacity",
-  "messages",
-  "sessions",
-  "inventory",
-];
 /** How long the marker of a deleted key is kept for watchers, in milliseconds. */
 const DELETION_KEPT = 60_000;
 const AT_ONCE = 32;
 
 /** Opens the site's buckets, creating those that are missing. */
 export async function createKv(link: Link, site: string, replicas: number): Promise<Kv> {
-  const opened = BUCKETS.map(async (bucket) => [bucket, await openBucket(link, bucketName(site, bucket), replicas)] as const);
+  const opened = allBuckets.map(async (bucket) => [bucket, await openBucket(link, bucketName(site, bucket), replicas)] as const);
   const buckets: ReadonlyMap<Bucket, KV> = new Map(await Promise.all(opened));
   const kvOf = (bucket: Bucket): KV => {
     link.closing.throwIfAborted();
@@ -178,7 +162,8 @@ export async function createKv(link: Link, site: string, replicas: number): Prom
   };
 }
 
-async function openBucket(link: Link, name: string, replicas: number): Promise<KV> {
+/** Opens a bucket, and creates it if it is missing. */
+export async function openBucket(link: Link, name: string, replicas: number): Promise<KV> {
   const options = { history: 1, replicas, allow_direct: false };
   const kv = await link.request(`open bucket ${name}`, () => new Kvm(link.js).create(name, { ...options }), { repeatable: true });
   const { config } = await link.request(`look at bucket ${name}`, () => link.jsm.streams.info(`KV_${name}`), { repeatable: true });

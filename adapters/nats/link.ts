@@ -125,6 +125,17 @@ export async function openLink(address: NatsAddress, name: string): Promise<Link
   };
 }
 
+/** Connects, and builds something that owns the connection. Closes it if that fails. */
+export async function withLink<T>(address: NatsAddress, name: string, build: (link: Link) => Promise<T>): Promise<T> {
+  const link = await openLink(address, name);
+  try {
+    return await build(link);
+  } catch (error) {
+    await link.close();
+    throw error;
+  }
+}
+
 function receivedByNobody(error: unknown): boolean {
   if (error instanceof NoRespondersError) return true;
   return error instanceof Error && (error.name === "JetStreamNotEnabled" || receivedByNobody(error.cause));

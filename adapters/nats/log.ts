@@ -25,13 +25,21 @@ export const CONFLICTS: readonly number[] = [JetStreamApiCodes.StreamWrongLastSe
 /** Up to this many records are read one by one. */
 export const FEW = 50;
 
+/** Holds the time of a restored record, in milliseconds since the epoch. */
+export const TIME_HEADER = "Lightsout-Time";
+
+function timeOf({ header, headers = header, time }: StoredMessage): number {
+  const restored = headers?.get(TIME_HEADER) ?? "";
+  return /^\d{1,15}$/.test(restored) ? Number(restored) : time.getTime();
+}
+
 /** The log in a site's streams. */
 export function createLog(link: Link, site: string, ackWait: number): Log {
   /** Returns `undefined` if the message is not JSON: then another program wrote it into the stream. */
   const recordOf = (stream: Stream, message: StoredMessage): LogRecord | undefined => {
     const data = jsonOf(message.string()) as Json | undefined;
     if (data === undefined) return undefined;
-    return { seq: message.seq, subject: plainSubject(site, stream, message.subject), time: message.time.getTime(), data };
+    return { seq: message.seq, subject: plainSubject(site, stream, message.subject), time: timeOf(message), data };
   };
   const newest = (stream: Stream, subject: Subject) => {
     const query = { last_by_subj: natsSubject(site, stream, subject) };

@@ -13,7 +13,8 @@ export function checkSite(site: string): void {
 
 export const streamName = (site: string, stream: Stream): string => `LIGHTSOUT_${site}_${stream.toUpperCase()}`;
 
-export const bucketName = (site: string, bucket: Bucket): string => `lightsout_${site}_${bucket}`;
+/** The bucket `about` is the store's own: it has the format. */
+export const bucketName = (site: string, bucket: Bucket | "about"): string => `lightsout_${site}_${bucket}`;
 
 /** Converts a subject or filter of a stream to the one that NATS uses. */
 export const natsSubject = (site: string, stream: Stream, subject: Subject): string => `lightsout.${site}.${TOKENS[stream]}.${subject}`;

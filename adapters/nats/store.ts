@@ -1,12 +1,16 @@
-import { createSigner, type EventStore, type Signer } from "#events";
+import { checkUsable, createSigner, LightsoutError, type ReadableStore, type Signer, type StoreReader, storeFormat } from "#events";
+import { adoptFormat, readState } from "./about.ts";
 import { type NatsAddress, secretOf } from "./dial.ts";
-import { createKv } from "./kv.ts";
-import { openLink } from "./link.ts";
+import { createKv, openBucket } from "./kv.ts";
+import { type Link, withLink } from "./link.ts";
 import { createLog } from "./log.ts";
-import { checkSite } from "./names.ts";
-import { checkServer, ensureStreams } from "./streams.ts";
+import { bucketName, checkSite, streamName } from "./names.ts";
+import { createReader } from "./reader.ts";
+import { checkServer, ensureStreams, keepEventsFor, streamInfo } from "./streams.ts";
 
 const HEALTH_TIMEOUT = 2_000;
+/** The default of `ackWaitMs`. */
+export const ACK_WAIT = 30_000;
 
 export interface NatsStoreOptions extends NatsAddress {
   /** Part of every subject, stream and bucket: letters, digits, `-`, `_`. */
@@ -27,6 +31,8 @@ export interface NatsStoreOptions extends NatsAddress {
    * of life in time.
    */
   readonly ackWaitMs?: number;
+  /** How long events are kept; `Infinity` keeps them all. Default: as their stream is set, which is 30 days for a new one. */
+  readonly keepEventsMs?: number;
 }
 
 /**
@@ -35,44 +41,74 @@ export interface NatsStoreOptions extends NatsAddress {
  *
  * It never stops trying to reconnect. A call waits up to `timeoutMs` for servers that do not answer, and then rejects with
  * `LO_STORE_UNREACHABLE`. Opening rejects with the same code, with `LO_STORE_AUTH`, with `LO_STORE_SERVER` if the server is too old for
- * replicas, or with `LO_STORE_CONFIG` if the limits of a stream could lose data that must be kept.
+ * replicas, with `LO_STORE_CONFIG` if the limits of a stream could lose data that must be kept, or with `LO_STORE_NEWER` or
+ * `LO_STORE_RESTORING`.
  *
  * A server acknowledges a write before it syncs its disk, unless `sync_interval: always` is set (2.10 or newer). With one replica, a power
  * cut can then lose the last records.
  */
-export async function createNatsStore(options: NatsStoreOptions): Promise<EventStore> {
-  const { site, replicas = 1, ackWaitMs = 30_000 } = options;
+export async function createNatsStore(options: NatsStoreOptions): Promise<ReadableStore> {
+  const { site } = options;
   checkSite(site);
+  return withLink(options, `lightsout-${site}`, async (link) => {
+    // Check first: nothing may be created in a newer store.
+    checkUsable(link.where, await readState(link, site));
+    const store = await storeOver(link, options);
+    await adoptFormat(link, site);
+    return store;
+  });
+}
+
+/** Connects to a site's store to read it. Creates nothing. Rejects like `createNatsStore`, or with `LO_STORE_ABSENT`. */
+export function openNatsReader(options: NatsStoreOptions): Promise<StoreReader & { close(): Promise<void> }> {
+  const { site } = options;
+  return withLink(options, `lightsout-${site}-backup`, async (link) => {
+    const state = await readState(link, site);
+    checkUsable(link.where, state);
+    if (!(await streamInfo(link, streamName(site, "events")))) {
+      throw new LightsoutError("LO_STORE_ABSENT", `${link.where} has no store of the site ${site}`, {
+        hint: "Check site and store.nats in the configuration, and the account of its login",
+      });
+    }
+    const reader = createReader(link, site, { log: createLog(link, site, ACK_WAIT), format: state.format, signer: signerOf(options) });
+    return { ...reader, close: () => link.close() };
+  });
+}
+
+/** Creates what is missing of a site's store, whatever its format says. The store owns the connection. */
+export async function storeOver(link: Link, options: NatsStoreOptions): Promise<ReadableStore> {
+  const { site, replicas = 1, ackWaitMs = ACK_WAIT, keepEventsMs } = options;
   const signer = signerOf(options);
-  const link = await openLink(options, `lightsout-${site}`);
-  try {
-    checkServer(link.where, link.nc.info?.version ?? "", replicas);
-    const [kv] = await Promise.all([createKv(link, site, replicas), ensureStreams(link, site, replicas)]);
-    return {
-      kind: "nats",
-      log: createLog(link, site, ackWaitMs),
-      kv,
-      ...(signer && { signer }),
-      async health() {
-        if (link.closing.aborted) return { ok: false, detail: "nats: closed" };
-        if (!link.connected()) return { ok: false, detail: `${link.where}: not connected, trying again. Check that nats-server runs` };
-        try {
-          await link.nc.request("$JS.API.INFO", "", { timeout: HEALTH_TIMEOUT });
-          const { version = "", server_name = "" } = link.nc.info ?? {};
-          return {
-            ok: true,
-            detail: `${link.where}: nats-server ${version} (${server_name}), ${replicas} replica${replicas === 1 ? "" : "s"}`,
-          };
-        } catch {
-          return { ok: false, detail: `${link.where}: connected, but JetStream does not answer. Check that a majority of its servers run` };
-        }
-      },
-      close: () => link.close(),
-    };
-  } catch (error) {
-    await link.close();
-    throw error;
-  }
+  checkServer(link.where, link.nc.info?.version ?? "", replicas);
+  const [kv] = await Promise.all([
+    createKv(link, site, replicas),
+    ensureStreams(link, site, replicas),
+    openBucket(link, bucketName(site, "about"), replicas),
+  ]);
+  if (keepEventsMs !== undefined) await keepEventsFor(link, site, keepEventsMs);
+  const log = createLog(link, site, ackWaitMs);
+  return {
+    kind: "nats",
+    reader: createReader(link, site, { log, format: storeFormat, signer }),
+    log,
+    kv,
+    ...(signer && { signer }),
+    async health() {
+      if (link.closing.aborted) return { ok: false, detail: "nats: closed" };
+      if (!link.connected()) return { ok: false, detail: `${link.where}: not connected, trying again. Check that nats-server runs` };
+      try {
+        await link.nc.request("$JS.API.INFO", "", { timeout: HEALTH_TIMEOUT });
+        const { version = "", server_name = "" } = link.nc.info ?? {};
+        return {
+          ok: true,
+          detail: `${link.where}: nats-server ${version} (${server_name}), ${replicas} replica${replicas === 1 ? "" : "s"}`,
+        };
+      } catch {
+        return { ok: false, detail: `${link.where}: connected, but JetStream does not answer. Check that a majority of its servers run` };
+      }
+    },
+    close: () => link.close(),
+  };
 }
 
 /** Creates the signer for the events of a store. Returns `undefined` if there is no secret for it. */

@@ -2,19 +2,25 @@ import type { StreamConfig } from "@nats-io/jetstream";
 import { DiscardPolicy, JetStreamApiCodes, JetStreamApiError, RetentionPolicy, StorageType } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import type { Stream } from "#events";
-import { LightsoutError } from "#events";
+import { allStreams, LightsoutError } from "#events";
 import type { Link } from "./link.ts";
 import { natsSubject, streamName } from "./names.ts";
 
 const DAY = 86_400_000;
 const DUPLICATE_WINDOW = 120_000;
 
-export const STREAMS: readonly Stream[] = ["events", "journal", "dead", "runs"];
-
 /** Creates the missing streams of the site. Throws if an existing one could lose data that must be kept. */
 export async function ensureStreams(link: Link, site: string, replicas: number): Promise<void> {
   // Create them in parallel: with replicas, each stream waits for its own election.
-  await Promise.all(STREAMS.map((stream) => ensureStream(link, configOf(site, stream, replicas))));
+  await Promise.all(allStreams.map((stream) => ensureStream(link, configOf(site, stream, replicas))));
+}
+
+/** Sets how long the servers keep the events of a site. `Infinity` keeps them all. */
+export async function keepEventsFor(link: Link, site: string, ms: number): Promise<void> {
+  const name = streamName(site, "events");
+  const max_age = Number.isFinite(ms) ? nanos(Math.round(ms)) : 0;
+  if ((await streamInfo(link, name))?.config.max_age === max_age) return;
+  await link.request(`set how long ${name} keeps events`, () => link.jsm.streams.update(name, { max_age }), { repeatable: true });
 }
 
 /** The required configuration of a stream of the log. */
@@ -40,7 +46,8 @@ export function configOf(site: string, stream: Stream, replicas: number): Partia
 /** How long servers may take to report a new stream right after an election. */
 const CREATION_TIMEOUT = 30_000;
 
-async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: string }): Promise<void> {
+/** Creates a stream if it is missing, and checks it. */
+export async function ensureStream(link: Link, wanted: Partial<StreamConfig> & { name: string }): Promise<void> {
   const { clock, closing, jsm, where } = link;
   const { name } = wanted;
   for (const until = clock.mono() + CREATION_TIMEOUT; ; await clock.sleep(200, closing)) {

@@ -3,6 +3,7 @@ import type { Clock, SharedTimer } from "../clock.ts";
 import type { Lane, StoredCloudEvent } from "../define-event.ts";
 import type { FleetPicture, FleetRecords } from "../fleet-picture.ts";
 import type { Fact, Journal } from "../journal.ts";
+import type { Restored } from "../restored.ts";
 import type { EventStore } from "../store.ts";
 import type { Control } from "./control.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "./function.ts";
@@ -41,6 +42,8 @@ export interface RuntimeContext extends BaseContext {
   readonly log: RuntimeLog;
   /** The id that this worker writes into journals. */
   worker(): string;
+  /** The last restore of the store. It is known before the worker takes a run. */
+  restored(): Restored | undefined;
 }
 
 /** Receives what the runtime logs. Messages never contain secrets, only names, steps and reasons. */

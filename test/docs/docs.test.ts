@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import type { Terminal } from "#adapters/cli/shell.ts";
+import { backup } from "#config/backup/backup.ts";
+import { restore } from "#config/backup/restore.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { init } from "#config/init/init.ts";
 import { startLab } from "#config/lab.ts";
@@ -185,6 +187,10 @@ describe("every lightsout command in the pages is understood by a running Lights
         serve: async () => undefined,
         demo: async () => 0,
         personLink: (asked) => personLink({ ...asked, config: join(folder, "lightsout.yaml") }, env),
+        store: {
+          backup: (asked) => backup({ ...asked, file: join(folder, "backup") }, env),
+          restore: (asked) => restore({ ...asked, file: join(folder, "backup"), config: join(folder, "absent.yaml") }, env),
+        },
         schema: async () => jsonSchema(),
         doctor: () => doctor({ config: join(folder, "lightsout.yaml"), env, osAddress: lab.rack.osAddress }),
         // The addresses in the pages do not exist, so a BMC of the lab replaces them.

@@ -47,8 +47,8 @@ export interface Scene {
   /** The question that a run on the machine asks. */
   question(machine: string): Promise<Question>;
   decide(question: Question, approve: boolean): Promise<unknown>;
-  /** Ends Lightsout and starts it again on the same store and rack. */
-  restart(): Promise<void>;
+  /** Ends Lightsout and starts it again on the same store and rack, after `between`. */
+  restart(between?: () => Promise<void>): Promise<void>;
   /** Reloads with the first configuration plus these parts, and returns the changes. */
   reload(parts: (config: Written) => object, environment?: Record<string, string>): Promise<readonly string[]>;
   sleep(labMs: number): Promise<void>;
@@ -167,8 +167,9 @@ export async function startScene(
         return questions.find((question) => question.machine === machine);
       }),
     decide: ({ run, step, nonce, digest }, approve) => scene.call("POST", `/v1/runs/${run}/decide`, { step, nonce, digest, approve }),
-    async restart() {
+    async restart(between) {
       await serving.close();
+      await between?.();
       serving = await open();
     },
     reload: async (parts, more) => serving.replace(configured(parts, more)),

@@ -12,7 +12,7 @@ export function auditCommand(program: Command, shell: Shell): void {
   const time = (text: string) => timeOf(text, shell.clock.now());
   program
     .command("audit")
-    .description("show who did what in the last 30 days, and what Lightsout did by itself; the newest last")
+    .description("show who did what, and what Lightsout did by itself; the newest last")
     .option("--who <name>", "only entries of this person or token")
     .option("--door <door>", "only entries from this interface, such as http or nats")
     .addOption(new Option("--kind <kind>", "only entries of this kind").choices(auditKinds))

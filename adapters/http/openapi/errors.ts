@@ -44,6 +44,8 @@ export const errorGroups = {
   console: { 403: ["LO_HTTP_FORBIDDEN"], 404: ["LO_CONSOLE_UNKNOWN"], 409: ["LO_REFUSED"] },
   /** It asks the storage for snapshots. */
   snapshots: { 409: ["LO_NOT_CONFIGURED"], 502: ["LO_SNAPSHOT"] },
+  /** It reads the whole store. */
+  backup: { 409: ["LO_UNSUPPORTED"] },
   /** It logs a browser in. */
   login: { 401: ["LO_HTTP_UNAUTHORIZED", "LO_HTTP_EXPIRED"], 507: ["LO_STORE_FULL"] },
   /** It makes a one-time link. */

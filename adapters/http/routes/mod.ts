@@ -18,6 +18,7 @@ import { recoverRoutes } from "./recover.ts";
 import { runRoutes } from "./runs.ts";
 import { sessionRoutes } from "./session.ts";
 import { snapshotRoutes } from "./snapshots.ts";
+import { storeRoutes } from "./store.ts";
 import { tokenRoutes } from "./tokens.ts";
 import { triggerRoutes } from "./triggers.ts";
 import { shadowRoutes, trustRoutes } from "./trust.ts";
@@ -47,6 +48,7 @@ export const routes: readonly Route[] = [
   ...sessionRoutes,
   ...shadowRoutes,
   ...deadRoutes,
+  ...storeRoutes,
   ...healthRoutes,
   ...monitoringRoutes,
   ...openapiRoutes,

@@ -62,7 +62,7 @@ export const monitoringRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/audit",
     needs: "admin",
-    summary: "who did what in the last 30 days, the newest first",
+    summary: "who did what, the newest first",
     notes: "A page can be short or empty although more follow. Go on until there is no `next`.",
     query: z.strictObject({
       ...{ who: name, door: name, kind: z.enum(auditKinds).optional(), what: name, machine: name, since: time, until: time },

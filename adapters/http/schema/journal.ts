@@ -42,7 +42,7 @@ export const entry = component<Entry>()(
   z
     .discriminatedUnion("is", [
       entryOf("started", { function: z.string(), revision: revision.exactOptional(), key: z.string(), event: storedEvent, position }),
-      entryOf("interrupted", { cause: z.enum(["revision", "restored"]), reason }),
+      entryOf("interrupted", { cause: z.enum(["revision", "restored"]), reason, position: position.exactOptional() }),
       entryOf("restarted", { revision, position }),
       entryOf("fenced", { victim: z.string() }),
       entryOf("released", {}),

@@ -119,10 +119,12 @@ function endOfError(error: unknown): End {
   return { kind: "finish", status, reason: explain(error) };
 }
 
-/** Whether the run is parked until a person decides. */
+/** Whether the run is parked until a person decides. After a restore it parks anew, so that no decision from before counts. */
 export function isParked(entries: readonly Entry[]): boolean {
   const parked = entries.findLastIndex((entry) => entry.is === "parked");
-  return parked !== -1 && !entries.slice(parked).some((entry) => entry.is === "word" || entry.is === "finished");
+  const ends = (entry: Entry): boolean =>
+    entry.is === "word" || entry.is === "finished" || (entry.is === "interrupted" && entry.cause === "restored");
+  return parked !== -1 && !entries.slice(parked).some(ends);
 }
 
 async function announceParked(context: RunContext): Promise<void> {

@@ -4,6 +4,7 @@ import {
   isCommitted,
   type PastAct,
   pastActs,
+  predatesRestore,
   replayable,
   restOfWork,
   revisionOf,
@@ -29,7 +30,10 @@ const causes: Readonly<Record<InterruptionCause, { readonly isWhole: boolean; wh
     why: ({ journal, spec }) =>
       `revision ${revisionOf(journal.entries)} of ${spec.id} began it, and this is revision ${spec.revision ?? 0}`,
   },
-  restored: { isWhole: false, why: () => "the store was restored from a backup, which may lack what the run did later" },
+  restored: {
+    isWhole: false,
+    why: ({ runtime }) => `the store was restored from a backup of ${runtime.restored()?.backupAt}, which lacks what the run did later`,
+  },
 };
 
 const lookMs = 20_000;
@@ -42,9 +46,13 @@ const lookAgainMs = 5000;
  */
 export async function interruptIfNeeded(context: RunContext): Promise<boolean> {
   const { journal, name, runtime, spec } = context;
-  const cause = whyNotReplayed(spec, journal.entries);
+  const restored = runtime.restored();
+  const cause = whyNotReplayed(spec, journal.entries, restored);
   if (cause === undefined) return false;
-  if (!interruptionOf(journal.entries)) await journal.append({ is: "interrupted", cause, reason: causes[cause].why(context) });
+  const interrupted = { is: "interrupted", cause, reason: causes[cause].why(context) } as const;
+  // A restore also interrupts a run that was interrupted before: it may have gone on after the backup.
+  if (restored && predatesRestore(journal.entries, restored)) await journal.append({ ...interrupted, position: restored.position });
+  else if (!interruptionOf(journal.entries)) await journal.append(interrupted);
   if (!openObligations(journal.entries).some(({ kind }) => kind === "arm")) return true;
   await persist(context, "its arm cannot be revoked", () =>
     runtime.makeSafe.disarm(name.key, [name.run, ...inheritedRuns(journal.entries)]),

@@ -11,14 +11,21 @@ import type { WorkerParts } from "./takeover.ts";
  */
 const concurrency: Readonly<Record<Lane, number>> = { op: 1, std: 512 };
 
+/** The durable consumers of the events, one for each lane. */
+export const intakeConsumers = Object.entries(concurrency).map(([lane, atOnce]) => ({
+  name: `intake-${lane}`,
+  filter: `${lane}.>`,
+  atOnce,
+}));
+
 /**
  * Starts a run for each stored event and each function that listens to it. An event is settled only when all its runs have started. An
  * event that cannot be read becomes a dead letter with the reason.
  */
 export async function startIntake(parts: WorkerParts): Promise<Stop> {
   const stops = await Promise.all(
-    Object.entries(concurrency).map(([lane, atOnce]) =>
-      parts.runtime.store.log.consume("events", `${lane}.>`, `intake-${lane}`, (record) => take(parts, record), atOnce),
+    intakeConsumers.map(({ atOnce, filter, name }) =>
+      parts.runtime.store.log.consume("events", filter, name, (record) => take(parts, record), atOnce),
     ),
   );
   return async () => {

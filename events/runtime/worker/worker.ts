@@ -6,6 +6,7 @@ import type { EventDefinition, Incoming } from "../../define-event.ts";
 import { createFleetPicture, recordsIn } from "../../fleet-picture.ts";
 import { type KnownMachines, type LeaseTimes, leaseTimes } from "../../leases.ts";
 import { parseRate } from "../../reservations.ts";
+import { type Restored, readRestored } from "../../restored.ts";
 import { createRuns, type Runs } from "../../runs.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
@@ -117,6 +118,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   const { store, clock } = base.runtime;
   const { log = silent, leases = leaseTimes } = options;
   const lease = createWorkerLease({ store, clock, times: leases, log, machines: options.machines });
+  let restored: Restored | undefined;
   const shared: GuardSources["runtime"] = {
     ...base.runtime,
     ports: options.ports,
@@ -129,6 +131,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
     replay: options.replay ?? false,
     log,
     worker: lease.worker,
+    restored: () => restored,
   };
   const runs = createRuns(store);
   const runtime: RuntimeContext = { ...shared, guards: options.guards({ runtime: shared, runs }) };
@@ -147,6 +150,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
     runtime,
     runs,
     async start() {
+      restored = await readRestored(store);
       await lease.begin(lost);
       await runtime.settings.migrateHolds();
       const from = await runtime.bus.position();

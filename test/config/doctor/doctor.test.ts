@@ -129,7 +129,7 @@ test("reports a damaged store, and a store of another site", async () => {
   const { config } = loadConfig(file, { env: rack.env });
   const lightsout = await compose(config, { log: { fact: () => undefined, note: () => undefined }, osAddress: rack.osAddress });
   await lightsout.close();
-  expect(one(await ask(), "store", "file").seen).toContain("its pages are intact, schema 2, journal wal");
+  expect(one(await ask(), "store", "file").seen).toContain("its pages are intact, schema 3, journal wal");
   write({ edit: (yaml) => yaml.replace("site: lab", "site: other") });
   expect(one(await ask(), "store", "file")).toMatchObject({ result: "failure", seen: expect.stringContaining("belongs to site lab") });
   writeFileSync(

@@ -1,0 +1,34 @@
+import type { z } from "zod";
+import { like, Refused, section, value } from "#adapters/values.ts";
+import { type Duration, durationPattern, isDuration, milliseconds } from "#events";
+
+/** A duration, or `forever`. */
+export type Kept = Duration | "forever";
+
+const longest = "3650d";
+
+const kept = (least: Duration) =>
+  value(
+    'a duration such as "365d", or forever',
+    (given): Kept | Refused => {
+      if (given === "forever") return given;
+      if (!isDuration(given)) return new Refused("is neither a duration nor forever", 'Write it like "365d", or write forever');
+      const fits = milliseconds(given) >= milliseconds(least) && milliseconds(given) <= milliseconds(longest);
+      return fits ? given : new Refused("is not within bounds", `Write from ${least} to ${longest}, or forever`);
+    },
+    { anyOf: [like(durationPattern, "365d"), { enum: ["forever"] }] },
+  );
+
+/** `keep`: how long the store keeps its history. */
+export const keep = section({
+  // Runs that wait for days read their events again.
+  audit: kept("7d").optional().describe("How long the audit log, and so every event, is kept: from 7d, or forever; default 30d."),
+  deadLetters: kept("1d")
+    .optional()
+    .describe("How long all dead letters are kept: from 1d, or forever; default: the newest 10,000 for 90d."),
+});
+
+export type KeepConfig = z.output<typeof keep>;
+
+/** Milliseconds; `Infinity` for `forever`. */
+export const keptMs = (time: Kept): number => (time === "forever" ? Number.POSITIVE_INFINITY : milliseconds(time));
