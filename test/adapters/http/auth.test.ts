@@ -89,6 +89,7 @@ const matrix: readonly {
   { route: "GET /v1/sessions", least: "viewer" },
   { route: "DELETE /v1/sessions/:which", path: "/v1/sessions/sam", least: "viewer" },
   { route: "GET /v1/audit", least: "admin" },
+  { route: "GET /v1/store/backup", least: "admin", status: 409 },
   { route: "GET /v1/summary", least: "viewer" },
   { route: "GET /metrics", least: "viewer" },
   { route: "GET /v1/shadow", least: "viewer" },
