@@ -34,6 +34,7 @@ import { stormLimits } from "./policy.ts";
 import { createMains, createPowers, earlyLogin, openSupplies } from "./powers.ts";
 import type { Listen } from "./schema/address.ts";
 import type { Config } from "./schema.ts";
+import { createSerialsOf } from "./serials.ts";
 import { createSiteWorker } from "./site-worker.ts";
 import { openSnapshots } from "./snapshots.ts";
 import { openStorage } from "./storage.ts";
@@ -125,7 +126,8 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const os = createOs(addressOf, clock);
   const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os }));
   const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
-  const netboot = openNetboot(config, { store, clock, inventory, configs, listeners, log });
+  const serialsOf = createSerialsOf(inventory, powers, store);
+  const netboot = openNetboot(config, { store, clock, inventory, serialsOf, configs, listeners, log });
   const siteWorker = createSiteWorker(config, {
     ...{ store, clock, log: tally.over(log), inventory, functions, drills, prepare: earlyLogin(powers) },
     world: {
@@ -136,7 +138,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
       cluster: cluster.cluster,
       scheduling: cluster.scheduling,
       os,
-      talos: opened(await openTalos(config, { inventory, addressOf, text: options.talosconfigText })),
+      talos: opened(await openTalos(config, { inventory, addressOf, serialsOf, text: options.talosconfigText })),
       etcd: await openEtcd(config, addressOf),
       netboot: netboot.port,
       snapshots: await openSnapshots(config, clock),

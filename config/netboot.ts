@@ -17,6 +17,7 @@ import type { Arms, Netboot } from "#adapters/netboot/port.ts";
 import { isLoopback } from "#adapters/url-host.ts";
 import { type Clock, type EventStore, LightsoutError, type RuntimeLog } from "#events";
 import type { Config } from "./schema.ts";
+import type { SerialsOf } from "./serials.ts";
 
 /** Called when a request to boot as an armed machine was refused. */
 type OnRefused = (refused: RefusedBoot) => void;
@@ -37,12 +38,13 @@ export function openNetboot(
     store: EventStore;
     clock: Clock;
     inventory: Inventory;
+    serialsOf?: SerialsOf;
     configs: Pick<MachineConfigs, "declared">;
     listeners: Listeners;
     log: Pick<RuntimeLog, "note">;
   },
 ): OpenNetboot {
-  const { clock, configs, inventory, listeners, log, store } = options;
+  const { clock, configs, inventory, listeners, log, serialsOf, store } = options;
   const { netboot } = config;
   if (!netboot) return { port: noNetboot, listen: async () => undefined };
   const talos = new Map(config.machines.map((machine) => [machine.name, machine.talos]));
@@ -77,6 +79,7 @@ export function openNetboot(
     createNetboot({
       url: at,
       machines: inventory.machines,
+      ...(serialsOf && { serialsOf }),
       arms,
       assets,
       isImage: (path) => byMedia.some((machine) => boots(machine, path)),

@@ -5,6 +5,7 @@ import type { Os, TalosMachines } from "#adapters/os/port.ts";
 import { createTlsProbe, type ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, DeviceError, LightsoutError, systemClock } from "#events";
 import type { Config } from "./schema.ts";
+import type { SerialsOf } from "./serials.ts";
 
 /** Returns the address of a machine's operating system: the one in the inventory, or else the last known address of its Node. */
 export const addressesOf =
@@ -30,9 +31,14 @@ export async function openEtcd({ etcd }: Config, addressOf: (machine: string) =>
  */
 export async function openTalos(
   config: Config,
-  options: { inventory: Inventory; addressOf: (machine: string) => ProbeAddress | undefined; text?: string | undefined },
+  options: {
+    inventory: Inventory;
+    addressOf: (machine: string) => ProbeAddress | undefined;
+    serialsOf?: SerialsOf;
+    text?: string | undefined;
+  },
 ): Promise<TalosMachines> {
-  const { addressOf, inventory, text } = options;
+  const { addressOf, inventory, serialsOf, text } = options;
   const { context, talosconfig: file } = config.talos ?? {};
   if (text === undefined && file === undefined) return noTalos;
   const { createTalos } = await import("#adapters/os/talos/mod.ts");
@@ -43,6 +49,7 @@ export async function openTalos(
       return address && { host: address.host, ...(address.talosPort !== undefined && { port: address.talosPort }) };
     },
     identityOf: (machine) => inventory.machine(machine),
+    ...(serialsOf && { serialsOf }),
     clock: systemClock,
   });
 }

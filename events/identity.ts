@@ -137,7 +137,17 @@ export function isPlaceholderSerial(serial: string): boolean {
 export interface Identity {
   readonly uuid?: string | undefined;
   readonly serial?: string | undefined;
+  /** In a report: further serials of the same machine. The inventory may have any of them. */
+  readonly otherSerials?: readonly string[] | undefined;
 }
+
+/** The usable serials in a report. */
+export const serialsIn = ({ serial, otherSerials = [] }: Identity): readonly string[] =>
+  [serial ?? "", ...otherSerials].filter((one) => !isPlaceholderSerial(one));
+
+/** Adds all serials of a machine to a report that has one of them. */
+export const withSerials = <Report extends Identity>(report: Report, otherSerials: readonly string[]): Report =>
+  otherSerials.some((one) => sameSerial(one, report.serial ?? "")) ? { ...report, otherSerials } : report;
 
 export interface IdentityComparison {
   /** Whether the uuid or the serial matches. */
@@ -151,9 +161,11 @@ export interface IdentityComparison {
  * report, is not compared: it neither matches nor differs.
  */
 export function compareIdentity(inventory: Identity, reported: Identity): IdentityComparison {
+  const serials = serialsIn(reported);
+  const serial = serials.find((one) => sameSerial(one, inventory.serial ?? "")) ?? serials[0];
   const compared = [
     { what: "uuid", is: reported.uuid, meant: inventory.uuid, isPlaceholder: isPlaceholderUuid, same: sameUuid },
-    { what: "serial", is: reported.serial, meant: inventory.serial, isPlaceholder: isPlaceholderSerial, same: sameSerial },
+    { what: "serial", is: serial, meant: inventory.serial, isPlaceholder: isPlaceholderSerial, same: sameSerial },
   ].flatMap(({ what, is, meant, isPlaceholder, same }) =>
     is === undefined || meant === undefined || isPlaceholder(is)
       ? []

@@ -48,8 +48,10 @@ export {
   plainAddress,
   sameSerial,
   sameUuid,
+  serialsIn,
   uuidByteOrders,
   uuidChecksum,
+  withSerials,
 } from "./identity.ts";
 export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";

@@ -5,7 +5,12 @@ import { type EventStore, encodeToken } from "./store.ts";
 export interface BmcIdentity {
   /** The BMC's uuid in every plausible byte order, lower case with dashes; the likeliest first. */
   readonly uuids: readonly string[];
+  /** The serial that the operating system reports, as far as the BMC knows it. */
   readonly serial?: string;
+  /** Further serials of this machine alone, such as that of its board. */
+  readonly otherSerials?: readonly string[];
+  /** Serials that other machines report too, such as that of a blade with several nodes. They identify nothing. */
+  readonly sharedSerials?: readonly string[];
   readonly manufacturer?: string;
   readonly model?: string;
   /** Firmware version of the BMC. */

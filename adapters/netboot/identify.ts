@@ -34,6 +34,21 @@ export function createIdentifier(machines: () => readonly Bootable[]): (seen: Se
   };
 }
 
+/** Also identifies a machine by its uuid or MAC if the serial that it sends is not the inventory's, but one of `serialsOf` that machine. */
+export function withOtherSerials(
+  identify: (seen: Seen) => Found,
+  serialsOf: ((machine: string) => Promise<readonly string[]>) | undefined,
+): (seen: Seen) => Promise<Found> {
+  return async (seen) => {
+    const found = identify(seen);
+    const { machine } = found.machine || seen.serials.length === 0 ? {} : identify({ ...seen, serials: [] });
+    if (!machine || !serialsOf) return found;
+    const own = (await serialsOf(machine.name)).map(normaliseSerial);
+    if (!seen.serials.every((one) => own.includes(normaliseSerial(one)))) return found;
+    return identify({ ...seen, serials: machine.serial === undefined ? [] : [machine.serial] });
+  };
+}
+
 function find(index: Index, seen: Seen): Found {
   const uuids = distinct(seen.uuids.filter((one) => !isPlaceholderUuid(one)).map((one) => normaliseUuid(one) ?? ""));
   const serials = distinct(seen.serials.filter((one) => !isPlaceholderSerial(one)).map(normaliseSerial));

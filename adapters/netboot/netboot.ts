@@ -5,7 +5,7 @@ import { Hono } from "hono";
 import { LightsoutError, messageOf, type RuntimeLog } from "#events";
 import { type Assets, isAssetPath } from "./assets.ts";
 import type { ClientCheck } from "./clients.ts";
-import { createIdentifier, type Seen } from "./identify.ts";
+import { createIdentifier, type Seen, withOtherSerials } from "./identify.ts";
 import type { Arms, Bootable, CachedAsset, DiskBoot, Refusal } from "./port.ts";
 import { autoexecScript, bootScript, diskScript, firstScript } from "./script.ts";
 import { type RequestContext, sendFile } from "./send.ts";
@@ -25,6 +25,8 @@ export interface NetbootOptions {
   readonly url: string;
   /** The machines. Must return a new array when the inventory has changed. */
   readonly machines: () => readonly Bootable[];
+  /** Every serial of a machine. Asked if it sends another one than the inventory has. Default: none. */
+  readonly serialsOf?: (machine: string) => Promise<readonly string[]>;
   readonly arms: Arms;
   /** Also fetches files that an armed machine requests and this worker does not have: another worker may have prepared the boot. */
   readonly assets: Pick<Assets, "find" | "ensure">;
@@ -61,7 +63,7 @@ const waitInMaintenance = "apiVersion: v1alpha1\nkind: NetworkDefaultActionConfi
 export function createNetboot(options: NetbootOptions): BootServer {
   const { arms, assets, log } = options;
   const url = baseOf(options.url);
-  const identify = createIdentifier(options.machines);
+  const identify = withOtherSerials(createIdentifier(options.machines), options.serialsOf);
   const diskBootOf = (machine: string) => options.diskBoot?.(machine) ?? "auto";
   const notice = (what: NetbootNotice["what"], c: RequestContext, detail: string, about: { machine?: string; run?: string } = {}) =>
     options.onNotice?.({ what, ...about, peer: peerOf(c), detail });
@@ -80,7 +82,7 @@ export function createNetboot(options: NetbootOptions): BootServer {
     });
 
   async function decide(c: RequestContext): Promise<string> {
-    const found = identify(seenIn(c));
+    const found = await identify(seenIn(c));
     if (!found.machine) {
       notice("script-disk", c, found.why);
       return diskScript("auto", "not a machine of the inventory, booting the disk");

@@ -41,6 +41,8 @@ export interface MachineStatus {
 export interface SystemInformation {
   readonly uuid?: string;
   readonly serial?: string;
+  /** Further serials, which the BMC of this machine reports beside `serial`. Present only if the inventory has one of them. */
+  readonly otherSerials?: readonly string[];
   readonly manufacturer?: string;
   readonly product?: string;
 }

@@ -91,6 +91,7 @@ export interface DrivenMachine {
   readonly serial?: string;
   readonly macs: readonly string[];
   readonly alive?: string;
+  readonly bootTime?: Duration;
 }
 
 export interface ProbeTarget {

@@ -43,6 +43,12 @@ export function numeric(value: unknown, ...path: readonly string[]): number | un
   return typeof parsed === "number" && Number.isFinite(parsed) ? parsed : undefined;
 }
 
+/** The time at `path` in milliseconds. Ignores years before 2001 and the year 9999, which BMCs report while their clock is not set. */
+export function timeOf(value: unknown, ...path: readonly string[]): number | undefined {
+  const ms = Date.parse(text(value, ...path) ?? "");
+  return ms >= Date.UTC(2001, 0) && ms < Date.UTC(9999, 0) ? ms : undefined;
+}
+
 /** The first 1,000 entries of the list at `path`. A single object counts as a list of one, because iDRAC sends single messages that way. */
 export function list(value: unknown, ...path: readonly string[]): readonly unknown[] {
   const found = at(value, ...path);

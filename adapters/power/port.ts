@@ -173,7 +173,7 @@ export interface LogEntry {
 
 export interface Activity {
   readonly firmwareUpdate: boolean;
-  /** True while POST or the boot runs; `undefined` if the BMC does not report it. */
+  /** True while the machine is in its firmware, and false if its BMC only rests in such a state; `undefined` if the BMC does not report it. */
   readonly booting?: boolean;
   /** Another reason to leave the machine alone, such as a backup of a VM. */
   readonly busy?: string;
@@ -188,6 +188,8 @@ export interface BmcAbout {
   readonly clock?: number;
   /** MAC addresses of the machine's network cards, lower case with colons. */
   readonly macs: readonly string[];
+  /** Those of the link between the host and its BMC. They identify nothing. */
+  readonly linkMacs?: readonly string[];
   /** What `lightsout doctor` reports about this protocol alone. */
   readonly checks?: readonly BmcCheck[];
 }

@@ -2,7 +2,7 @@ import { wayText } from "#adapters/operator/machines.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { BmcAbout, BmcIdentity, Capability } from "#adapters/power/port.ts";
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
-import { judgeIdentity } from "#functions/rules/identity.ts";
+import { judgeIdentity, vouchedSerials } from "#functions/rules/identity.ts";
 import { waysOf } from "#functions/rules/ways.ts";
 import type { MachineConfig } from "../schema.ts";
 import type { SubscriptionCheck } from "./bmc-events.ts";
@@ -45,7 +45,10 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
   await read(
     "identity",
     (signal) => powers.of(name).identity(signal),
-    (identity) => [checkIdentity(machine, identity)],
+    (identity) => {
+      context.serials.set(name, vouchedSerials(machine, identity));
+      return [checkIdentity(machine, identity)];
+    },
   );
   await read(
     "abilities",
@@ -55,7 +58,7 @@ export async function checkBmc(machine: MachineConfig, context: BmcContext, chec
   await read(
     "account",
     (signal) => powers.about(name, signal),
-    (about) => checkAbout("user" in bmc ? bmc.user : undefined, about, context.now()),
+    (about) => [...checkAbout("user" in bmc ? bmc.user : undefined, about, context.now()), ...checkMacs(machine, about)],
   );
   return [...certificate.findings, ...found, ...(await findings("events", withinMs, (signal) => checkEvents(powers.of(name), signal)))];
 }
@@ -101,6 +104,14 @@ function checkAbout(user: string | undefined, { account, checks = [], clock }: B
     ...checks,
     ...(clock === undefined ? [] : [judgeClock("the BMC", clock, now)]),
   ];
+}
+
+/** The boot server refuses a machine that boots from a card that `macs` lacks. */
+function checkMacs({ macs, name }: MachineConfig, { linkMacs = [] }: BmcAbout): readonly Finding[] {
+  const todo = `Take it out of the macs of ${name}`;
+  return macs
+    .filter((mac) => linkMacs.includes(mac))
+    .map((mac) => warning("macs", `${mac} is the link between the host and its BMC, and no network card`, todo));
 }
 
 function checkAccount(user: string, account: BmcAbout["account"]): Finding {

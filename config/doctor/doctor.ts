@@ -173,6 +173,7 @@ async function checkMachines(
     powers,
     pinned,
     states,
+    serials: new Map<string, readonly string[]>(),
     saw: (machine: string, fingerprint: string) => void seen.set(machine, fingerprint),
     now,
     withinMs,
@@ -181,9 +182,11 @@ async function checkMachines(
   const results: { name: string; found: readonly Finding[] }[] = [];
   const check = async ([index, machine]: readonly [number, Config["machines"][number]]) => {
     const sleeps = context.sleepers.get(machine.name);
+    const ofBmc = checkBmc(machine, bmcs, context.events).catch((error: unknown) => [broken("BMC", error)]);
+    const serials = ofBmc.then(() => bmcs.serials.get(machine.name) ?? []);
     const [bmc, os, alive] = await Promise.all([
-      checkBmc(machine, bmcs, context.events).catch((error: unknown) => [broken("BMC", error)]),
-      talos && !sleeps ? checkTalos(machine, talos, withinMs) : [],
+      ofBmc,
+      talos && !sleeps ? checkTalos(machine, talos, withinMs, serials) : [],
       checkAlive(machine, !cluster.absent),
     ]);
     const outlets = await checkMains(machine, mains.outlets(machine.name), states.get(machine.name), withinMs);

@@ -1,7 +1,7 @@
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { SystemInformation, TalosMachines } from "#adapters/os/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
-import { compareIdentity } from "#events";
+import { compareIdentity, withSerials } from "#events";
 import { machinesOf } from "../machines.ts";
 import { addressesOf, openTalos } from "../os.ts";
 import type { Config, MachineConfig } from "../schema.ts";
@@ -48,8 +48,17 @@ export async function openTalosFor(
   }
 }
 
-/** Checks that a machine's Talos answers, accepts the login, and runs on the expected machine. */
-export async function checkTalos(machine: MachineConfig, all: TalosMachines, withinMs: number): Promise<readonly Finding[]> {
+/**
+ * Checks that a machine's Talos answers, accepts the login, and runs on the expected machine.
+ *
+ * @param serials every serial that its BMC reports
+ */
+export async function checkTalos(
+  machine: MachineConfig,
+  all: TalosMachines,
+  withinMs: number,
+  serials: Promise<readonly string[]>,
+): Promise<readonly Finding[]> {
   const done = await tryWithin(withinMs, async (signal) => {
     const talos = all.of(machine.name);
     const { is, seen } = await talos.presence(signal);
@@ -66,9 +75,10 @@ export async function checkTalos(machine: MachineConfig, all: TalosMachines, wit
     if (is === "foreign")
       return [failure("Talos", seen, "Check that the address belongs to this machine and the talosconfig to its cluster")];
     const [{ tag }, system] = await Promise.all([talos.version(signal), talos.system(signal)]);
-    return [judge(machine, tag, system)];
+    return { tag, system };
   });
-  return "found" in done ? done.found : [broken("Talos", done.error)];
+  if ("error" in done) return [broken("Talos", done.error)];
+  return "tag" in done.found ? [judge(machine, done.found.tag, withSerials(done.found.system, await serials))] : done.found;
 }
 
 function judge({ serial, talos, uuid }: MachineConfig, tag: string, found: SystemInformation): Finding {

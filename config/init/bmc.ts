@@ -6,7 +6,7 @@ import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present } f
 import { notSetHere } from "../load.ts";
 import type { MachineConfig } from "../schema.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
-import { candidatesOf, findMachine, type Reported } from "./match.ts";
+import { candidatesOf, findMachine, type Reported, withoutShared } from "./match.ts";
 import type { Answer } from "./probe.ts";
 import { askFor, askName, nameFor, noTerminal } from "./questions.ts";
 
@@ -81,7 +81,8 @@ async function read(bmc: Bmc, clock: Clock) {
   const signal = AbortSignal.timeout(withinMs);
   try {
     const { raw } = await power.state(signal);
-    const { firmware, manufacturer, model, serial: given, uuids } = await power.identity(signal);
+    const { configured, firmware, manufacturer, model, otherSerials, serial: given, sharedSerials, uuids } = await power.identity(signal);
+    const can = await power.capabilities(signal);
     const { account, macs } = await power.about(signal);
     const uuid = uuids.find((one) => !isPlaceholderUuid(one));
     const serial = given === undefined || isPlaceholderSerial(given) ? undefined : given;
@@ -89,9 +90,13 @@ async function read(bmc: Bmc, clock: Clock) {
       ...(uuid === undefined && uuids.length > 0
         ? [`its uuid (${uuids[0]}) is a manufacturer's placeholder and does not identify it`]
         : []),
+      ...(sharedSerials ? [`its serial (${sharedSerials[0]}) is that of the other systems of this BMC too, and does not identify it`] : []),
+      ...(can.has("on")
+        ? []
+        : [`the BMC offers no way to switch it on${unit(bmc) === undefined ? "" : ": check that --system names the host"}`]),
       ...(account?.may === "too-little" ? [`the account is ${account.role}, which is not allowed to switch power`] : []),
     ];
-    return { firmware, notes, seen: { ...present({ uuid, serial, manufacturer, model }), power: raw, macs } };
+    return { configured, firmware, notes, otherSerials, seen: { ...present({ uuid, serial, manufacturer, model }), power: raw, macs } };
   } finally {
     await power.close();
     await opened.close?.();
@@ -104,12 +109,16 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
   const { address, certificate, kind } = device;
   const { bmc, written } = way;
   if (asked.terminal) asked.say("  Reading it; slow firmware needs a quarter of a minute");
-  const { firmware, notes, seen } = await logins.attempt(address, bmc, () => read(bmc, setup.clock));
-  const { macs, serial, uuid } = seen;
+  const { configured, firmware, notes, otherSerials, seen } = await logins.attempt(address, bmc, () => read(bmc, setup.clock));
   const isBmcOf = ({ bmc: own }: MachineConfig) => own !== undefined && isAt(own, device) && unit(own) === unit(bmc);
   const box = [seen.manufacturer, seen.model].filter(Boolean).join(" ") || "A machine";
-  if (asked.terminal) asked.say(`  ${box}${serial === undefined ? "" : `, serial ${serial}`}, power ${seen.power}`);
-  const reported = { uuid, serial, macs, address, isOneOfSeveral: unit(bmc) !== undefined, isBmcOf };
+  if (asked.terminal) asked.say(`  ${box}${seen.serial === undefined ? "" : `, serial ${seen.serial}`}, power ${seen.power}`);
+  const all = { ...seen, otherSerials, address, isOneOfSeveral: unit(bmc) !== undefined, isBmcOf };
+  // Without a name, the same serial under another uuid may be a machine with a new board.
+  const reported = asked.name === undefined ? all : withoutShared(machinesIn(draft), all);
+  const { macs, serial, uuid } = reported;
+  if (serial !== seen.serial || macs.length < seen.macs.length)
+    notes.push("a serial or MAC address that another machine of the file has too is left out");
   const name = await nameOf(setup, reported, way.host);
   const machine = findMachine(machinesIn(draft), reported, name);
 
@@ -122,7 +131,9 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
   });
   if (machine?.bmc && !isBmcOf(machine)) notes.push(`it keeps the bmc that the file has: ${machine.bmc.kind} at ${machine.bmc.address}`);
   if ((uuid ?? serial) === undefined && !(machine && isIdentified(machine)))
-    notes.push("neither uuid nor serial identifies it: write one of them, or acts on it are refused");
+    notes.push(
+      `neither uuid nor serial identifies it: write ${configured ? "its uuid, or acts on it ask first" : "one of them, or acts on it are refused"}`,
+    );
   const comment = `${box}${firmware === undefined ? "" : `, BMC firmware ${firmware}`}`.replace(/\s+/g, " ");
   if (Object.keys(keys).length > 0) draft.enter({ name, comment, keys });
   return {

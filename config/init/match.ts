@@ -15,7 +15,7 @@ export interface Reported extends Identity {
 
 function recognised(machine: MachineConfig, reported: Reported): string | undefined {
   if (compareIdentity(machine, { uuid: reported.uuid }).matches) return "uuid";
-  if (compareIdentity(machine, { serial: reported.serial }).matches) return "serial";
+  if (compareIdentity(machine, { serial: reported.serial, otherSerials: reported.otherSerials }).matches) return "serial";
   if (machine.macs.some((mac) => reported.macs.includes(mac))) return "MAC address";
   if (reported.isBmcOf(machine)) return "BMC address";
   return !reported.isOneOfSeveral && machine.address === reported.address ? "address" : undefined;
@@ -41,7 +41,9 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
   const { differs } = compareIdentity(match.machine, reported);
   const { bmc, name: own } = match.machine;
   if (differs !== undefined) {
-    const hint = match.by === "name" ? "Give it another name" : `Look at the machine, and correct ${own} in the file`;
+    const mayShare = ["serial", "MAC address"].includes(match.by) && isAnother(match.machine, reported);
+    const ifAnother = mayShare ? `. If it is another machine with the same ${match.by}, give it a new name with --name` : "";
+    const hint = match.by === "name" ? "Give it another name" : `Look at the machine, and correct ${own} in the file${ifAnother}`;
     throw refuse(`would be ${described}, but reports ${differs}`, hint);
   }
   if (match.by !== "name" || !bmc) return match.machine;
@@ -49,6 +51,24 @@ export function findMachine(machines: readonly MachineConfig[], reported: Report
     `would be ${described}, but ${own} has another bmc: ${bmc.kind} at ${bmc.address}`,
     `Give it another name, or first take bmc out of ${own} in the file`,
   );
+}
+
+/** Whether a machine of the file is certainly not the reported one: it has another uuid, and another BMC. */
+const isAnother = (machine: MachineConfig, reported: Reported): boolean =>
+  machine.bmc !== undefined && !reported.isBmcOf(machine) && compareIdentity(machine, { uuid: reported.uuid }).differs !== undefined;
+
+/** A report without the serial and the MAC addresses that other machines of the file have too, as the nodes of one chassis may. */
+export function withoutShared(machines: readonly MachineConfig[], reported: Reported): Reported {
+  const others = machines.filter((machine) => isAnother(machine, reported));
+  const isOwn = (serial: string): boolean => !others.some((other) => compareIdentity(other, { serial }).matches);
+  const taken = new Set(others.flatMap(({ macs }) => macs));
+  const { serial, otherSerials } = reported;
+  return {
+    ...reported,
+    serial: serial !== undefined && isOwn(serial) ? serial : undefined,
+    otherSerials: otherSerials?.filter(isOwn),
+    macs: reported.macs.filter((mac) => !taken.has(mac)),
+  };
 }
 
 /** The machines of the file that the device could belong to: they have no BMC, and their identity does not contradict its report. */

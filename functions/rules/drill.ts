@@ -31,7 +31,9 @@ export function whyLapsed(
   const unproven = isCutByOutlets(machine) ? whyUnproven(machine, drill) : undefined;
   if (unproven !== undefined) return `${unproven}: lightsout drill ${name}`;
   if (!identity) return undefined;
-  const now = describeHardware(identity, bmc);
+  // Which of a machine's serials comes first does not change the machine.
+  const serial = [identity.otherSerials ?? [], identity.sharedSerials ?? []].flat().find((one) => one === drill.hardware.serial);
+  const now = describeHardware({ ...identity, ...(serial !== undefined && { serial }) }, bmc);
   const changed = Object.keys({ ...drill.hardware, ...now }).find((key) => drill.hardware[key] !== now[key]);
   if (changed === undefined) return undefined;
   return `its ${changed} was ${drill.hardware[changed] ?? "unknown"} at its drill, but is ${now[changed] ?? "unknown"} now: lightsout drill ${name}`;

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
-import { isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, uuidByteOrders, uuidChecksum } from "#events";
+import { compareIdentity, isPlaceholderUuid, sameSerial, sameUuid, serialsIn, uuidByteOrders, uuidChecksum } from "#events";
 import { type Answer, allow, ask, refuse } from "./verdict.ts";
 
 /**
@@ -16,15 +16,20 @@ export function judgeIdentity(
   const { name, uuid, serial } = machine;
   if (bmc.configured !== undefined) return judgeNode(machine, node, `only the configuration ties ${bmc.configured} to it`);
   const bmcUuid = bmc.uuids.find(isUsable);
-  const bmcSerial = bmc.serial !== undefined && !isPlaceholderSerial(bmc.serial) ? bmc.serial : undefined;
+  const serials = serialsIn(bmc);
+  const [bmcSerial] = serials;
   if (uuid !== undefined && bmcUuid !== undefined && !bmc.uuids.some((item) => sameUuid(item, uuid))) {
     return refuse(`the BMC reports uuid ${bmcUuid}, but the inventory says ${name} has ${uuid}: this BMC belongs to another machine`);
   }
-  if (serial !== undefined && bmcSerial !== undefined && !sameSerial(bmcSerial, serial)) {
+  if (
+    serial !== undefined &&
+    bmcSerial !== undefined &&
+    ![...serials, ...(bmc.sharedSerials ?? [])].some((one) => sameSerial(one, serial))
+  ) {
     return refuse(`the BMC reports serial ${bmcSerial}, but the inventory says ${serial}: this BMC belongs to another machine`);
   }
   const byUuid = uuid !== undefined && bmcUuid !== undefined;
-  const bySerial = serial !== undefined && bmcSerial !== undefined;
+  const bySerial = serial !== undefined && serials.some((one) => sameSerial(one, serial));
   if (!byUuid && !bySerial)
     return refuse(`the identity of ${name} cannot be proven: set its uuid or serial in the inventory, as the BMC reports it`);
   const two = `BMC and inventory agree by ${byUuid ? "uuid" : "serial"}`;
@@ -63,6 +68,13 @@ const isUsable = (uuid: string) => !isPlaceholderUuid(uuid);
 const untied = (node: Pick<NodeView, "name">, machine: string, why: string): Answer =>
   ask(`Node ${node.name} cannot be matched to ${machine}: ${why}`);
 
+/** Every serial that a BMC reports, if the BMC belongs to this machine; otherwise none. */
+export function vouchedSerials(machine: Pick<Machine, "name" | "uuid" | "serial">, bmc: BmcIdentity): readonly string[] {
+  const serials = [...serialsIn(bmc), ...(bmc.sharedSerials ?? [])];
+  const { differs } = compareIdentity({ serial: machine.serial }, { otherSerials: serials });
+  return differs === undefined && judgeIdentity(machine, bmc, undefined).says === "allow" ? serials : [];
+}
+
 /** A source that can identify a machine. */
 export type Witness = "inventory" | "BMC" | "Node";
 
@@ -74,7 +86,7 @@ export function witnessesThatAgree(
 ): Witness[] {
   const sameAs = (known: string | undefined, told: readonly (string | undefined)[], same: typeof sameUuid) =>
     told.some((one) => known !== undefined && one !== undefined && same(one, known));
-  const bySerial = sameAs(serial, [bmc?.serial], sameSerial);
+  const bySerial = sameAs(serial, bmc ? serialsIn(bmc) : [], sameSerial);
   const withBmc = bySerial || sameAs(uuid, bmc?.uuids ?? [], sameUuid);
   const withNode = sameAs(uuid, [node?.systemUUID], sameUuid);
   const bmcWithNode = sameAs(node?.systemUUID, bmc?.uuids ?? [], sameUuid);

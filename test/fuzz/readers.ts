@@ -86,7 +86,7 @@ async function readLogOf(body: Json): Promise<unknown> {
           ? { Entries: { "@odata.id": "/entries" } }
           : body,
   });
-  const service = { logs: ["/logs"], quirks: dell } as unknown as Service;
+  const service = { logs: ["/logs"], others: [], quirks: dell } as unknown as Service;
   return await readLog("m1", { machine: "m1", get } as unknown as Client, service, 8);
 }
 

@@ -1,7 +1,7 @@
 import { pathOf } from "#adapters/power/fields.ts";
 import { overrideOf, planBoot } from "#adapters/power/redfish/boot.ts";
 import { contradiction, identityOf } from "#adapters/power/redfish/identity.ts";
-import { entryOf } from "#adapters/power/redfish/log.ts";
+import { entryOf } from "#adapters/power/redfish/log-entry.ts";
 import { statusOf } from "#adapters/power/redfish/readings.ts";
 import { notesOf, summarize } from "#adapters/power/redfish/reply.ts";
 import { quirksFor } from "#adapters/power/redfish/vendors.ts";

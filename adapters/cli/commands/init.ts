@@ -27,7 +27,7 @@ export function initCommand(program: Command, shell: Shell): void {
     .option("--legacy", "accept TLS 1.0, as BMCs made before about 2015 need")
     .option("--plain", "accept Intel AMT and Home Assistant without TLS")
     .option("--vm <vm...>", "the VMs to add from Proxmox, by number or name")
-    .option("--system <id>", "the machine's port on a PiKVM Switch, such as SwitchPort0")
+    .option("--system <id>", "which Redfish system, if there are several: a node of a blade, or SwitchPort0 of a PiKVM")
     .option("--outlet <outlet>", "the number of the outlet, or its entity in Home Assistant")
     .option("--feeds <machine>", "the machine in the file that the outlet feeds; --name adds a new one")
     .option("--out <file>", "the file to write", "lightsout.yaml")

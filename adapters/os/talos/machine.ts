@@ -1,5 +1,5 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError, readAll } from "#events";
+import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError, readAll, withSerials } from "#events";
 import type { Talos } from "../port.ts";
 import { bootstrap, reboot, reset, rollback, shutdown } from "./acts.ts";
 import { type Client, checkedMessage, createClient } from "./client.ts";
@@ -36,6 +36,8 @@ export interface MachineOptions {
   readonly address: TalosAddress;
   readonly credentials: () => Talosconfig;
   readonly expected: () => Identity;
+  /** Every serial of the expected machine. */
+  readonly serials: () => Promise<readonly string[]>;
   /** Fingerprint of the maintenance service's key, if it is known from the machine's console. */
   readonly fingerprint: () => string | undefined;
   readonly clock: Clock;
@@ -61,13 +63,19 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     tls: () => ({}),
     verify: (handshake) => verifyMaintenance(handshake, options.fingerprint()),
   });
+  const system: typeof readSystem = async (ask, signal) => {
+    const found = await readSystem(ask, signal);
+    const { serial } = options.expected();
+    if (compareIdentity({ serial }, found).differs === undefined) return found;
+    return withSerials(found, await options.serials());
+  };
   const clientOver = (session: typeof ours) =>
     createClient({
       machine,
       session,
       clock,
       timeoutMs: timeouts.call,
-      check: async (ask, signal) => checkIdentity(machine, options.expected(), await readSystem(ask, signal)),
+      check: async (ask, signal) => checkIdentity(machine, options.expected(), await system(ask, signal)),
     });
   const client = clientOver(ours);
   const { ask } = client;
@@ -81,7 +89,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     extensions: (signal) => readExtensions(ask, signal),
     status: (signal) => readStatus(ask, signal),
     upgradePending: (signal) => readUpgradePending(ask, signal),
-    system: (signal) => readSystem(ask, signal),
+    system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),
     nvidiaGpus: async (signal) => (await readPciDevices(ask, signal)).filter(isNvidiaGpu).length,
@@ -98,7 +106,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     diffConfiguration: (config, mode, signal) => diffConfiguration(client, config, mode, signal),
     async judgeConfiguration(config, signal) {
       // A worker that has taken the address of a control plane has a valid certificate too, and must not get the cluster's keys.
-      checkIdentity(machine, options.expected(), await readSystem(ask, signal));
+      checkIdentity(machine, options.expected(), await system(ask, signal));
       return await judgeConfiguration(client, config, clock, signal);
     },
     applyConfiguration: (permit, config, how) => applyConfiguration(client, permit, config, how),
@@ -108,7 +116,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     pullImage: (image, signal, into = "system") => pullImage(client, image, into, timeouts.long, signal),
     upgrade: (permit, image, how = {}) => upgrade(client, permit, image, how, timeouts.long),
     rollback: (permit) => rollback(client, permit),
-    maintenance: createMaintenance(clientOver(unconfigured)),
+    maintenance: createMaintenance(clientOver(unconfigured), system),
   };
   return {
     talos,

@@ -2,7 +2,7 @@ import { UnsupportedError } from "#events";
 import type { TalosMaintenance, TalosVersion } from "../port.ts";
 import type { Ask, Client } from "./client.ts";
 import { diffConfiguration, sendConfiguration } from "./config.ts";
-import { readStatus, readSystem } from "./facts.ts";
+import { readStatus, type readSystem } from "./facts.ts";
 import { ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
 import { readDisks, readPciDevices } from "./hardware.ts";
 import { getResource } from "./resources.ts";
@@ -10,11 +10,11 @@ import { text } from "./spec.ts";
 import { parseTag, readVersion } from "./versions.ts";
 
 /** The calls that every version allows without authentication on a machine that has no configuration. */
-export function createMaintenance(client: Client): TalosMaintenance {
+export function createMaintenance(client: Client, system: typeof readSystem): TalosMaintenance {
   const { ask, machine } = client;
   return {
     version: (signal) => readMaintenanceVersion(ask, machine, signal),
-    system: (signal) => readSystem(ask, signal),
+    system: (signal) => system(ask, signal),
     disks: (signal) => readDisks(ask, signal),
     pciDevices: (signal) => readPciDevices(ask, signal),
     status: (signal) => readStatus(ask, signal),

@@ -12,6 +12,8 @@ export interface TalosOptions {
   readonly addressOf: (machine: string) => TalosAddress | undefined;
   /** The expected identity. A machine that reports a different identity is never changed. @default nothing is known */
   readonly identityOf?: (machine: string) => Identity | undefined;
+  /** Every serial of a machine. Asked if it reports another one than expected. @default none */
+  readonly serialsOf?: (machine: string) => Promise<readonly string[]>;
   /**
    * Key fingerprint of a machine in maintenance, from its console. @default unknown: any machine in maintenance at the address is accepted
    */
@@ -52,6 +54,7 @@ export function createTalos(options: TalosOptions): TalosMachines {
         address,
         credentials: load,
         expected: () => options.identityOf?.(machine) ?? {},
+        serials: async () => (await options.serialsOf?.(machine)) ?? [],
         fingerprint: () => options.fingerprintOf?.(machine),
         clock,
         timeouts,

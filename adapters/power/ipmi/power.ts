@@ -139,8 +139,15 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
         const device = await bmc.need(getDeviceId);
         const uuids = await readUuids(bmc);
         const { manufacturer = `IANA enterprise ${device.manufacturer}`, product, serials } = await fruOf(bmc);
-        const [serial] = serials;
-        return { uuids, manufacturer, firmware: device.firmware, ...(serial && { serial }), ...(product && { model: product }) };
+        const [serial, ...otherSerials] = serials;
+        return {
+          uuids,
+          manufacturer,
+          firmware: device.firmware,
+          ...(serial && { serial }),
+          ...(otherSerials.length > 0 && { otherSerials }),
+          ...(product && { model: product }),
+        };
       }),
     lastReset: (signal) =>
       read("read last reset", signal, async (bmc) =>

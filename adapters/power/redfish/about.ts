@@ -1,33 +1,48 @@
-import { type Fields, link, links, text, texts } from "../fields.ts";
+import { type Fields, link, text, texts } from "../fields.ts";
 import type { BmcAbout } from "../port.ts";
 import { type Client, optional } from "./client.ts";
+import { optionalMembers } from "./collection.ts";
 import type { Service } from "./discovery.ts";
+import { idOf } from "./systems.ts";
 
 /** Most accounts to read: an iDRAC lists 17 slots. */
 const maxAccounts = 32;
-const maxCards = 16;
+const maxCards = 64;
+
+/**
+ * Whether an interface is the USB link between the host and its BMC. Nothing boots from it, and on Supermicro's boards all have the same
+ * MAC address.
+ */
+const leadsToBmc = (path: string, card: Fields, mac: string): boolean =>
+  link(card, "Links", "HostInterface") !== undefined || /^(ToManager|.*usb\d*)$/i.test(idOf(path)) || mac === "be:3a:f2:b6:05:9f";
 
 /** Reads the account of `user`, the BMC's clock and the machine's MAC addresses, as far as the account may read them. */
 export async function readAbout(client: Client, service: Service, user: string, signal?: AbortSignal): Promise<BmcAbout> {
   const read = async (path: string | undefined): Promise<Fields> => (path === undefined ? {} : optional(client, path, signal));
-  const account = await readAccount(read, service.accounts, user);
+  const account = await readAccount(read, await optionalMembers(client, link(await read(service.accounts), "Accounts"), signal), user);
   const clock = Date.parse(text(await read(service.manager), "DateTime") ?? "");
-  const cards = links(await read(link(service.shape, "EthernetInterfaces")), "Members").slice(0, maxCards);
-  const macs = new Set<string>();
-  for (const path of cards) {
+  const [macs, linkMacs] = [new Set<string>(), new Set<string>()];
+  for (const path of (await optionalMembers(client, link(service.shape, "EthernetInterfaces"), signal)).slice(0, maxCards)) {
     const card = await read(path);
-    const mac = (text(card, "PermanentMACAddress") ?? text(card, "MACAddress"))?.toLowerCase();
-    if (mac !== undefined && /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(mac) && mac !== "00:00:00:00:00:00") macs.add(mac);
+    const mac = ["PermanentMACAddress", "MACAddress"]
+      .map((name) => text(card, name)?.toLowerCase().replaceAll("-", ":") ?? "")
+      .find((one) => /^([0-9a-f]{2}:){5}[0-9a-f]{2}$/.test(one) && !/^(00:){5}00$|^(ff:){5}ff$/.test(one));
+    if (mac !== undefined) (leadsToBmc(path, card, mac) ? linkMacs : macs).add(mac);
   }
-  return { ...(account && { account }), ...(Number.isFinite(clock) && { clock }), macs: [...macs] };
+  return {
+    ...(account && { account }),
+    ...(Number.isFinite(clock) && { clock }),
+    macs: [...macs],
+    ...(linkMacs.size > 0 && { linkMacs: [...linkMacs] }),
+  };
 }
 
 async function readAccount(
   read: (path: string | undefined) => Promise<Fields>,
-  service: string | undefined,
+  accounts: readonly string[],
   user: string,
 ): Promise<BmcAbout["account"]> {
-  for (const path of links(await read(link(await read(service), "Accounts")), "Members").slice(0, maxAccounts)) {
+  for (const path of accounts.slice(0, maxAccounts)) {
     const found = await read(path);
     if (text(found, "UserName") !== user) continue;
     const role = text(found, "RoleId");

@@ -1,9 +1,9 @@
-import { DeviceError } from "#events";
+import { type Clock, DeviceError } from "#events";
 import { link, pathOf, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
 import type { Http, JsonExchange } from "./http.ts";
-import { accepted, notesOf, type Reply } from "./reply.ts";
+import { accepted, hasNoFreeSession, isPassing, maxWaits, notesOf, type Reply, waitIfAsked } from "./reply.ts";
 
 /** `auto` logs in with a session, and falls back to Basic if the BMC has no sessions or no free one. */
 export type RedfishAuth = "auto" | "session" | "basic";
@@ -24,21 +24,33 @@ export interface Auth {
 }
 
 /** @param mode default `auto` */
-export function createAuth(options: { machine: string; user: string; password: string; mode?: RedfishAuth; governor: Governor }): Auth {
-  const { machine, user, password, mode = "auto", governor } = options;
+export function createAuth(options: {
+  machine: string;
+  user: string;
+  password: string;
+  mode?: RedfishAuth;
+  governor: Governor;
+  clock: Clock;
+}): Auth {
+  const { machine, user, password, mode = "auto", governor, clock } = options;
   const basic = { authorization: `Basic ${Buffer.from(`${user}:${password}`, "utf8").toString("base64")}` };
   let session: { token: string; location: string | undefined } | undefined;
   let hadSession = false;
   let useBasic = mode === "basic";
+  /** Basic stands in while no session is free. Many BMCs have it turned off, so its refusal then says nothing about the password. */
+  let standIn: "untried" | "in-use" | "refused" = "untried";
   let pending: Promise<void> | undefined;
 
-  // A login changes nothing on the machine, so it is retried after a broken connection, like a read.
+  // A login changes nothing on the machine, so it is retried after a broken connection and after `Retry-After`, like a read.
   const send = async (http: Http, request: JsonExchange): Promise<Reply> => {
     const once = () => governor.turn("login", () => http.exchange(request));
-    return once().catch((error: unknown) => {
-      if (brokeOff(error)) return once();
-      throw error;
-    });
+    for (let waits = 0; ; waits += 1) {
+      const reply = await once().catch((error: unknown) => {
+        if (brokeOff(error)) return once();
+        throw error;
+      });
+      if (waits === maxWaits || !(await waitIfAsked(reply, clock, { target: machine, operation: "login" }, request.signal))) return reply;
+    }
   };
 
   const login = async (http: Http, signal?: AbortSignal) => {
@@ -57,11 +69,13 @@ export function createAuth(options: { machine: string; user: string; password: s
       hadSession = true;
       return;
     }
-    if (mode === "auto" && !hadSession && withoutSessions(reply)) {
-      useBasic = true;
-      return;
+    if (refusesCredentials(reply)) throw refused(reply);
+    if (mode === "auto" && !hadSession && standIn === "untried") {
+      if (hasNoFreeSession(reply)) standIn = "in-use";
+      // Without a SessionService the answer is 404 or 405 (sushy-tools). After a 400 without a reason, Basic shows whether the password is wrong.
+      useBasic = standIn === "in-use" || ([400, 404, 405].includes(reply.status) && !isPassing(reply));
+      if (useBasic) return;
     }
-    if ([400, 401, 403].includes(reply.status)) throw refused(reply);
     accepted(reply, { target: machine, operation: "login", changes: false });
     throw new DeviceError(
       "LO_BMC_PROTOCOL",
@@ -106,6 +120,11 @@ export function createAuth(options: { machine: string; user: string; password: s
       return session ? { "x-auth-token": session.token } : basic;
     },
     rejected(used) {
+      if (used.authorization !== undefined && standIn !== "untried") {
+        standIn = "refused";
+        useBasic = false;
+        return true;
+      }
       if (used.authorization !== undefined) {
         governor.rejected();
         return false;
@@ -127,8 +146,11 @@ export function createAuth(options: { machine: string; user: string; password: s
   };
 }
 
-/** Whether the BMC has no SessionService (404, 405: sushy-tools) or no free session (503; iDRAC reports it as RAC0218). */
-function withoutSessions(reply: Reply): boolean {
-  if (reply.status === 404 || reply.status === 405) return true;
-  return reply.status === 503 && notesOf(reply.body).some((note) => ["RAC0218", "SessionLimitExceeded"].includes(note.key));
+/** iLO refuses a wrong password with 400, and says so. Every other 400 is about something else. */
+function refusesCredentials(reply: Reply): boolean {
+  if (isPassing(reply)) return false;
+  const saysSo = notesOf(reply.body).some(({ key }) =>
+    /Unauthorized|Credential|NoValidSession|AccessDenied|PasswordChangeRequired/.test(key),
+  );
+  return reply.status === 401 || reply.status === 403 || (reply.status === 400 && saysSo);
 }

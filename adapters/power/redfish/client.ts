@@ -4,7 +4,7 @@ import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
 import type { Auth } from "./auth.ts";
 import type { Http } from "./http.ts";
-import { accepted, objectOf, type Reply } from "./reply.ts";
+import { accepted, isUnauthorized, maxWaits, objectOf, type Reply, waitIfAsked } from "./reply.ts";
 
 /** A request that changes something. `gate` is the permit's gate, awaited immediately before the request is sent. */
 interface Change {
@@ -24,16 +24,12 @@ export interface Client {
    * `Retry-After`.
    */
   get(path: string, signal?: AbortSignal): Promise<{ body: Fields; reply: Reply }>;
-  /** Like `get`, for task monitors: accepts any 2xx response with any body. */
+  /** Like `get`, but returns the response whatever its status and body. */
   poll(path: string, signal?: AbortSignal): Promise<Reply>;
   /** Sends exactly one request and returns the response, whatever its status. Never retries, follows a redirect or logs in again. */
   change(change: Change): Promise<Reply>;
   close(): Promise<void>;
 }
-
-/** The longest wait for one `Retry-After`, in milliseconds, and the number of such waits per read. */
-const longestWaitMs = 30_000;
-const waits = 3;
 
 /** Combines a connection, the shared session and the BMC's governor. */
 export function createClient(options: { machine: string; http: Http; auth: Auth; governor: Governor; clock: Clock }): Client {
@@ -42,7 +38,7 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
   const poll = async (path: string, signal?: AbortSignal): Promise<Reply> => {
     const operation = `GET ${path}`;
     let where = path;
-    const left = { login: 1, reset: 1, redirects: 3, waits };
+    const left = { login: 1, reset: 1, redirects: 3, waits: maxWaits };
     for (;;) {
       const headers = await auth.headers(http, signal);
       let reply: Reply;
@@ -54,33 +50,21 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
         continue;
       }
       const target = redirect(reply, http.origin, machine, operation);
-      const wait = [429, 503].includes(reply.status) ? retryAfter(reply, clock) : undefined;
-      if (reply.status === 401 && auth.rejected(headers) && left.login > 0) left.login -= 1;
+      if (isUnauthorized(reply) && auth.rejected(headers) && left.login > 0) left.login -= 1;
       else if (target !== undefined && left.redirects > 0) {
         left.redirects -= 1;
         where = target;
-      } else if (wait !== undefined && left.waits > 0) {
-        left.waits -= 1;
-        await pause(wait, operation, signal);
-      } else return accepted(reply, { target: machine, operation, changes: false });
-    }
-  };
-
-  const pause = async (ms: number, operation: string, signal?: AbortSignal) => {
-    try {
-      await clock.sleep(ms, signal);
-    } catch (cause) {
-      throw new DeviceError("LO_BMC_TIMEOUT", { target: machine, operation, effect: "none" }, "the BMC was busy until the time ran out", {
-        cause,
-      });
+      } else if (left.waits > 0 && (await waitIfAsked(reply, clock, { target: machine, operation }, signal))) left.waits -= 1;
+      else return reply;
     }
   };
 
   return {
     machine,
     async get(path, signal) {
-      const reply = await poll(path, signal);
-      return { body: objectOf(reply, { target: machine, operation: `GET ${path}` }), reply };
+      const about = { target: machine, operation: `GET ${path}` };
+      const reply = accepted(await poll(path, signal), { ...about, changes: false });
+      return { body: objectOf(reply, about), reply };
     },
     poll,
     async change({ headers, ...request }) {
@@ -88,12 +72,16 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
       const reply = await governor.turn(`${request.method} ${request.path}`, () =>
         http.exchange({ ...request, headers: { ...login, ...headers }, changes: true }),
       );
-      if (reply.status === 401) auth.rejected(login);
+      if (isUnauthorized(reply)) auth.rejected(login);
       return reply;
     },
     close: () => http.close(),
   };
 }
+
+/** Whether the BMC has answered, but not with the resource. */
+export const isRefusal = (error: unknown): boolean =>
+  error instanceof DeviceError && (error.code === "LO_BMC_REFUSED" || error.code === "LO_BMC_PROTOCOL");
 
 /**
  * Reads a resource that may be missing although it is linked. Returns an empty object if the BMC refuses the request or sends no valid
@@ -103,7 +91,7 @@ export async function optional(client: Client, path: string, signal?: AbortSigna
   try {
     return (await client.get(path, signal)).body;
   } catch (error) {
-    if (error instanceof DeviceError && (error.code === "LO_BMC_REFUSED" || error.code === "LO_BMC_PROTOCOL")) return {};
+    if (isRefusal(error)) return {};
     throw error;
   }
 }
@@ -122,12 +110,4 @@ function redirect(reply: Reply, origin: string, machine: string, operation: stri
       hint: "Lightsout follows no redirects to another host; set the BMC's address to one that does not redirect",
     },
   );
-}
-
-/** Milliseconds to wait before the next request, at most 30 s; `undefined` without a valid `Retry-After`. */
-export function retryAfter(reply: Reply, clock: Clock): number | undefined {
-  const header = reply.header("retry-after")?.trim();
-  if (!header) return undefined;
-  const ms = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - clock.now();
-  return Number.isFinite(ms) ? Math.min(Math.max(0, ms), longestWaitMs) : undefined;
 }

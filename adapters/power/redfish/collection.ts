@@ -1,11 +1,26 @@
 import { DeviceError } from "#events";
-import { at, type Fields, link, pathOf } from "../fields.ts";
-import type { Client } from "./client.ts";
+import { at, type Fields, link, numeric, pathOf, text } from "../fields.ts";
+import { type Client, isRefusal } from "./client.ts";
+import { statusOfError } from "./reply.ts";
 
 /** Most pages to read from one collection. */
 const maxPages = 100;
 /** Most members to read from a collection other than a log: a multi-node chassis lists dozens of systems. */
 const maxMembers = 1000;
+
+/** The next page, if the page names one: as DSP0266 does, as OData does (Intel S2600BP), or by its number (iLO 4). */
+function namedNext(page: Fields, collection: string): string | undefined {
+  const [path = ""] = collection.split("?");
+  for (const name of ["Members@odata.nextLink", "@odata.nextLink", "odata.nextLink"]) {
+    const reference = text(page, name);
+    const next = reference?.startsWith("?") ? pathOf(path + reference) : (pathOf(at(page, name)) ?? link(page, name));
+    if (next !== undefined) return next;
+  }
+  const number = numeric(page, "links", "NextPage", "page");
+  return number === undefined ? undefined : `${path}?page=${number}`;
+}
+
+const nameOf = (member: unknown): string | undefined => link(member) ?? text(member, "Id");
 
 /**
  * Yields the members of a collection page by page, until the caller stops. Throws `LO_BMC_PROTOCOL` (effect none) if the collection has
@@ -19,17 +34,31 @@ export async function* pagesOf(client: Client, collection: string, most: number,
       hint: "Update the BMC's firmware, or restart the BMC",
     });
   let members = 0;
+  let first: string | undefined;
+  let isGuess = false;
   for (let page: string | undefined = collection; page !== undefined; ) {
     if (read.has(page)) throw endless(`its pages form a loop: after ${read.size} of them, ${page} comes again`);
     if (read.size === maxPages) throw endless(`it has more than ${maxPages} pages; ${members} members were read until then`);
     read.add(page);
-    const { body }: { body: Fields } = await client.get(page, signal);
+    let body: Fields;
+    try {
+      ({ body } = await client.get(page, signal));
+    } catch (error) {
+      // Some firmware names a page after the last one.
+      if (read.size > 1 && (isGuess ? isRefusal(error) : statusOfError(error) === 404)) return;
+      throw error;
+    }
     const found = at(body, "Members");
     const listed: readonly unknown[] = Array.isArray(found) ? found : [];
+    // A BMC that ignores `$skip` sends the first page again.
+    if (isGuess && nameOf(listed[0]) === first) return;
+    if (read.size === 1) first = nameOf(listed[0]);
     members += listed.length;
     if (members > most) throw endless(`it lists at least ${members} members, and Lightsout reads at most ${most}`);
     yield listed;
-    page = pathOf(at(body, "Members@odata.nextLink"));
+    page = namedNext(body, collection);
+    isGuess = page === undefined && listed.length > 0 && members < (numeric(body, "Members@odata.count") ?? 0);
+    if (isGuess) page = `${collection}${collection.includes("?") ? "&" : "?"}$skip=${members}`;
   }
 }
 
@@ -44,3 +73,18 @@ export async function members(client: Client, collection: string, signal?: Abort
   }
   return found;
 }
+
+/** The members as the pages list them, for a collection that may be missing although it is linked: as many as the BMC hands out. */
+export async function listedIn(client: Client, collection: string | undefined, signal?: AbortSignal): Promise<readonly unknown[]> {
+  const found: unknown[] = [];
+  try {
+    if (collection !== undefined) for await (const page of pagesOf(client, collection, maxMembers, signal)) found.push(...page);
+  } catch (error) {
+    if (!isRefusal(error)) throw error;
+  }
+  return found;
+}
+
+/** Like `listedIn`, but only the links. */
+export const optionalMembers = async (client: Client, collection: string | undefined, signal?: AbortSignal): Promise<readonly string[]> =>
+  (await listedIn(client, collection, signal)).flatMap((member) => link(member) ?? []);

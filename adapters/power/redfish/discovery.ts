@@ -1,8 +1,10 @@
 import { DeviceError } from "#events";
 import { at, type Fields, fields, link, links, list, pathOf, text, texts } from "../fields.ts";
-import { type Client, optional } from "./client.ts";
-import { members } from "./collection.ts";
-import { contradiction, type Expected } from "./identity.ts";
+import { type Client, isRefusal } from "./client.ts";
+import { members, optionalMembers } from "./collection.ts";
+import { type Expected, hasIdentity } from "./identity.ts";
+import { statusOfError } from "./reply.ts";
+import { isSamePath, type Picked, pickSystem } from "./systems.ts";
 import type { Quirks } from "./vendors.ts";
 import { quirksFor, unnamedVendor } from "./vendors.ts";
 
@@ -13,13 +15,16 @@ export interface Action {
 }
 
 /** Where the BMC keeps the resources of one machine. Found by following links; ids and paths are never guessed. */
-export interface Service {
+export interface Service extends Pick<Picked, "others" | "neighbours"> {
   readonly quirks: Quirks;
   readonly system: string;
   readonly manager: string | undefined;
+  /** The first chassis of the system. `chassisOf` finds all. */
   readonly chassis: string | undefined;
-  /** Whether the chassis links to anything that may hold a power meter. */
-  readonly metered: boolean;
+  /** That chassis as read at discovery; empty if it is missing. */
+  readonly enclosure: Fields;
+  /** The collection of the BMC's chassis. */
+  readonly allChassis: string | undefined;
   readonly updates: string | undefined;
   readonly accounts: string | undefined;
   readonly events: string | undefined;
@@ -36,43 +41,60 @@ export interface Service {
   readonly proof: "LastResetTime" | "LastBootTimeSeconds" | undefined;
   /** The system as read at discovery. It shows which properties exist, not their current values. */
   readonly shape: Fields;
+  /** An optional resource has failed in a way that may pass. */
+  readonly isPartial: boolean;
 }
 
-/** Reads root, system, manager and their actions. This takes 5 to 8 requests, so cache the result. */
+/** Reads root, system, manager and their actions. This takes 5 to 8 requests, so cache the result. Only root and system are needed. */
 export async function discover(machine: string, client: Client, expect: Expected, signal?: AbortSignal): Promise<Service> {
-  const read = async (path: string) => (await client.get(path, signal)).body;
-  const root = await read("/redfish/v1/");
-  const readOptional = (path: string) => optional(client, path, signal);
-  const missing = (what: string) =>
-    new DeviceError("LO_BMC_PROTOCOL", { target: machine, operation: "discovery", effect: "none" }, `the service has no ${what}`);
+  const root = (await client.get("/redfish/v1/", signal)).body;
+  let isPartial = false;
+  const readOptional = async (path: string | undefined): Promise<Fields> => {
+    try {
+      return path === undefined ? {} : (await client.get(path, signal)).body;
+    } catch (error) {
+      if (!isRefusal(error) && statusOfError(error) !== 503) throw error;
+      isPartial ||= (statusOfError(error) ?? 500) >= 500;
+      return {};
+    }
+  };
 
   const collection = link(root, "Systems");
-  if (collection === undefined) throw missing("Systems");
-  const { path, body: shape } = await pick(machine, await members(client, collection, signal), expect, read);
-  const managerPath = links(shape, "Links", "ManagedBy")[0] ?? (await only(client, link(root, "Managers"), signal));
-  const chassis = links(shape, "Links", "Chassis")[0] ?? (await only(client, link(root, "Chassis"), signal));
-  const manager = managerPath === undefined ? {} : await read(managerPath);
-  const enclosure = chassis === undefined ? {} : await read(chassis);
+  if (collection === undefined)
+    throw new DeviceError("LO_BMC_PROTOCOL", { target: machine, operation: "discovery", effect: "none" }, "the service has no Systems");
+  const { path, body: shape, others, neighbours } = await pickSystem(client, await members(client, collection, signal), expect, signal);
+  const managerPath =
+    links(shape, "Links", "ManagedBy")[0] ??
+    (await findManager(await optionalMembers(client, link(root, "Managers"), signal), path, readOptional));
+  const allChassis = link(root, "Chassis");
+  const chassis = links(shape, "Links", "Chassis")[0] ?? only(others.length > 0 ? [] : await optionalMembers(client, allChassis, signal));
+  const manager = await readOptional(managerPath);
+  const enclosure = await readOptional(chassis);
 
   const ofRoot = [text(root, "Vendor"), ...Object.keys(fields(root, "Oem")), text(root, "Product")];
   // bmcweb names itself only in its manager resource.
   const names = [...ofRoot, text(manager, "Model"), ...Object.keys(fields(manager, "Oem")), text(shape, "Manufacturer")];
   // A system that has a uuid or a serial is behind a real BMC, whatever its root looks like.
-  if (!Object.hasOwn(shape, "UUID") && !Object.hasOwn(shape, "SerialNumber")) names.push(unnamedVendor(root));
+  if (!hasIdentity(shape)) names.push(unnamedVendor(root));
+  const reset = await action(shape, "#ComputerSystem.Reset", readOptional);
+  const managerReset = await action(manager, "#Manager.Reset", readOptional);
   return {
     quirks: quirksFor(names.filter((name) => name !== undefined)),
     system: path,
+    others,
+    neighbours,
     manager: managerPath,
     chassis,
-    metered: ["EnvironmentMetrics", "Power", "PowerSubsystem"].some((name) => link(enclosure, name) !== undefined),
+    allChassis,
+    enclosure,
     updates: link(root, "UpdateService"),
     accounts: link(root, "AccountService"),
     events: link(root, "EventService"),
     tasks: link(root, "Tasks"),
     logs: [shape, manager, enclosure].flatMap((owner) => link(owner, "LogServices") ?? []),
     media: [shape, manager].flatMap((owner) => link(owner, "VirtualMedia") ?? []),
-    reset: await action(shape, "#ComputerSystem.Reset", readOptional),
-    managerReset: await action(manager, "#Manager.Reset", readOptional),
+    reset,
+    managerReset,
     expand: at(root, "ProtocolFeaturesSupported", "ExpandQuery", "Levels") === true ? "$expand=.($levels=1)" : "",
     proof: Object.hasOwn(shape, "LastResetTime")
       ? "LastResetTime"
@@ -80,43 +102,25 @@ export async function discover(machine: string, client: Client, expect: Expected
         ? "LastBootTimeSeconds"
         : undefined,
     shape,
+    isPartial,
   };
 }
 
-async function only(client: Client, collection: string | undefined, signal?: AbortSignal): Promise<string | undefined> {
-  const found = collection === undefined ? [] : await members(client, collection, signal);
-  return found.length === 1 ? found[0] : undefined;
-}
+const only = (paths: readonly string[]): string | undefined => (paths.length === 1 ? paths[0] : undefined);
 
-/** The last part of a system's path, which is its Id. */
-export const idOf = (path: string): string => path.replace(/\/$/, "").split("/").at(-1) ?? "";
+const maxManagers = 16;
 
-/** Picks the machine's system. Of several, the one that is named is used, or else the one with the expected uuid or serial. */
-async function pick(
-  machine: string,
-  paths: readonly string[],
-  expect: Expected,
-  read: (path: string) => Promise<Fields>,
-): Promise<{ path: string; body: Fields }> {
-  const ids = paths.slice(0, 21).map(idOf).join(", ");
-  const correct = `Set this machine's uuid or serial in lightsout.yaml to what its BMC reports${ids && `, or bmc.system to one of ${ids}`}`;
-  const refuse = (why: string, hint = correct) =>
-    new DeviceError("LO_BMC_IDENTITY", { target: machine, operation: "discovery", effect: "none" }, why, { hint });
-  const [first] = expect.system === undefined ? paths : paths.filter((path) => idOf(path) === expect.system);
-  if (first === undefined) throw refuse(`the BMC lists no system${expect.system === undefined ? "" : ` ${expect.system}`}`);
-  if (paths.length === 1 || expect.system !== undefined) return { path: first, body: await read(first) };
-  if ((expect.uuid ?? expect.serial) === undefined) {
-    const hint = `Name one of ${ids}: with lightsout init --system, or in bmc.system`;
-    throw refuse(`the BMC has ${paths.length} systems, and nothing says which one is meant`, hint);
+/** The manager of a system that links to none: the only one, the one that links to the system, or the only BMC. */
+async function findManager(paths: readonly string[], system: string, read: (path: string) => Promise<Fields>): Promise<string | undefined> {
+  if (paths.length === 1) return paths[0];
+  const bmcs: string[] = [];
+  for (const path of paths.slice(0, maxManagers)) {
+    const manager = await read(path);
+    const servers = links(manager, "Links", "ManagerForServers");
+    if (servers.some((one) => isSamePath(one, system))) return path;
+    if (servers.length === 0 && text(manager, "ManagerType") === "BMC") bmcs.push(path);
   }
-  const matching: { path: string; body: Fields }[] = [];
-  for (const path of paths) {
-    const body = await read(path);
-    if (contradiction(body, expect).matched > 0 && contradiction(body, expect).why === undefined) matching.push({ path, body });
-  }
-  const [match] = matching;
-  if (match && matching.length === 1) return match;
-  throw refuse(`${matching.length} of the BMC's ${paths.length} systems have the expected uuid and serial`);
+  return only(bmcs);
 }
 
 /** An action with its allowed types, which are listed inline or in `@Redfish.ActionInfo`. */

@@ -1,3 +1,4 @@
+import { milliseconds } from "#events";
 import { hostInUrl } from "../../url-host.ts";
 import { choice, text } from "../../values.ts";
 import { lifeOf, login, network, powerDriver } from "../driver.ts";
@@ -42,6 +43,7 @@ export const redfish = powerDriver({
           auth,
           expect: { uuid: machine.uuid, serial: machine.serial, system },
           life: lifeOf(machine, options.os),
+          ...(machine.bootTime && { bootMs: milliseconds(machine.bootTime) }),
           overIpmi: (port) => consoles.create(machine, { address, port, user, password }),
         });
       },

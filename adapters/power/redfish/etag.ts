@@ -19,9 +19,12 @@ export function etagVariants(etag: string | undefined): readonly (string | undef
   return [...new Set([etag, strong, plain, plain.replaceAll('"', "")]), undefined];
 }
 
+/** How often a PATCH is sent again because the resource has changed since it was read. */
+const maxChanges = 2;
+
 /**
- * PATCHes `path` with each of the `etagVariants` in turn. Tries the next value only if the BMC refused the last one with a failed
- * precondition, which has no effect. Awaits the gate before each request.
+ * PATCHes `path`, and sends it again only after a failed precondition, which has no effect: with the new ETag if the resource has changed,
+ * else with the next of the `etagVariants`. Awaits the gate before each request.
  */
 export async function patch(
   client: Client,
@@ -29,15 +32,23 @@ export async function patch(
   body: Fields,
   options: { etag: string | undefined; gate?: () => Promise<void>; signal?: AbortSignal | undefined },
 ): Promise<Reply> {
-  const [first, ...others] = etagVariants(options.etag);
-  const send = (match: string | undefined) => {
-    const headers = match === undefined ? {} : { "if-match": match };
-    return client.change({ method: "PATCH", path, body, headers, gate: options.gate, signal: options.signal });
-  };
-  let reply = await send(first);
-  for (const match of others) {
-    if (reply.status !== 412 && reply.status !== 428) break;
-    reply = await send(match);
+  const { gate, signal } = options;
+  let { etag } = options;
+  for (let variant = 0, changes = 0; ; ) {
+    const match = etagVariants(etag)[variant];
+    const reply = await client.change({
+      method: "PATCH",
+      path,
+      body,
+      headers: match === undefined ? {} : { "if-match": match },
+      gate,
+      signal,
+    });
+    if (reply.status !== 412 && reply.status !== 428) return reply;
+    const now = etagOf(await client.poll(path, signal)) ?? etag;
+    if (now !== etag && changes < maxChanges) changes += 1;
+    else variant += 1;
+    etag = now;
+    if (variant >= etagVariants(etag).length) return reply;
   }
-  return reply;
 }

@@ -4,7 +4,7 @@ import type { BmcEvent, BmcEvents, Subscription } from "../port.ts";
 import { members } from "./collection.ts";
 import { parse } from "./http.ts";
 import { assertIdentity, type Expected } from "./identity.ts";
-import { entryOf } from "./log.ts";
+import { entryOf } from "./log-entry.ts";
 import { accepted, type Reply } from "./reply.ts";
 import type { Session } from "./session.ts";
 

@@ -1,6 +1,7 @@
-import { DeviceError, isPlaceholderSerial, isPlaceholderUuid, sameSerial, sameUuid, uuidByteOrders } from "#events";
-import { type Fields, text } from "../fields.ts";
+import { DeviceError, isPlaceholderSerial, isPlaceholderUuid, present, sameSerial, sameUuid, uuidByteOrders } from "#events";
+import { type Fields, fields, text } from "../fields.ts";
 import type { BmcIdentity } from "../port.ts";
+import { quirksFor } from "./vendors.ts";
 
 /** The machine's identity in the inventory. */
 export interface Expected {
@@ -10,6 +11,15 @@ export interface Expected {
   readonly system?: string | undefined;
 }
 
+/** The usable serials of a system; first the one that its operating system reports. */
+function serialsOf(system: Fields): readonly string[] {
+  const { serialIn = ["SerialNumber"] } = quirksFor([...Object.keys(fields(system, "Oem")), text(system, "Manufacturer") ?? ""]);
+  return [...new Set(serialIn.flatMap((name) => text(system, name) ?? []))].filter((one) => !isPlaceholderSerial(one));
+}
+
+/** Whether the system reports a uuid or a serial, usable or not. */
+export const hasIdentity = (system: Fields): boolean => Object.hasOwn(system, "UUID") || Object.hasOwn(system, "SerialNumber");
+
 /** Compares a system with the expected identity. Returns how many of uuid and serial match, and the first mismatch. */
 export function contradiction(system: Fields, expect: Expected): { matched: number; why?: string } {
   let matched = 0;
@@ -18,12 +28,9 @@ export function contradiction(system: Fields, expect: Expected): { matched: numb
     if (!sameUuid(uuid, expect.uuid)) return { matched, why: `uuid ${uuid}, expected ${expect.uuid}` };
     matched += 1;
   }
-  // Dell reports the service tag, which inventories call the serial, in SKU.
-  const serials = [text(system, "SerialNumber"), text(system, "SKU")].filter((one) => one !== undefined && !isPlaceholderSerial(one));
-  if (expect.serial !== undefined && serials.length > 0) {
-    const wanted = expect.serial;
-    if (!serials.some((one) => one !== undefined && sameSerial(one, wanted)))
-      return { matched, why: `serial ${serials[0]}, expected ${expect.serial}` };
+  const [serials, wanted] = [serialsOf(system), expect.serial];
+  if (wanted !== undefined && serials.length > 0) {
+    if (!serials.some((one) => sameSerial(one, wanted))) return { matched, why: `serial ${serials[0]}, expected ${wanted}` };
     matched += 1;
   }
   return { matched };
@@ -43,14 +50,28 @@ export function assertIdentity(machine: string, operation: string, system: Field
   );
 }
 
-/** The machine's identity as the BMC reports it, and the BMC's firmware version. */
-export function identityOf(system: Fields, manager: Fields): BmcIdentity {
-  const entries = {
-    serial: text(system, "SerialNumber"),
-    manufacturer: text(system, "Manufacturer"),
-    model: text(system, "Model"),
-    firmware: text(manager, "FirmwareVersion"),
+/**
+ * The machine's identity as the BMC reports it, and the BMC's firmware version. What its neighbours report too identifies nothing. If
+ * nothing else is left, only the configuration says which of them it is.
+ */
+export function identityOf(system: Fields, manager: Fields, neighbours: readonly Fields[] = []): BmcIdentity {
+  const uuid = text(system, "UUID") ?? "";
+  const sharesUuid = neighbours.some((other) => sameUuid(text(other, "UUID") ?? "", uuid));
+  const isShared = (serial: string): boolean => neighbours.flatMap(serialsOf).some((other) => sameSerial(other, serial));
+  const serials = serialsOf(system);
+  const [serial, ...others] = serials.filter((one) => !isShared(one));
+  const shared = serials.filter(isShared);
+  const isAnonymous = (sharesUuid || shared.length > 0) && serial === undefined && (sharesUuid || isPlaceholderUuid(uuid));
+  return {
+    uuids: sharesUuid ? [] : uuidByteOrders(uuid),
+    ...present({
+      serial: serials.length === 0 ? text(system, "SerialNumber") : serial,
+      otherSerials: others.length > 0 ? others : undefined,
+      sharedSerials: shared.length > 0 ? shared : undefined,
+      manufacturer: text(system, "Manufacturer"),
+      model: text(system, "Model"),
+      firmware: text(manager, "FirmwareVersion"),
+      configured: isAnonymous ? `system ${text(system, "Id") ?? "without an Id"}` : undefined,
+    }),
   };
-  const present = Object.entries(entries).filter(([, value]) => value !== undefined);
-  return { uuids: uuidByteOrders(text(system, "UUID") ?? ""), ...Object.fromEntries(present) };
 }

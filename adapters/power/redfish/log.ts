@@ -1,124 +1,81 @@
 import { UnsupportedError } from "#events";
-import { type Fields, link, text } from "../fields.ts";
+import { type Fields, fields, link, text, texts } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
-import type { Client } from "./client.ts";
-import { members, pagesOf } from "./collection.ts";
-import { idOf, type Service } from "./discovery.ts";
+import { type Client, isRefusal, optional } from "./client.ts";
+import { optionalMembers, pagesOf } from "./collection.ts";
+import type { Service } from "./discovery.ts";
+import { entryOf } from "./log-entry.ts";
+import { inOrder, isNewestFirst, type Listed, newestOf } from "./log-order.ts";
+import { idOf, isSamePath } from "./systems.ts";
 
 /** Most entries to read from one log: BMCs keep some thousands. */
 const maxEntries = 10_000;
-
-/** An entry, and the number that gives its position in the log. */
-interface Listed {
-  readonly entry: LogEntry;
-  readonly number: number;
-}
+const maxLogs = 12;
+/** Ids of log services that hold no events, but dumps, POST codes or the output of programs. */
+const noEvents = /dump|journal|postcode|diagnostic|hostlogger|debug|fault|fdr/i;
 
 /**
- * Reads the newest `limit` entries of the log that records power events, newest last. Throws `LO_UNSUPPORTED` if the BMC reports no event
- * log.
+ * Reads the newest `limit` events, newest last: all entries of the log of the hardware, and from the other logs those about power and the
+ * case. Many BMCs keep these in a log of their own, among hundreds of logins. Throws `LO_UNSUPPORTED` if the BMC reports no event log.
  */
 export async function readLog(machine: string, client: Client, service: Service, limit: number, signal?: AbortSignal): Promise<LogEntry[]> {
-  const entries = await findEntries(client, service, signal);
-  if (entries === undefined) throw new UnsupportedError(machine, "event-log", "the BMC reports no event log");
-  if (limit <= 0) return [];
+  const logs: (readonly LogEntry[])[] = [];
+  const refusals: unknown[] = [];
+  for (const path of await findLogs(client, service, signal)) {
+    try {
+      const collection = link((await client.get(path, signal)).body, "Entries");
+      if (collection === undefined) continue;
+      const entries = limit > 0 ? await readEntries(client, service, collection, limit, signal) : [];
+      const isMain = logs.every(({ length }) => length === 0) && !/audit/i.test(idOf(path));
+      logs.push(isMain ? entries : entries.filter(({ opened, power }) => opened || power));
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      refusals.push(error);
+    }
+  }
+  if (logs.length === 0) throw refusals[0] ?? new UnsupportedError(machine, "event-log", "the BMC reports no event log");
+  return newestOf(logs, limit);
+}
+
+/** The paths of the log services that may hold events; first those that the vendor's quirks name. */
+async function findLogs(client: Client, { logs, quirks }: Service, signal?: AbortSignal): Promise<readonly string[]> {
+  const paths: string[] = [];
+  for (const collection of logs) paths.push(...(await optionalMembers(client, collection, signal)));
+  const named = quirks.logs.flatMap((id) => paths.filter((path) => idOf(path).toLowerCase() === id.toLowerCase()));
+  return [...new Set([...named, ...paths.filter((path) => !noEvents.test(idOf(path)))])].slice(0, maxLogs);
+}
+
+/** At least the newest `limit` entries of one log, newest last. */
+async function readEntries(client: Client, service: Service, collection: string, limit: number, signal?: AbortSignal): Promise<LogEntry[]> {
   const found: Listed[] = [];
-  const unread: { readonly path: string; readonly number: number }[] = [];
-  for await (const page of pagesOf(client, entries, maxEntries, signal)) {
+  const unread: string[] = [];
+  const add = (body: Fields): void => {
+    const entry = entryOf(body);
+    const id = text(body, "Id") ?? "";
+    if (Object.keys(body).length === 0 || (entry.power !== undefined && isAboutOther(body, service))) return;
+    found.push({ entry, number: /^\d{1,15}$/.test(id) ? Number(id) : undefined });
+  };
+  for await (const page of pagesOf(client, collection, maxEntries, signal)) {
     for (const member of page) {
       const path = link(member);
-      if (text(member, "Message") !== undefined) found.push(listedOf(member as Fields));
-      else if (path !== undefined) unread.push({ path, number: trailing(path) });
+      if (["Message", "MessageId", "SensorType"].some((name) => text(member, name) !== undefined)) add(fields(member));
+      else if (path !== undefined && text(member, "Created") === undefined) unread.push(path);
     }
     // iDRAC lists the newest entries first, and has thousands of them in pages of 50.
     if (found.length >= limit && unread.length === 0 && isNewestFirst(found)) break;
   }
   // iLO lists members as links only. Their ids count up, so the newest entries have the highest numbers.
-  const newest = unread.sort((a, b) => a.number - b.number).slice(-limit);
-  for (const { path } of newest) found.push(listedOf((await client.get(path, signal)).body));
-  return inOrder(found)
-    .slice(-limit)
-    .map(({ entry }) => entry);
+  for (const path of unread.sort((one, other) => trailing(one) - trailing(other)).slice(-limit)) add(await optional(client, path, signal));
+  return inOrder(found).map(({ entry }) => entry);
 }
 
-const listedOf = (entry: Fields): Listed => ({ entry: entryOf(entry), number: trailing(text(entry, "Id") ?? "") });
-
-/** Whether the log lists its newest entries first. BMCs use either order. */
-function isNewestFirst(entries: readonly Listed[]): boolean {
-  const [first, last] = [entries[0], entries.at(-1)];
-  if (!first || !last) return false;
-  const [from, to] = [first.entry.at, last.entry.at];
-  return from !== undefined && to !== undefined && from !== to ? from > to : first.number > last.number;
+/** Whether an entry names another machine of the BMC: the nodes of a blade share one log. */
+function isAboutOther(entry: Fields, { others }: Service): boolean {
+  const named = [link(entry, "Links", "OriginOfCondition"), ...texts(entry, "MessageArgs"), ...(text(entry, "Message")?.split(" ") ?? [])];
+  return named.some((name) => name?.startsWith("/") && others.some((other) => isSamePath(name, other)));
 }
 
 /**
- * Sorts entries from oldest to newest. Uses dates only if every entry has one, because a BMC that lost its clock writes its newest entries
- * without a date.
+ * The number at the end of a path, or 0. Searches only the last 16 characters, because searching a long path would take quadratic time.
  */
-function inOrder(entries: readonly Listed[]): readonly Listed[] {
-  const listed = isNewestFirst(entries) ? entries.toReversed() : entries;
-  if (listed.some(({ entry }) => entry.at === undefined)) return listed;
-  const at = ({ entry }: Listed) => Date.parse(entry.at ?? "");
-  return listed.toSorted((a, b) => at(a) - at(b));
-}
-
-async function findEntries(client: Client, service: Service, signal?: AbortSignal): Promise<string | undefined> {
-  const paths: string[] = [];
-  for (const collection of service.logs) paths.push(...(await members(client, collection, signal)));
-  const wanted = service.quirks.logs.flatMap((id) => paths.find((path) => idOf(path).toLowerCase() === id.toLowerCase()) ?? []);
-  const chosen = wanted[0] ?? paths[0];
-  return chosen === undefined ? undefined : link((await client.get(chosen, signal)).body, "Entries");
-}
-
-/**
- * The number at the end of an id or a path, or 0. Searches only the last 16 characters, because searching a long id would take quadratic
- * time.
- */
-const trailing = (id: string): number => Number(/(\d{1,15})\/?$/.exec(id.slice(-16))?.[1] ?? 0);
-
-/** The entry's date in ISO 8601. Ignores dates before 2001: a BMC whose clock was never set uses 1970 or 2000. */
-function dateOf(entry: Fields): string | undefined {
-  const ms = Date.parse(text(entry, "Created") ?? "");
-  return Number.isNaN(ms) || ms < Date.UTC(2001, 0) ? undefined : new Date(ms).toISOString();
-}
-
-/** Converts a Redfish `LogEntry`. */
-export function entryOf(entry: Fields): LogEntry {
-  const message = text(entry, "Message") ?? text(entry, "MessageId") ?? "";
-  const severity = text(entry, "Severity")?.toLowerCase();
-  const power = powerMeaning(`${text(entry, "MessageId") ?? ""} ${message}`);
-  const at = dateOf(entry);
-  return {
-    ...(at ? { at } : {}),
-    severity: severity === "ok" || severity === "warning" || severity === "critical" ? severity : "unknown",
-    message: message.slice(0, 500),
-    ...(power ? { power } : {}),
-    ...(saysOpened(entry) && { opened: true }),
-  };
-}
-
-/** Whether an entry says that the chassis was opened, and not that it was closed or that its sensor was reset. */
-function saysOpened(entry: Fields): boolean {
-  const words = ["MessageId", "Message", "EntryCode"].map((field) => text(entry, field) ?? "").join(" ");
-  const isAbout = /intru(sion|der)|(chassis|cover|hood) (is |was |has been )?(open|removed)/i.test(words);
-  return isAbout && !/de-?assert|closed|cleared|reset|\bnormal|re-?armed|(en|dis)abled/i.test(words);
-}
-
-/**
- * What a message says about the machine's power, or `undefined`. If one power supply loses its input, this does not count as lost power:
- * the machine may run on the other supply.
- */
-export function powerMeaning(message: string): LogEntry["power"] {
-  if (/power ?(push ?)?button/i.test(message)) return "button";
-  if (!/suppl|psu|redundan|\binput\b/i.test(message)) {
-    if (/\b(ac|a\/c|mains|utility)[ _-]?(power)?[ _-]?(was |is |has been )?(lost|loss|fail)|power loss/i.test(message)) return "ac-lost";
-    if (
-      /\b(ac|a\/c|mains|utility)[ _-]?(power)?[ _-]?(was |is |has been )?(restor|return|appl|recover)|power restored to /i.test(message)
-    ) {
-      return "ac-restored";
-    }
-  }
-  if (/(turn|power)(ed|ing)?[ -]?off|DCPowerOff|server power removed|soft[ -]?off/i.test(message)) return "turned-off";
-  if (/(turn|power)(ed|ing)?[ -]?on\b|DCPowerOn\b|server power restored/i.test(message)) return "turned-on";
-  return undefined;
-}
+const trailing = (path: string): number => Number(/(\d{1,15})\/?$/.exec(path.slice(-16))?.[1] ?? 0);

@@ -1,7 +1,7 @@
 import { type Clock, DeviceError, explain, type Permit } from "#events";
-import { pathOf, text } from "../fields.ts";
-import { type Client, retryAfter } from "./client.ts";
-import type { Reply } from "./reply.ts";
+import { at, list, pathOf, text } from "../fields.ts";
+import type { Client } from "./client.ts";
+import { accepted, notesOf, type Reply, retryAfter } from "./reply.ts";
 
 /** Most requests to one task monitor. */
 const maxPolls = 60;
@@ -15,7 +15,7 @@ export async function follow(
   about: { machine: string; operation: string; client: Client; clock: Clock; signal: AbortSignal },
 ): Promise<string> {
   const { machine, operation, client, clock, signal } = about;
-  const monitor = pathOf(reply.header("location"));
+  const monitor = pathOf(reply.header("location")) ?? pathOf(at(reply.body, "TaskMonitor"));
   if (reply.status !== 202 || monitor === undefined) return reply.summary;
   let last = reply;
   try {
@@ -23,16 +23,25 @@ export async function follow(
       await clock.sleep(retryAfter(last, clock) ?? 2000, signal);
       last = await client.poll(monitor, signal);
     }
+    if (!isFailure(last)) accepted(last, { target: machine, operation: `GET ${monitor}`, changes: false });
   } catch (error) {
     return `${reply.summary}; its task could not be followed: ${explain(error)}`;
   }
   const state = text(last.body, "TaskState");
-  if (["Exception", "Killed", "Cancelled"].includes(state ?? "")) {
-    throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation, effect: "unknown" }, `accepted, but its task ended ${state}`, {
+  if (isFailure(last)) {
+    const said = list(last.body, "Messages").map((note) => text(note, "Message") ?? text(note, "MessageId"));
+    const why = last.status >= 400 ? `with ${last.summary}` : [state, said.at(-1)?.slice(0, 300)].filter(Boolean).join(": ");
+    throw new DeviceError("LO_BMC_REFUSED", { target: machine, operation, effect: "unknown" }, `accepted, but its task ended ${why}`, {
       hint: "Read the machine's power state and the BMC's log before trying again",
     });
   }
   return `${reply.summary}; task ${state ?? last.status}`;
+}
+
+/** A monitor ends with the response of the operation itself. Some statuses are about the monitor: it is gone, forbidden or busy. */
+function isFailure({ body, status }: Reply): boolean {
+  if (status < 400) return ["Exception", "Killed", "Cancelled"].includes(text(body, "TaskState") ?? "");
+  return ![401, 403, 404, 405, 410, 429, 503].includes(status) && (status < 500 || notesOf(body).length > 0);
 }
 
 function isRunning(reply: Reply): boolean {

@@ -4,22 +4,28 @@ import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
+import { optional } from "./client.ts";
 import { createConsole } from "./console.ts";
-import { idOf, type Service } from "./discovery.ts";
+import type { Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
 import { readPower } from "./front-panel.ts";
-import { identityOf } from "./identity.ts";
+import { hasIdentity, identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { readOverride } from "./override.ts";
-import { readActivity, readGpus, readWatts, resetProof } from "./readings.ts";
+import { createProgress } from "./progress.ts";
+import { readActivity, readGpus, resetProof } from "./readings.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
+import { idOf } from "./systems.ts";
+import { createMeter, mayHaveMeter } from "./watts.ts";
 
 /** Out-of-band power of one machine over Redfish (DSP0266). Sends nothing before its first call. */
 export function createRedfishPower(options: RedfishOptions): Power & SelfDescribing {
   const { machine, clock, expect, life } = options;
-  const session = createSession(options);
+  const progress = createProgress({ clock, life, bootMs: options.bootMs });
+  const session = createSession(options, (system, { quirks }) => progress.saw(system, quirks));
   const { reads } = session;
+  const meter = createMeter(reads, clock);
   const acts = createActs({ machine, session, clock, expect, life });
   const serial = createConsole(options, session);
   const light = createLight({ machine, client: reads, clock });
@@ -28,7 +34,10 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     machine,
     capabilities: async (signal) => {
       const service = await session.service(reads, signal);
-      return new Set(redfishCan.filter((one) => offers[one](service) && !service.quirks.lacks?.includes(one)));
+      const can = new Set(redfishCan.filter((one) => offers[one](service) && !service.quirks.lacks?.includes(one)));
+      // The meter may be in a chassis that the system does not link to.
+      if (!can.has("power-reading") && (await meter.isThere(service, signal))) can.add("power-reading");
+      return can;
     },
     async state(signal) {
       const { service, system } = await session.system(reads, signal);
@@ -50,27 +59,25 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const { service, system } = await session.system(reads, signal);
       const { frontPanel, vendor } = service.quirks;
       if (frontPanel) return { uuids: [], model: vendor, configured: `system ${idOf(service.system)}` };
-      const manager = service.manager === undefined ? {} : (await reads.get(service.manager, signal)).body;
-      return identityOf(system, manager);
+      const manager = service.manager === undefined ? {} : await optional(reads, service.manager, signal);
+      return identityOf(system, manager, service.neighbours);
     },
     async lastReset(signal) {
       const { service, system } = await session.system(reads, signal);
       return resetProof(service, system);
     },
     eventLog: async ({ limit = 32 } = {}, signal) => readLog(machine, reads, await session.service(reads, signal), limit, signal),
-    powerReading: async (signal) => readWatts(machine, reads, await session.service(reads, signal), signal),
+    powerReading: async (signal) => meter.read(await session.service(reads, signal), signal),
     identify: async (seconds, signal) => light.blink(await session.service(reads, signal), seconds, signal),
     resetController: (permit) => acts.resetController(permit),
-    async activity(signal) {
-      const { service, system } = await session.system(reads, signal);
-      return readActivity(reads, service, system, signal);
-    },
+    activity: async (signal) => readActivity(reads, await session.system(reads, signal), progress, signal),
     openConsole: serial.openConsole,
     gpus: async (signal) => readGpus(reads, (await session.system(reads, signal)).system, signal),
     events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(reads, await session.service(reads, signal), options.user, signal),
     async close() {
       light.close();
+      progress.close();
       await Promise.all([session.close(), serial.close()]);
     },
   };
@@ -87,10 +94,10 @@ const offers = {
   "boot-once": ({ shape }) => Object.hasOwn(fields(shape, "Boot"), "BootSourceOverrideTarget"),
   "boot-http": ({ shape }) => offersHttp(fields(shape, "Boot")),
   "virtual-media": ({ media }) => media.length > 0,
-  identity: ({ shape }) => Object.hasOwn(shape, "UUID") || Object.hasOwn(shape, "SerialNumber"),
+  identity: ({ shape }) => hasIdentity(shape),
   "last-reset": ({ proof }) => proof !== undefined,
   "event-log": ({ logs }) => logs.length > 0,
-  "power-reading": ({ metered }) => metered,
+  "power-reading": ({ enclosure }) => mayHaveMeter(enclosure),
   identify: ({ shape }) => hasLight(shape),
   "reset-controller": ({ managerReset }) => offered(managerReset, controllerTypes) !== undefined,
   "boot-progress": ({ quirks: { post }, shape }) =>

@@ -1,8 +1,9 @@
-import { UnsupportedError } from "#events";
-import { at, type Fields, link, links, list, numeric, text } from "../fields.ts";
+import { at, type Fields, link, links, list, numeric, text, timeOf } from "../fields.ts";
 import type { Activity, PowerStatus } from "../port.ts";
 import { type Client, optional } from "./client.ts";
+import { listedIn, optionalMembers } from "./collection.ts";
 import type { Service } from "./discovery.ts";
+import { type Progress, stageOf } from "./progress.ts";
 
 /** Only `On` and `Off` are states. Transitional, unfamiliar and missing values are `unknown`. */
 export function statusOf(system: Fields): PowerStatus {
@@ -28,31 +29,10 @@ export function resetProof(service: Service, system: Fields): string | undefined
   return seconds !== undefined && text(system, "BootProgress", "LastState") === "OSRunning" ? `boot took ${seconds} s` : undefined;
 }
 
-/** Current power draw in watts: from EnvironmentMetrics, else from PowerControl, else the total input of the power supplies. */
-export async function readWatts(machine: string, client: Client, service: Service, signal?: AbortSignal): Promise<number> {
-  const chassis = service.chassis === undefined ? {} : (await client.get(service.chassis, signal)).body;
-  const read = async (path: string | undefined) => (path === undefined ? {} : await optional(client, path, signal));
-  const metered = numeric(await read(link(chassis, "EnvironmentMetrics")), "PowerWatts", "Reading");
-  if (metered !== undefined) return metered;
-  const control = list(await read(link(chassis, "Power")), "PowerControl")[0];
-  const consumed = numeric(control, "PowerConsumedWatts");
-  if (consumed !== undefined) return consumed;
-  const subsystem = await read(link(chassis, "PowerSubsystem"));
-  let sum: number | undefined;
-  for (const supply of links(await read(link(subsystem, "PowerSupplies")), "Members").slice(0, 16)) {
-    const metrics = await read(link(await read(supply), "Metrics"));
-    const input = numeric(metrics, "InputPowerWatts", "Reading");
-    if (input !== undefined) sum = (sum ?? 0) + input;
-  }
-  if (sum !== undefined) return sum;
-  throw new UnsupportedError(machine, "power-reading", "the BMC reports no power meter");
-}
-
 /** The processors of the system that are GPUs, if they have a uuid and a serial (DMTF's schema Processor). */
 export async function readGpus(client: Client, system: Fields, signal?: AbortSignal): Promise<{ uuid: string; serial: string }[]> {
-  const collection = link(system, "Processors");
   const gpus = [];
-  for (const path of links(collection === undefined ? {} : await optional(client, collection, signal), "Members").slice(0, 32)) {
+  for (const path of (await optionalMembers(client, link(system, "Processors"), signal)).slice(0, 32)) {
     const processor = await optional(client, path, signal);
     const [uuid, serial = ""] = [text(processor, "UUID"), text(processor, "SerialNumber")];
     if (text(processor, "ProcessorType") === "GPU" && uuid && /^\w{4,40}$/.test(serial)) gpus.push({ uuid, serial });
@@ -61,19 +41,23 @@ export async function readGpus(client: Client, system: Fields, signal?: AbortSig
 }
 
 /** The boot progress of the system, and whether the BMC or one of its tasks reports a running update. */
-export async function readActivity(client: Client, service: Service, system: Fields, signal?: AbortSignal): Promise<Activity> {
-  const { post, updating } = service.quirks;
-  const progress = text(system, "BootProgress", "LastState");
-  const vendor = post ? text(system, ...post.path) : undefined;
-  const booting =
-    isBooting(progress) ?? (post?.running.includes(vendor ?? "") ? true : post?.ended.includes(vendor ?? "") ? false : undefined);
+export async function readActivity(
+  client: Client,
+  { service, system }: { readonly service: Service; readonly system: Fields },
+  progress: Progress,
+  signal?: AbortSignal,
+): Promise<Activity> {
+  const { manager, quirks } = service;
+  const { updating } = quirks;
+  const bmcTime = async () => (manager === undefined ? undefined : timeOf(await optional(client, manager, signal), "DateTime"));
+  const booting = await progress.isBooting(system, quirks, bmcTime);
 
   const updates = service.updates === undefined ? {} : await optional(client, service.updates, signal);
   const own = updating ? text(updates, ...updating.path) : undefined;
   const states = [text(updates, "Status", "State"), text(system, "Status", "State")];
   const busy = states.includes("Updating") || (own !== undefined && !updating?.idle.includes(own));
   const task = busy ? undefined : await runningUpdate(client, service, signal);
-  const raw = [progress ?? vendor ?? "no boot progress", own ?? states.find((state) => state === "Updating"), task];
+  const raw = [stageOf(system, quirks).raw ?? "no boot progress", own ?? states.find((state) => state === "Updating"), task];
   return {
     firmwareUpdate: busy || task !== undefined,
     ...(booting === undefined ? {} : { booting }),
@@ -81,18 +65,12 @@ export async function readActivity(client: Client, service: Service, system: Fie
   };
 }
 
-/** `undefined` for `OSBootStarted` and `OEM`: without an agent in the operating system, many BMCs never report more. */
-function isBooting(progress: string | undefined): boolean | undefined {
-  if (progress === undefined || progress === "None" || progress === "OEM" || progress === "OSBootStarted") return undefined;
-  return progress !== "OSRunning";
-}
-
 /** The name of a running task that concerns firmware. If the BMC lists tasks as links only, the last eight are read. */
 async function runningUpdate(client: Client, service: Service, signal?: AbortSignal): Promise<string | undefined> {
   if (service.tasks === undefined) return undefined;
   const collection = link(await optional(client, service.tasks, signal), "Tasks");
   if (collection === undefined) return undefined;
-  const members = list(await optional(client, service.expand ? `${collection}?${service.expand}` : collection, signal), "Members");
+  const members = await listedIn(client, service.expand ? `${collection}?${service.expand}` : collection, signal);
   const tasks: unknown[] = members.filter((member) => text(member, "TaskState") !== undefined);
   if (tasks.length < members.length) {
     for (const path of links({ members }, "members").slice(-8)) tasks.push(await optional(client, path, signal));

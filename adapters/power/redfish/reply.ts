@@ -1,4 +1,4 @@
-import { DeviceError, type DeviceErrorCode, isObject } from "#events";
+import { type Clock, DeviceError, type DeviceErrorCode, isObject } from "#events";
 import { at, list, text, texts } from "../fields.ts";
 
 /** One response of the BMC, whatever its status. */
@@ -39,8 +39,34 @@ export function summarize(status: number, body: unknown, secret: string): string
   return (secret.length > 3 ? detail.replaceAll(secret, "***") : detail).replace(/\s+/g, " ").slice(0, 300);
 }
 
+/** The BMC has no free session. It says so with 400 (iLO), 401, 403 or 503 (iDRAC's RAC0218). */
+const noSession = new Set(["SessionLimitExceeded", "CreateLimitReachedForResource", "RAC0218"]);
+export const hasNoFreeSession = (reply: Reply): boolean => notesOf(reply.body).some(({ key }) => noSession.has(key));
+
 /** Temporary conditions: the request can be retried later. */
-const temporary = new Set(["ResetInProgress", "UnableToModifyDuringSystemPOST", "ActionParameterValueConflict", "SYS518", "RAC0218"]);
+const temporary = new Set([
+  ...noSession,
+  "ResetInProgress",
+  "UnableToModifyDuringSystemPOST",
+  "ActionParameterValueConflict",
+  "SYS518",
+  "ServiceTemporarilyUnavailable",
+  "ServiceShuttingDown",
+  "ServiceInUnknownState",
+  "LoginAttemptDelayed",
+]);
+
+/** Whether a refusal passes by itself, whatever its status. */
+export const isPassing = (reply: Reply): boolean =>
+  reply.status === 503 || reply.status === 429 || notesOf(reply.body).some(({ key }) => temporary.has(key));
+
+/** Whether a response refuses the login or the session. Some firmware also answers 401 to a user who lacks one privilege. */
+export const isUnauthorized = (reply: Reply): boolean =>
+  reply.status === 401 && !isPassing(reply) && !notesOf(reply.body).some(({ key }) => key === "InsufficientPrivilege");
+
+const statuses = new WeakMap<object, number>();
+/** The status of the response for which `accepted` threw this error. */
+export const statusOfError = (error: unknown): number | undefined => (error instanceof DeviceError ? statuses.get(error) : undefined);
 
 /** The request that an error is about. `changes` marks a request that would change the machine. */
 export interface About {
@@ -59,7 +85,9 @@ export function accepted(reply: Reply, about: About): Reply {
   const keys = notesOf(reply.body).map((note) => note.key);
   const effect = about.changes && status >= 500 ? "unknown" : "none";
   const fail = (code: DeviceErrorCode, message: string, hint?: string): never => {
-    throw new DeviceError(code, { ...about, effect }, message, { cause: new Error(reply.summary), ...(hint ? { hint } : {}) });
+    const error = new DeviceError(code, { ...about, effect }, message, { cause: new Error(reply.summary), ...(hint ? { hint } : {}) });
+    statuses.set(error, status);
+    throw error;
   };
   if (status >= 300 && status < 400) {
     const what = about.changes ? "Lightsout follows no redirect of a request that changes the machine" : "too many redirects";
@@ -72,11 +100,11 @@ export function accepted(reply: Reply, about: About): Reply {
   if (keys.includes("PasswordChangeRequired")) {
     return fail("LO_BMC_AUTH", `the BMC answered ${reply.summary}`, "Change the factory password in the BMC's web interface");
   }
-  if (status === 401) return fail("LO_BMC_AUTH", "the BMC did not accept the login", "Check the user and password of this machine's BMC");
-  if (status === 503 || status === 429 || keys.some((key) => temporary.has(key))) {
-    return fail("LO_BMC_BUSY", `the BMC is busy: ${reply.summary}`, "Try again later");
-  }
-  const hint = status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
+  if (isPassing(reply)) return fail("LO_BMC_BUSY", `the BMC is busy: ${reply.summary}`, "Try again later");
+  if (isUnauthorized(reply))
+    return fail("LO_BMC_AUTH", "the BMC did not accept the login", "Check the user and password of this machine's BMC");
+  const hint =
+    status === 401 || status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
   return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, hint);
 }
 
@@ -87,4 +115,27 @@ export function objectOf(reply: Reply, about: Omit<About, "changes">): Readonly<
   throw new DeviceError("LO_BMC_PROTOCOL", { ...about, effect: "none" }, `the BMC answered ${reply.status} without a JSON object`, {
     hint: "Check that the Redfish service of the BMC answers at this address",
   });
+}
+
+/** The longest wait for one `Retry-After`, in milliseconds. */
+const longestWaitMs = 30_000;
+/** How often one request is sent again after `Retry-After`. */
+export const maxWaits = 3;
+
+/** Milliseconds to wait before the next request, at most 30 s; `undefined` without a valid `Retry-After`. */
+export function retryAfter(reply: Reply, clock: Clock): number | undefined {
+  const header = reply.header("retry-after")?.trim();
+  if (!header) return undefined;
+  const ms = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - clock.now();
+  return Number.isFinite(ms) ? Math.min(Math.max(0, ms), longestWaitMs) : undefined;
+}
+
+/** Waits as long as a busy BMC has asked for. Returns false at once if the response asks for no wait. */
+export async function waitIfAsked(reply: Reply, clock: Clock, about: Omit<About, "changes">, signal?: AbortSignal): Promise<boolean> {
+  const ms = isPassing(reply) ? retryAfter(reply, clock) : undefined;
+  if (ms === undefined) return false;
+  await clock.sleep(ms, signal).catch((cause: unknown) => {
+    throw new DeviceError("LO_BMC_TIMEOUT", { ...about, effect: "none" }, "the BMC was busy until the time ran out", { cause });
+  });
+  return true;
 }

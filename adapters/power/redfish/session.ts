@@ -17,8 +17,10 @@ export interface RedfishOptions extends HttpDevice {
   readonly auth?: RedfishAuth;
   /** The expected identity. A BMC that reports another one is refused. */
   readonly expect: Expected;
-  /** Asked only where the BMC reads the power from an LED. */
+  /** Asked where the BMC reads the power from an LED, or reports that the machine is in its firmware. */
   readonly life?: Life;
+  /** How long a start of the machine may take. */
+  readonly bootMs?: number;
   /** Creates the IPMI client for the same BMC and login, which carries the serial console. */
   readonly overIpmi?: (port: number) => Power;
   /** Timeout of one read with all its requests, in real milliseconds. Default 120 000. */
@@ -37,15 +39,23 @@ export interface Session {
   close(): Promise<void>;
 }
 
-/** Nothing is sent before the first read or act. */
-export function createSession(options: RedfishOptions): Session {
+/** How soon a discovery is repeated in which an optional resource has failed. */
+const partialMs = 5 * 60_000;
+
+/**
+ * Nothing is sent before the first read or act.
+ *
+ * @param saw gets every reading of the system
+ */
+export function createSession(options: RedfishOptions, saw: (system: Fields, service: Service) => void): Session {
   const { machine, address, tls, user, password, clock, expect } = options;
   const governor = createGovernor({ machine, clock, ...(options.spacingMs === undefined ? {} : { spacingMs: options.spacingMs }) });
-  const auth = createAuth({ machine, user, password, governor, ...(options.auth ? { mode: options.auth } : {}) });
+  const auth = createAuth({ machine, user, password, governor, clock, ...(options.auth ? { mode: options.auth } : {}) });
   const open = () => createHttp({ machine, address, tls, secret: password, ...(options.timeouts ? { timeouts: options.timeouts } : {}) });
   const http = open();
   const reads = createClient({ machine, http, auth, governor, clock });
   let known: Service | undefined;
+  let knownAt = 0;
   let closed = false;
 
   const assertOpen = () => {
@@ -54,7 +64,9 @@ export function createSession(options: RedfishOptions): Session {
   };
   const service = async (client: Client, signal?: AbortSignal) => {
     assertOpen();
-    known ??= await discover(machine, client, expect, signal);
+    if (known && !(known.isPartial && clock.mono() - knownAt > partialMs)) return known;
+    known = await discover(machine, client, expect, signal);
+    knownAt = clock.mono();
     return known;
   };
   return {
@@ -72,6 +84,7 @@ export function createSession(options: RedfishOptions): Session {
       const found = await service(client, signal);
       try {
         const { body, reply } = await client.get(found.system, signal);
+        saw(body, found);
         return { service: found, system: body, reply };
       } catch (error) {
         known = undefined;

@@ -14,14 +14,21 @@ export interface Quirks {
   readonly cd: readonly string[];
   /** Virtual drives have no action to insert an image. The image is set with a PATCH. */
   readonly mediaByPatch?: true;
-  /** Ids of log services that contain power events, best first. */
+  /** The properties of the system that hold its serials; first the one that the operating system reports. Default: SerialNumber. */
+  readonly serialIn?: readonly string[];
+  /** Ids of log services for the events of the hardware, best first. */
   readonly logs: readonly string[];
   /** The EventTypes to subscribe to, whatever the service offers. */
   readonly eventTypes?: readonly string[];
   /** What a person does to turn events on. */
   readonly enableEvents?: string;
   /** Where the system reports the progress of POST, and the vendor's own values for it. */
-  readonly post?: { readonly path: readonly string[]; readonly running: readonly string[]; readonly ended: readonly string[] };
+  readonly post?: {
+    readonly path: readonly string[];
+    readonly running: readonly string[];
+    readonly complete: readonly string[];
+    readonly ended: readonly string[];
+  };
   /** Where the UpdateService reports what it is doing, and the values that mean "nothing". */
   readonly updating?: { readonly path: readonly string[]; readonly idle: readonly string[] };
   /** For a service that gives no name: the Id of its root, and all links that the root may have. */
@@ -40,6 +47,7 @@ export interface Quirks {
  *   (github.com/stmcginnis/gofish/pull/511).
  * - `Cd` is the virtual drive from iDRAC9 6.00 on, and the physical drive before (ironic;
  *   github.com/dell/iDRAC-Redfish-Scripting/issues/90).
+ * - SKU is the service tag, which SMBIOS and the label call the serial. SerialNumber is that of the board (R750, iDRAC9 6.00.30.00).
  * - The SEL is `Sel` under the manager (iDRAC9 4.x to 7.x).
  * - iDRAC9: a subscription names one event type, and events need the attribute IPMILan.1.AlertEnable (Dell's
  *   SubscriptionManagementREDFISH.py). After failed deliveries it is disabled (github.com/dell/iDRAC-Redfish-Scripting/issues/370).
@@ -50,6 +58,7 @@ export const dell: Quirks = {
   reset: ["ForceRestart"],
   bootSendAll: false,
   cd: ["Cd"],
+  serialIn: ["SKU", "SerialNumber"],
   logs: ["Sel", "Lclog"],
   eventTypes: ["Alert"],
   enableEvents: "Turn on alerts in iDRAC: set its attribute IPMILan.1.AlertEnable to Enabled",
@@ -60,7 +69,7 @@ export const dell: Quirks = {
  * - A warm reset is GracefulRestart (NVIDIA libredfish, hpe.rs: "hpe ilo does warm reset with gracefulrestart op").
  * - Gen9 has no BootSourceOverrideMode: only properties that the system shows are ever sent (ironic).
  * - PostState is under Oem.Hpe (iLO 5, 6) or Oem.Hp (iLO 4, not read); values from HPE's iLO REST API data model.
- * - The Integrated Management Log `IML` belongs to the system; power events of the enclosure are in `IEL` of the manager.
+ * - The Integrated Management Log `IML` belongs to the system; power events are in `IEL` of the manager.
  */
 const hpe: Quirks = {
   vendor: "hpe",
@@ -69,7 +78,12 @@ const hpe: Quirks = {
   bootSendAll: false,
   cd: ["Cd"],
   logs: ["IML", "IEL"],
-  post: { path: ["Oem", "Hpe", "PostState"], running: ["InPost", "InPostDiscoveryComplete"], ended: ["FinishedPost", "PowerOff"] },
+  post: {
+    path: ["Oem", "Hpe", "PostState"],
+    running: ["InPost", "InPostDiscoveryStart"],
+    complete: ["InPostDiscoveryComplete"],
+    ended: ["FinishedPost", "PowerOff"],
+  },
   updating: { path: ["Oem", "Hpe", "State"], idle: ["Idle", "Complete", "Error"] },
 };
 

@@ -60,18 +60,23 @@ const meanings: Readonly<Record<number, Readonly<Record<number, Meaning>>>> = {
   },
 };
 
-/** Translates an event into a log entry without its date. */
-export function readEvent(event: SelEvent, data: Uint8Array): Omit<LogEntry, "at"> {
-  const meaning = event.eventType === 0x6f ? meanings[event.sensorType]?.[event.offset] : undefined;
-  if (!meaning) {
-    const parts = [event.sensorType, event.sensor, event.eventType].map((byte) => byte.toString(16).padStart(2, "0"));
-    const edge = event.deasserted ? "deasserted" : "asserted";
-    return {
-      severity: "unknown",
-      message: `sensor type ${parts[0]} number ${parts[1]} event ${parts[2]} ${edge}: ${Buffer.from(data).toString("hex")}`,
-    };
-  }
+/** What an event of a sensor-specific type says; `undefined` if it is not in the table. */
+export function meaningOf(event: Pick<SelEvent, "sensorType" | "offset" | "deasserted">): Omit<LogEntry, "at"> | undefined {
+  const meaning = meanings[event.sensorType]?.[event.offset];
+  if (!meaning) return undefined;
   const [text, severity, power, powerWhenOver] = meaning;
   if (event.deasserted) return { severity: "ok", message: `${text}: over`, ...(powerWhenOver && { power: powerWhenOver }) };
   return { severity, message: text, ...(power && { power }), ...(event.sensorType === physicalSecurity && { opened: true }) };
+}
+
+/** Translates an event into a log entry without its date. */
+export function readEvent(event: SelEvent, data: Uint8Array): Omit<LogEntry, "at"> {
+  const known = event.eventType === 0x6f ? meaningOf(event) : undefined;
+  if (known) return known;
+  const parts = [event.sensorType, event.sensor, event.eventType].map((byte) => byte.toString(16).padStart(2, "0"));
+  const edge = event.deasserted ? "deasserted" : "asserted";
+  return {
+    severity: "unknown",
+    message: `sensor type ${parts[0]} number ${parts[1]} event ${parts[2]} ${edge}: ${Buffer.from(data).toString("hex")}`,
+  };
 }

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { entryOf, powerMeaning } from "#adapters/power/redfish/log.ts";
+import { entryOf, powerMeaning } from "#adapters/power/redfish/log-entry.ts";
 import { type PersonalityName, personalities } from "#test/lab/redfish-personalities.ts";
 import { createRig, type Rig } from "./rig.ts";
 

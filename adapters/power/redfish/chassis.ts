@@ -1,0 +1,47 @@
+import { type Fields, link, links, text } from "../fields.ts";
+import { type Client, optional } from "./client.ts";
+import { optionalMembers } from "./collection.ts";
+import type { Service } from "./discovery.ts";
+import { isSamePath } from "./systems.ts";
+
+/** Most chassis to read: a DGX H100 lists 47. */
+const maxChassis = 128;
+
+/** The values of ChassisType for something inside a machine. */
+const parts: readonly string[] = ["Card", "Component", "Module", "Zone", "StorageEnclosure", "Expansion", "Sidecar"];
+
+/** A chassis that belongs to a machine. */
+export interface Chassis {
+  readonly path: string;
+  readonly body: Fields;
+  /** It is a board or a module, and not the box. */
+  readonly isPart: boolean;
+  /** It holds other machines too. */
+  readonly isShared: boolean;
+}
+
+/**
+ * Yields the chassis of a machine until the caller stops: first those that its system links to, then those that link to its system or are
+ * the box around one of its parts. A GB200 links only to the board of its BMC.
+ */
+export async function* chassisOf(client: Client, service: Service, signal?: AbortSignal): AsyncGenerator<Chassis> {
+  const read = async (path: string): Promise<Chassis> => {
+    const body = await optional(client, path, signal);
+    const isShared = links(body, "Links", "ComputerSystems").some((one) => service.others.some((other) => isSamePath(one, other)));
+    return { path, body, isPart: parts.includes(text(body, "ChassisType") ?? ""), isShared };
+  };
+  const linked = service.chassis === undefined ? [] : [service.chassis, ...links(service.shape, "Links", "Chassis").slice(1, maxChassis)];
+  const boxes: string[] = [];
+  for (const path of linked) {
+    const chassis = await read(path);
+    const around = chassis.isPart ? link(chassis.body, "Links", "ContainedBy") : undefined;
+    if (around !== undefined) boxes.push(around);
+    yield chassis;
+  }
+  for (const path of (await optionalMembers(client, service.allChassis, signal)).slice(0, maxChassis)) {
+    if (linked.some((one) => isSamePath(one, path))) continue;
+    const chassis = await read(path);
+    const holdsIt = links(chassis.body, "Links", "ComputerSystems").some((one) => isSamePath(one, service.system));
+    if (holdsIt || (service.others.length === 0 && boxes.some((one) => isSamePath(one, path)))) yield chassis;
+  }
+}

@@ -1,0 +1,122 @@
+import { type Clock, isPossibleDraw, UnsupportedError } from "#events";
+import { at, type Fields, link, list, numeric, pathOf, text } from "../fields.ts";
+import { type Chassis, chassisOf } from "./chassis.ts";
+import { type Client, optional } from "./client.ts";
+import { optionalMembers } from "./collection.ts";
+import type { Service } from "./discovery.ts";
+import { idOf } from "./systems.ts";
+
+/** Reads the watts from one place; `undefined` if that has no value. */
+type Source = (signal?: AbortSignal) => Promise<number | undefined>;
+
+/** How soon a BMC is searched again if nothing on it had a reading. A search can take fifty requests. */
+const searchAgainMs = 3_600_000;
+const maxSupplies = 16;
+
+/** Ids of sensors for the whole machine, without separators: PWR_SYSTEM (DGX), SystemBoardPwrConsumption (iDRAC), total_power (OpenBMC). */
+const wholeMachine =
+  /^(power)?((pwr|power)(sys|system|total)|(sys|system|total|platform)(input|total|system)?(pwr|power)|(systemboard)?(pwr|power)consumption)\d*$/i;
+/** The values of PhysicalContext of a power control that measures only a part. */
+const partContext = /CPU|GPU|Memory|Accelerator|Fan|Storage|Regulator/;
+
+/** Whether a chassis links to anything that may hold a power meter. */
+export const mayHaveMeter = (chassis: Fields): boolean =>
+  ["EnvironmentMetrics", "Power", "PowerSubsystem"].some((name) => link(chassis, name) !== undefined);
+
+const sum = (values: readonly (number | undefined)[]): number | undefined =>
+  values.reduce((total, value) => (value === undefined ? total : (total ?? 0) + value), undefined);
+
+/** Yields the places in which a chassis may report the machine's draw, the best first. */
+async function* sourcesIn(client: Client, { body, isPart }: Chassis, searching?: AbortSignal): AsyncGenerator<Source> {
+  const read = async (path: string | undefined, signal?: AbortSignal): Promise<Fields> =>
+    path === undefined ? {} : await optional(client, path, signal);
+  /** A sensor's excerpt may have only the link to the sensor. */
+  const excerpt = async (value: unknown, signal?: AbortSignal): Promise<number | undefined> =>
+    numeric(value, "Reading") ?? numeric(await read(pathOf(at(value, "DataSourceUri")), signal), "Reading");
+  const [metrics, power, subsystem] = ["EnvironmentMetrics", "Power", "PowerSubsystem"].map((name) => link(body, name));
+
+  // The metrics of a part are those of the part alone.
+  if (metrics && !isPart) yield async (signal) => excerpt(at(await read(metrics, signal), "PowerWatts"), signal);
+  if (power) {
+    yield async (signal) => {
+      const controls = list(await read(power, signal), "PowerControl");
+      return numeric(
+        controls.find((control) => !partContext.test(text(control, "PhysicalContext") ?? "")),
+        "PowerConsumedWatts",
+      );
+    };
+  }
+  if (isPart) return;
+  for (const sensor of await optionalMembers(client, link(body, "Sensors"), searching)) {
+    if (wholeMachine.test(idOf(sensor).replace(/%20|[\W_]/g, ""))) yield async (signal) => numeric(await read(sensor, signal), "Reading");
+  }
+  if (subsystem) {
+    yield async (signal) => {
+      const supplies = await optionalMembers(client, link(await read(subsystem, signal), "PowerSupplies"), signal);
+      const inputs: (number | undefined)[] = [];
+      for (const supply of supplies.slice(0, maxSupplies)) {
+        inputs.push(await excerpt(at(await read(link(await read(supply, signal), "Metrics"), signal), "InputPowerWatts"), signal));
+      }
+      return sum(inputs);
+    };
+  }
+  if (power) yield async (signal) => sum(list(await read(power, signal), "PowerSupplies").map((one) => numeric(one, "PowerInputWatts")));
+}
+
+/** Yields the places that may report the draw of this machine and of no other: those of its box, then those of its boards. */
+async function* sourcesOf(client: Client, service: Service, signal?: AbortSignal): AsyncGenerator<Source> {
+  const parts: Chassis[] = [];
+  let hasBox = false;
+  for await (const chassis of chassisOf(client, service, signal)) {
+    if (chassis.isShared) continue;
+    hasBox ||= !chassis.isPart && Object.keys(chassis.body).length > 0;
+    if (chassis.isPart) parts.push(chassis);
+    else yield* sourcesIn(client, chassis, signal);
+  }
+  // Without a box, a machine's only part is the machine.
+  for (const part of parts) yield* sourcesIn(client, { ...part, isPart: hasBox || parts.length > 1 }, signal);
+}
+
+/** The power meter of one machine. */
+export interface Meter {
+  /** Throws `LO_UNSUPPORTED` if nothing reports a draw. BMCs without a meter report 0 W. */
+  read(service: Service, signal?: AbortSignal): Promise<number>;
+  /** Whether anything reports a draw. */
+  isThere(service: Service, signal?: AbortSignal): Promise<boolean>;
+}
+
+/** Finds where the BMC reports the machine's draw, and then asks only there. */
+export function createMeter(client: Client, clock: Clock): Meter {
+  /** The places that had a number in the last search: those with a 0, and the one that ended it. */
+  let known: { readonly sources: readonly Source[]; readonly at: number } | undefined;
+
+  const find = async (service: Service, signal?: AbortSignal): Promise<number | undefined> => {
+    let isGone = false;
+    for (const source of known?.sources ?? []) {
+      const watts = await source(signal);
+      if (isPossibleDraw(watts)) return watts;
+      isGone ||= watts === undefined;
+    }
+    // A meter that has failed once stays known, so that the next reading finds it again.
+    if (known && clock.mono() - known.at < (isGone ? searchAgainMs / 6 : searchAgainMs)) return undefined;
+    const sources: Source[] = [];
+    let watts: number | undefined;
+    for await (const source of sourcesOf(client, service, signal)) {
+      watts = await source(signal);
+      if (watts !== undefined) sources.push(source);
+      if (isPossibleDraw(watts)) break;
+    }
+    known = { sources, at: clock.mono() };
+    return isPossibleDraw(watts) ? watts : undefined;
+  };
+
+  return {
+    async read(service, signal) {
+      const watts = await find(service, signal);
+      if (watts !== undefined) return watts;
+      const why = known?.sources.length ? "the BMC's power meter has no reading" : "the BMC reports no power meter";
+      throw new UnsupportedError(client.machine, "power-reading", why);
+    },
+    isThere: async (service, signal) => (await find(service, signal)) !== undefined,
+  };
+}
