@@ -13,6 +13,8 @@ import { createTalosStorage, type LabDisk, systemDisk } from "./talos-storage.ts
 export interface RackMachine extends Ways {
   readonly name: string;
   readonly model: string;
+  /** @default a random uuid, and a serial made from its name */
+  readonly identity?: { readonly uuid?: string; readonly serial?: string };
   readonly gpus?: number;
   readonly role?: "worker" | "control-plane";
   readonly bootMs?: number;
@@ -95,7 +97,7 @@ export async function createRackBox(machine: RackMachine, address: string, aroun
   const { name, model, gpus = 0, bootMs = 90_000, faults = {}, role = "worker", state = "installed" } = machine;
   const { clock } = around;
   const manufacturer = makers[machine.bmc] ?? "ACME";
-  const identity = { serial: `SN-${name.toUpperCase()}`, manufacturer, model };
+  const identity = { serial: `SN-${name.toUpperCase()}`, manufacturer, model, ...machine.identity };
   const host = createHost({ name, clock, gpus, bootMs, faults, identity, power: state === "installed" ? "on" : "off" });
   if (machine.watts) Object.assign(host.draw, { standby: 1, booting: machine.watts, idle: machine.watts, busy: 2 * machine.watts });
   const slot = { version: machine.version ?? "v1.13.9", schematic: schematicOf(machine) };

@@ -7,6 +7,8 @@ export interface Personality {
   readonly oem: string;
   readonly product: string;
   readonly manufacturer: string;
+  /** The machine's serial is in SKU, and SerialNumber is that of its board. */
+  readonly serviceTag?: true;
   readonly firmware: string;
   readonly version: string;
   /** Links end with a slash, and a GET without it is answered 308. */
@@ -54,6 +56,7 @@ export const personalities = {
     oem: "Dell",
     product: "Integrated Dell Remote Access Controller",
     manufacturer: "Dell Inc.",
+    serviceTag: true,
     firmware: "6.10.80.00",
     version: "1.15.0",
     slash: false,

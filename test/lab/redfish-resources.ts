@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { isPlaceholderSerial } from "#events";
 import type { Host, HostLogEntry } from "./host.ts";
 import { driveDocument } from "./redfish-media.ts";
 import type { Personality } from "./redfish-personalities.ts";
@@ -188,6 +189,7 @@ function systemOf(host: Host, personality: Personality, state: BmcState, identit
     "@odata.type": "#ComputerSystem.v1_18_0.ComputerSystem",
     UUID: identity.uuid,
     SerialNumber: identity.serial,
+    ...(personality.serviceTag && { SKU: identity.serial, SerialNumber: boardSerialOf(identity.serial) }),
     Manufacturer: personality.manufacturer,
     Model: identity.model,
     PowerState: power,
@@ -217,6 +219,9 @@ function systemOf(host: Host, personality: Personality, state: BmcState, identit
     },
   };
 }
+
+/** The serial of the board in a machine with this service tag. Firmware without a tag has neither. */
+export const boardSerialOf = (tag: string): string => (isPlaceholderSerial(tag) ? tag : `CN-${tag}`);
 
 const targets: Readonly<Record<string, string>> = { none: "None", pxe: "Pxe", http: "UefiHttp", disk: "Hdd", cd: "Cd", bios: "BiosSetup" };
 

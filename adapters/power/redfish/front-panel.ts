@@ -2,8 +2,9 @@ import type { Life } from "../driver.ts";
 import { at, type Fields, fields } from "../fields.ts";
 import type { PowerStatus } from "../port.ts";
 import { type Client, optional } from "./client.ts";
-import { idOf, type Service } from "./discovery.ts";
+import type { Service } from "./discovery.ts";
 import { statusOf } from "./readings.ts";
+import { idOf } from "./systems.ts";
 
 // Source: kvmd/plugins/atx of github.com/pikvm/kvmd and of github.com/gl-inet/glkvm.
 

@@ -33,9 +33,10 @@ export function createLight(options: { machine: string; client: Client; clock: C
       timer = new AbortController();
       await set(service, seconds > 0, signal);
       if (seconds <= 0) return;
+      const { signal: untilNext } = timer;
       clock
-        .sleep(seconds * 1000, timer.signal)
-        .then(() => set(service, false))
+        .sleep(seconds * 1000, untilNext)
+        .then(() => set(service, false, untilNext))
         // No caller waits for this, and a light that stays on does no harm.
         .catch(() => undefined);
     },

@@ -2,15 +2,19 @@ import { UnsupportedError } from "#events";
 import { type Fields, fields, link, text, texts } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
 import { type Client, isRefusal, optional } from "./client.ts";
-import { optionalMembers, pagesOf } from "./collection.ts";
+import { members, pagesOf } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { entryOf } from "./log-entry.ts";
 import { inOrder, isNewestFirst, type Listed, newestOf } from "./log-order.ts";
+import { statusOfError } from "./reply.ts";
 import { idOf, isSamePath } from "./systems.ts";
+import type { Quirks } from "./vendors.ts";
 
 /** Most entries to read from one log: BMCs keep some thousands. */
 const maxEntries = 10_000;
 const maxLogs = 12;
+/** How far back a further log is searched for its last entry about power, if it lists the newest first. */
+const searched = 250;
 /** Ids of log services that hold no events, but dumps, POST codes or the output of programs. */
 const noEvents = /dump|journal|postcode|diagnostic|hostlogger|debug|fault|fdr/i;
 
@@ -19,34 +23,45 @@ const noEvents = /dump|journal|postcode|diagnostic|hostlogger|debug|fault|fdr/i;
  * case. Many BMCs keep these in a log of their own, among hundreds of logins. Throws `LO_UNSUPPORTED` if the BMC reports no event log.
  */
 export async function readLog(machine: string, client: Client, service: Service, limit: number, signal?: AbortSignal): Promise<LogEntry[]> {
-  const logs: (readonly LogEntry[])[] = [];
   const refusals: unknown[] = [];
-  for (const path of await findLogs(client, service, signal)) {
-    try {
-      const collection = link((await client.get(path, signal)).body, "Entries");
-      if (collection === undefined) continue;
-      const entries = limit > 0 ? await readEntries(client, service, collection, limit, signal) : [];
-      const isMain = logs.every(({ length }) => length === 0) && !/audit/i.test(idOf(path));
-      logs.push(isMain ? entries : entries.filter(({ opened, power }) => opened || power));
-    } catch (error) {
+  const orNothing = <Read>(read: Promise<Read>): Promise<Read | undefined> =>
+    read.catch((error: unknown) => {
       if (!isRefusal(error)) throw error;
-      refusals.push(error);
-    }
+      if (statusOfError(error) !== 404) refusals.push(error);
+      return undefined;
+    });
+  const paths: string[] = [];
+  for (const collection of service.logs) paths.push(...((await orNothing(members(client, collection, signal))) ?? []));
+  const logs: (readonly LogEntry[])[] = [];
+  for (const path of withEvents(paths, service.quirks)) {
+    const collection = link((await orNothing(client.get(path, signal)))?.body, "Entries");
+    if (collection === undefined) continue;
+    const isMain = logs.every(({ length }) => length === 0) && !/audit/i.test(idOf(path));
+    const entries = await orNothing(readEntries(client, service, { collection, limit, isMain }, signal));
+    if (entries) logs.push(isMain ? entries : entries.filter(isTelling));
   }
-  if (logs.length === 0) throw refusals[0] ?? new UnsupportedError(machine, "event-log", "the BMC reports no event log");
+  // An empty answer would say that nothing has happened.
+  if (refusals.length > 0 && logs.every(({ length }) => length === 0)) throw refusals[0];
+  if (logs.length === 0) throw new UnsupportedError(machine, "event-log", "the BMC reports no event log");
   return newestOf(logs, limit);
 }
 
-/** The paths of the log services that may hold events; first those that the vendor's quirks name. */
-async function findLogs(client: Client, { logs, quirks }: Service, signal?: AbortSignal): Promise<readonly string[]> {
-  const paths: string[] = [];
-  for (const collection of logs) paths.push(...(await optionalMembers(client, collection, signal)));
-  const named = quirks.logs.flatMap((id) => paths.filter((path) => idOf(path).toLowerCase() === id.toLowerCase()));
-  return [...new Set([...named, ...paths.filter((path) => !noEvents.test(idOf(path)))])].slice(0, maxLogs);
+const isTelling = ({ opened, power }: LogEntry): boolean => opened === true || power !== undefined;
+
+/** The log services that may hold events; first those that the vendor's quirks name. */
+function withEvents(paths: readonly string[], { logs, repeatingLog }: Quirks): readonly string[] {
+  const named = logs.flatMap((id) => paths.filter((path) => idOf(path).toLowerCase() === id.toLowerCase()));
+  return [...new Set([...named, ...paths.filter((path) => !noEvents.test(idOf(path)) && idOf(path) !== repeatingLog)])].slice(0, maxLogs);
 }
 
 /** At least the newest `limit` entries of one log, newest last. */
-async function readEntries(client: Client, service: Service, collection: string, limit: number, signal?: AbortSignal): Promise<LogEntry[]> {
+async function readEntries(
+  client: Client,
+  service: Service,
+  { collection, limit, isMain }: { readonly collection: string; readonly limit: number; readonly isMain: boolean },
+  signal?: AbortSignal,
+): Promise<LogEntry[]> {
+  if (limit <= 0) return [];
   const found: Listed[] = [];
   const unread: string[] = [];
   const add = (body: Fields): void => {
@@ -62,7 +77,8 @@ async function readEntries(client: Client, service: Service, collection: string,
       else if (path !== undefined && text(member, "Created") === undefined) unread.push(path);
     }
     // iDRAC lists the newest entries first, and has thousands of them in pages of 50.
-    if (found.length >= limit && unread.length === 0 && isNewestFirst(found)) break;
+    const isEnough = isMain || found.length >= searched || found.some(({ entry }) => isTelling(entry));
+    if (isEnough && found.length >= limit && unread.length === 0 && isNewestFirst(found)) break;
   }
   // iLO lists members as links only. Their ids count up, so the newest entries have the highest numbers.
   for (const path of unread.sort((one, other) => trailing(one) - trailing(other)).slice(-limit)) add(await optional(client, path, signal));

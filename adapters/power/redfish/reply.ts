@@ -60,9 +60,8 @@ const temporary = new Set([
 export const isPassing = (reply: Reply): boolean =>
   reply.status === 503 || reply.status === 429 || notesOf(reply.body).some(({ key }) => temporary.has(key));
 
-/** Whether a response refuses the login or the session. Some firmware also answers 401 to a user who lacks one privilege. */
-export const isUnauthorized = (reply: Reply): boolean =>
-  reply.status === 401 && !isPassing(reply) && !notesOf(reply.body).some(({ key }) => key === "InsufficientPrivilege");
+/** Whether a response refuses the login or the session. */
+export const isUnauthorized = (reply: Reply): boolean => reply.status === 401 && !isPassing(reply);
 
 const statuses = new WeakMap<object, number>();
 /** The status of the response for which `accepted` threw this error. */
@@ -104,7 +103,7 @@ export function accepted(reply: Reply, about: About): Reply {
   if (isUnauthorized(reply))
     return fail("LO_BMC_AUTH", "the BMC did not accept the login", "Check the user and password of this machine's BMC");
   const hint =
-    status === 401 || status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
+    status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
   return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, hint);
 }
 

@@ -18,6 +18,8 @@ export interface Quirks {
   readonly serialIn?: readonly string[];
   /** Ids of log services for the events of the hardware, best first. */
   readonly logs: readonly string[];
+  /** Id of a log service that only repeats what others have. */
+  readonly repeatingLog?: string;
   /** The EventTypes to subscribe to, whatever the service offers. */
   readonly eventTypes?: readonly string[];
   /** What a person does to turn events on. */
@@ -69,7 +71,8 @@ export const dell: Quirks = {
  * - A warm reset is GracefulRestart (NVIDIA libredfish, hpe.rs: "hpe ilo does warm reset with gracefulrestart op").
  * - Gen9 has no BootSourceOverrideMode: only properties that the system shows are ever sent (ironic).
  * - PostState is under Oem.Hpe (iLO 5, 6) or Oem.Hp (iLO 4, not read); values from HPE's iLO REST API data model.
- * - The Integrated Management Log `IML` belongs to the system; power events are in `IEL` of the manager.
+ * - The Integrated Management Log `IML` belongs to the system; power events are in `IEL` of the manager. `Event` has the alerts that
+ *   were sent for both (DL360 Gen10 Plus, iLO 5 3.11).
  */
 const hpe: Quirks = {
   vendor: "hpe",
@@ -78,6 +81,7 @@ const hpe: Quirks = {
   bootSendAll: false,
   cd: ["Cd"],
   logs: ["IML", "IEL"],
+  repeatingLog: "Event",
   post: {
     path: ["Oem", "Hpe", "PostState"],
     running: ["InPost", "InPostDiscoveryStart"],

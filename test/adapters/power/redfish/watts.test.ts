@@ -1,0 +1,69 @@
+import { expect, test } from "vitest";
+import { listing, ref, sample, samples, sampleUuid, systemAt } from "#test/lab/redfish-samples.ts";
+import { replayed } from "./replayed.ts";
+
+const ours = { ComputerSystems: [ref("Systems/1")] };
+const control = (PowerConsumedWatts) => ({ PowerControl: [{ PowerConsumedWatts }] });
+
+test("the meter of the box is found among the chassis, and then read directly", async () => {
+  const { bmc, power } = await replayed(samples["gpu-board"]);
+  expect(await power.capabilities()).toContain("power-reading");
+  bmc.requests.length = 0;
+  expect(await power.powerReading()).toBe(1100);
+  expect(bmc.requests).toEqual(["GET /redfish/v1/OfShelf", "GET /redfish/v1/Total"]);
+});
+
+test.each([
+  [
+    "the sensor for the whole machine",
+    {
+      "Chassis/1": { Sensors: ref("S"), Power: ref("P") },
+      P: control(null),
+      S: listing("S/PWR_CPU0", "S/PWR_GB1_TOT_HSC", "S/PWR_SYSTEM"),
+      "S/PWR_CPU0": { Reading: 1 },
+      "S/PWR_GB1_TOT_HSC": { Reading: 2 },
+      "S/PWR_SYSTEM": { Reading: 300 },
+    },
+  ],
+  [
+    "the board of a box that is missing",
+    {
+      Chassis: listing("Chassis/1", "Chassis/Board"),
+      "Chassis/1": { error: {} },
+      "Chassis/Board": { ChassisType: "Card", Power: ref("P"), Links: ours },
+      P: control(300),
+    },
+  ],
+  [
+    "the power control that is not of a part",
+    {
+      "Chassis/1": { Power: ref("P") },
+      P: { PowerControl: [{ PhysicalContext: "CPUSubsystem", PowerConsumedWatts: 9 }, { PowerConsumedWatts: 300 }] },
+    },
+  ],
+  [
+    "the supplies, if the power control reads 0",
+    { "Chassis/1": { Power: ref("P") }, P: { ...control(0), PowerSupplies: [{ PowerInputWatts: 100 }, { PowerInputWatts: 200 }] } },
+  ],
+])("watts come from %s", async (_, more) => {
+  expect(await (await replayed(sample({}, more))).power.powerReading()).toBe(300);
+});
+
+test("an enclosure with several machines measures none of them", async () => {
+  const shared = {
+    Systems: listing("Systems/1", "Systems/2"),
+    "Systems/2": systemAt("2"),
+    "Chassis/1": { Power: ref("P"), Links: { ComputerSystems: [ref("Systems/1"), ref("Systems/2")] } },
+    P: control(900),
+  };
+  const { power } = await replayed(sample({}, shared), { expect: { uuid: sampleUuid } });
+  await expect(power.powerReading()).rejects.toMatchObject({ code: "LO_UNSUPPORTED" });
+});
+
+test("a meter that reads 0 has no reading, and is asked again without a search", async () => {
+  const { at, bmc, power } = await replayed(sample({}, { "Chassis/1": { Power: ref("P") }, P: control(0) }));
+  await expect(power.powerReading()).rejects.toMatchObject({ code: "LO_UNSUPPORTED" });
+  Object.assign(at("P"), control(80));
+  bmc.requests.length = 0;
+  expect([await power.powerReading(), bmc.requests]).toEqual([80, ["GET /redfish/v1/P"]]);
+});
