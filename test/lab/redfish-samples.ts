@@ -57,7 +57,9 @@ export function sample(system: Body = {}, more: Readonly<Record<string, Body>> =
     Chassis: ref("Chassis"),
     Links: { Sessions: ref("SessionService/Sessions") },
   };
-  return { resources: { "/redfish/v1": root, ...Object.fromEntries(Object.entries(below).map(([path, body]) => [`/redfish/v1/${path}`, body])) } };
+  return {
+    resources: { "/redfish/v1": root, ...Object.fromEntries(Object.entries(below).map(([path, body]) => [`/redfish/v1/${path}`, body])) },
+  };
 }
 
 const changed = (Id: string, node: string, state: string): Body => ({

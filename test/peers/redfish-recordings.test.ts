@@ -104,8 +104,11 @@ describe.concurrent.each(all)("%s", { timeout: 300_000 }, (name, read) => {
     const [path = ""] = systems.find(([one]) => written.bmc.system === undefined || one.endsWith(`/${written.bmc.system}`)) ?? [];
     bmc.wire(path, scene.host("gpu"));
     scene.host("gpu").faults.hang = true;
-    if (uuid === undefined) {
-      const question = await scene.question("gpu");
+    // Without a serial too, a person is asked again before the cut.
+    let answered = "";
+    for (let left = uuid ? 0 : serial ? 1 : 2; left > 0; left -= 1) {
+      const question = await scene.until("a new question", () => scene.question("gpu").then((one) => one.nonce !== answered && one));
+      answered = question.nonce;
       context.expect([JSON.stringify(question), bmc.resets]).toEqual([context.expect.stringContaining("cannot be matched"), []]);
       await scene.decide(question, true);
     }

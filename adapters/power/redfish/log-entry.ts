@@ -66,7 +66,7 @@ const whenOver: Partial<Record<NonNullable<LogEntry["power"]>, LogEntry["power"]
 function fromWords(entry: Fields): Said {
   const [id = "", said, code = ""] = ["MessageId", "Message", "EntryCode"].map((name) => text(entry, name));
   // Without a message, the key in the id has the words: ServerPoweredOn.
-  const message = said ?? (/\.([A-Z][a-z]\w*)$/.exec(id.slice(-200))?.[1]?.replace(/(?<=[a-z])(?=[A-Z])/g, " ") ?? id);
+  const message = said ?? /\.([A-Z][a-z]\w*)$/.exec(id.slice(-200))?.[1]?.replace(/(?<=[a-z])(?=[A-Z])/g, " ") ?? id;
   const meant = powerMeaning(`${id} ${message}`);
   const power = meant && /de-?assert/i.test(`${code} ${message}`) ? whenOver[meant] : meant;
   return { message, ...(power && { power }), ...(saysOpened(`${id} ${message} ${code}`) && { opened: true }) };

@@ -102,8 +102,7 @@ export function accepted(reply: Reply, about: About): Reply {
   if (isPassing(reply)) return fail("LO_BMC_BUSY", `the BMC is busy: ${reply.summary}`, "Try again later");
   if (isUnauthorized(reply))
     return fail("LO_BMC_AUTH", "the BMC did not accept the login", "Check the user and password of this machine's BMC");
-  const hint =
-    status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
+  const hint = status === 403 ? "Give this BMC user the Operator role. A PiKVM also answers so to a wrong password" : undefined;
   return fail("LO_BMC_REFUSED", `the BMC answered ${reply.summary}`, hint);
 }
 
