@@ -64,6 +64,8 @@ export async function createIpmiBmc(options: {
   kg?: string;
   seed?: number;
   suites?: readonly CipherSuite[];
+  /** Suites that it lists, but refuses with this status. */
+  disabledSuites?: Partial<Record<CipherSuite, number>>;
   port?: number;
   userPrivilege?: number;
   slots?: number;
@@ -118,6 +120,8 @@ export async function createIpmiBmc(options: {
       .map((id) => suites[id])
       .find((one) => [one.authentication, one.integrity, one.confidentiality].every((number, index) => number === asked[index]));
     if (!suite) return Buffer.from([tag, 0x11]);
+    const disabled = options.disabledSuites?.[suite.id];
+    if (disabled !== undefined) return Buffer.from([tag, disabled]);
     expire();
     if (sessions.size >= slots) return Buffer.from([tag, 0x01]);
     const bmcId = nextId++;

@@ -1,7 +1,7 @@
 import { type Clock, DeviceError, type DeviceErrorCode } from "#events";
 import { type CipherSuite, suites } from "./algorithms.ts";
 import { setSessionPrivilege } from "./commands/app.ts";
-import { completionText } from "./completion.ts";
+import { completionText, firmwareUpdating, isBusy } from "./completion.ts";
 import { handshake, type Login, type SetupFailure } from "./handshake.ts";
 import { listSuites } from "./probe.ts";
 import type { Session } from "./session.ts";
@@ -35,7 +35,7 @@ export interface ConnectOptions {
 
 /**
  * Opens sessions with one BMC. Uses the configured cipher suite. Without one, uses the best suite that the BMC lists, or tries 17 and then
- * 3 if the BMC returns no list. Keeps the first suite that worked, and never falls back to a weaker one.
+ * 3 if the BMC returns no list. A suite that is listed may still be disabled. Keeps the first suite that worked, and never falls back to a weaker one.
  */
 export function createConnect(options: ConnectOptions): Connect {
   const { machine, host, port, login, role, timeouts, transport } = options;
@@ -77,6 +77,8 @@ export function createConnect(options: ConnectOptions): Connect {
     void session.close([timeouts.packetMs]);
     signal.throwIfAborted();
     if (!response) return false;
+    if (isBusy(response.completion) || response.completion === firmwareUpdating)
+      throw fail(operation, "LO_BMC_BUSY", `the BMC is busy: ${completionText(response.completion)}`, "Try again later");
     const refused = `the BMC does not give this user privilege level ${privilege}: ${completionText(response.completion)}`;
     throw fail(operation, "LO_BMC_AUTH", refused, morePrivilege);
   };
@@ -108,17 +110,15 @@ export function createConnect(options: ConnectOptions): Connect {
     });
     const { candidates, listed } = await choices(address, signal);
     let refusal = "it lists neither suite 17 nor suite 3";
+    /** A refusal that may have meant the suite. It stands if no other suite is accepted. */
+    let unclear: DeviceError | undefined;
     for (const [round, waitMs] of waits(timeouts.packetMs, timeouts.setupTries).entries()) {
       let silent = false;
       while (!silent) {
         const suite = candidates[0];
         if (suite === undefined) {
-          throw fail(
-            operation,
-            "LO_BMC_PROTOCOL",
-            `no cipher suite in common: ${refusal}`,
-            "Enable suite 17 or 3 on the BMC, or use Redfish",
-          );
+          const hint = "Enable suite 17 or 3 on the BMC, or use Redfish";
+          throw unclear ?? fail(operation, "LO_BMC_PROTOCOL", `no cipher suite in common: ${refusal}`, hint);
         }
         // pyghmi's BMC, which VirtualBMC also uses, ignores a second login from the same client port: use a new port for every retry.
         const line = await transport.open(address, round > 0);
@@ -133,6 +133,9 @@ export function createConnect(options: ConnectOptions): Connect {
         } else if (result.failed === "suite") {
           refusal = result.why;
           candidates.shift();
+        } else if ("mayBeSuite" in result) {
+          unclear = refuse(operation, result);
+          candidates.shift();
         } else {
           const error = refuse(operation, result);
           if (error) throw error;
@@ -142,6 +145,7 @@ export function createConnect(options: ConnectOptions): Connect {
         }
       }
     }
+    if (unclear) throw unclear;
     throw fail(
       operation,
       "LO_BMC_UNREACHABLE",

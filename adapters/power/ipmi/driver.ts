@@ -1,5 +1,5 @@
 import { milliseconds, systemClock } from "#events";
-import { Refused, type Secret, secret, value } from "../../values.ts";
+import { choice, Refused, type Secret, secret, value } from "../../values.ts";
 import { login, type Misfit, network, powerDriver } from "../driver.ts";
 import { createIpmiPower, ipmiCan } from "./power.ts";
 import { probeIpmi } from "./probe.ts";
@@ -21,6 +21,9 @@ export const ipmi = powerDriver({
     ...login,
     kg: secret.optional().describe("Reference to the BMC-wide second key of IPMI (K_g), as text or as 0x followed by hexadecimal digits."),
     cipherSuite: cipherSuite.optional().describe("Cipher suite of IPMI; default the best that the BMC lists."),
+    bootMode: choice(["uefi", "legacy"], { efi: "Write uefi", bios: "Write legacy" })
+      .optional()
+      .describe("How the machine's firmware boots, which IPMI names with every boot override; default uefi."),
   },
   misfits({ kg, password, user }): Misfit[] {
     // IPMI 2.0, 22.28 to 22.30: user names have 16 bytes; passwords and keys 20.
@@ -51,12 +54,13 @@ export const ipmi = powerDriver({
   open({ clock }) {
     const transport = createIpmiTransport({ clock });
     return {
-      create: (machine, { address, cipherSuite, kg, password, port, spacing, user }) =>
+      create: (machine, { address, bootMode, cipherSuite, kg, password, port, spacing, user }) =>
         createIpmiPower({
           ...{ machine: machine.name, expect: machine, host: address, port, user, password: password.reveal(), clock, transport },
           ...(spacing !== undefined && { spacingMs: milliseconds(spacing) }),
           ...(kg !== undefined && { kg: kgBytes(kg) }),
           ...(cipherSuite !== undefined && { cipherSuite }),
+          ...(bootMode !== undefined && { bootMode }),
         }),
       close: () => transport.close(),
     };

@@ -1,10 +1,12 @@
 /**
  * Why a BMC refused a session set-up. Never retry after `auth` automatically, because BMCs lock accounts. `privilege` is refused before the
- * BMC checks a password.
+ * BMC checks a password. With `mayBeSuite`, some BMCs mean that the cipher suite is disabled (FreeIPMI,
+ * doc/freeipmi-bugs-issues-and-workarounds.txt).
  */
-export type Refused =
-  | { readonly failed: "suite" | "busy" | "protocol"; readonly why: string }
-  | { readonly failed: "auth" | "privilege"; readonly why: string; readonly hint: string };
+export type Refused = { readonly why: string; readonly mayBeSuite?: true } & (
+  | { readonly failed: "suite" | "busy" | "protocol" }
+  | { readonly failed: "auth" | "privilege"; readonly hint: string }
+);
 
 /** Hint for a refused privilege. */
 export const morePrivilege = "Give the BMC user operator (to reset the BMC: administrator) privilege on the LAN channel";
@@ -33,6 +35,7 @@ export function readStatus(status: number): Refused | { failed: "silent"; phase:
         failed: "privilege",
         why: `the user is not allowed this privilege (${code(status)})`,
         hint: morePrivilege,
+        mayBeSuite: true,
       };
     case 0x0d:
       return {
@@ -42,6 +45,8 @@ export function readStatus(status: number): Refused | { failed: "silent"; phase:
       };
     case 0x0f:
       return { failed: "auth", why: `the password is wrong (${code(status)})`, hint: "Correct the BMC password" };
+    case 0x12:
+      return { failed: "protocol", why: `it refuses a parameter of the session (${code(status)})`, mayBeSuite: true };
     default:
       return { failed: "protocol", why: `it refuses the session (${code(status)})` };
   }

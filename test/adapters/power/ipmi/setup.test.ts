@@ -53,6 +53,29 @@ describe("cipher suites", () => {
     expect(asked).toEqual([17, 3, 3]);
   });
 
+  it.each([0x0a, 0x12])("tries 3 if the BMC lists 17 and refuses it with the status %i", async (status) => {
+    const { asked, pass } = suitesAsked(() => false);
+    const { power } = await rigWith({ bmc: { disabledSuites: { 17: status } }, pass });
+    await power.state();
+    expect(asked).toEqual([17, 3]);
+  });
+
+  it.each([0x0a, 0x11])("names the privilege if 3 is refused too (status %i), and logs in once that is mended", async (status) => {
+    const disabledSuites = { 17: 0x0a, 3: status };
+    const { power } = await rigWith({ bmc: { disabledSuites } });
+    expect(await failure(power.state())).toMatchObject({ code: "LO_BMC_AUTH", hint: expect.stringContaining("privilege") });
+    Object.assign(disabledSuites, { 17: undefined });
+    expect((await power.state()).state).toBe("on");
+  });
+
+  it.each([0x01, 0x0b, 0x12, 0x42])("logs in again after the passing status %i", async (status) => {
+    const disabledSuites = { 17: status, 3: status };
+    const { power } = await rigWith({ bmc: { disabledSuites } });
+    expect((await failure(power.state())).code).toMatch(/BUSY|PROTOCOL/);
+    Object.assign(disabledSuites, { 17: undefined });
+    expect((await power.state()).state).toBe("on");
+  });
+
   it("never uses a weaker suite than one that worked", async () => {
     const suites: CipherSuite[] = [17, 3];
     const { power, bmc } = await rigWith({ bmc: { suites } });
