@@ -35,6 +35,8 @@ export interface PowerDriver<Keys extends BmcKeys = BmcKeys> {
   misfits?(bmc: Bmc<Keys>, machine: Pick<DrivenMachine, "macs">): readonly Misfit[];
   /** Which machine is meant, if several share one address: `VM 101`. Two machines must not have the same. */
   unit?(bmc: Bmc<Keys>, machine: Pick<DrivenMachine, "macs">): string | undefined;
+  /** What to write in place of a pin, if the device renews this certificate by itself. */
+  insteadOfPin?(certificate: ShownCertificate): string | undefined;
   /** The default of a machine's `offFor`, if ten seconds are too short. */
   readonly offFor?: Duration;
   /** All capabilities that the protocol supports. `Power.capabilities` reads those of one machine. */

@@ -3,6 +3,7 @@ import type { Bmc, DrivenMachine, PowerDriver } from "./driver.ts";
 import { ipmi } from "./ipmi/driver.ts";
 import { proxmox } from "./proxmox/driver.ts";
 import { redfish } from "./redfish/driver.ts";
+import type { ShownCertificate } from "./tls.ts";
 import { wol } from "./wol/driver.ts";
 
 /** Every protocol for power control, by its `bmc.kind` in `lightsout.yaml`. If a BMC speaks several, `lightsout init` takes the first. */
@@ -28,4 +29,13 @@ export const unitOf = (bmc: AnyBmc, machine: Pick<DrivenMachine, "macs">): strin
 export function portOf(bmc: AnyBmc): number {
   const { port, plainPort = port }: PowerDriver = drivers[bmc.kind];
   return bmc.port ?? ("tls" in bmc && bmc.tls.verify === "plain" ? plainPort : port);
+}
+
+/** Why a pin of this certificate will not last, and what to write instead. `undefined` if nothing suggests that it renews itself. */
+export function renewalOf(kind: BmcKind, certificate: ShownCertificate): { readonly seen: string; readonly todo: string } | undefined {
+  const { insteadOfPin }: PowerDriver = drivers[kind];
+  const { issuer = "an authority", isTrusted } = certificate;
+  const todo = isTrusted ? "Write bmc.tls: { trustOnFirstUse: false }" : insteadOfPin?.(certificate);
+  const seen = `its certificate is issued by ${issuer}, and a pin stops all power control when it is renewed`;
+  return todo === undefined ? undefined : { seen, todo };
 }

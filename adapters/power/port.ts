@@ -126,7 +126,7 @@ export type Capability =
 export interface PowerStatus {
   readonly state: "on" | "off" | "unknown";
   /**
-   * With `unknown`: the machine seems to be off, but the only evidence is silence or a dark LED. That is
+   * With `unknown`: the machine seems to be off, but the only evidence is silence, a dark LED or an old report. That is
    * enough to switch it on, and to end a shutdown. It is never enough to take its storage or its etcd member.
    */
   readonly seems?: "off";
@@ -134,7 +134,7 @@ export interface PowerStatus {
   readonly attested?: true;
   /** With `on`: the operating system is suspended. The machine would resume where it stopped, so it is not off. `on` wakes it. */
   readonly suspended?: true;
-  /** What a person should check, if the reading suggests that the device is not wired well. */
+  /** What a person should check, if the reading is doubtful. */
   readonly todo?: string;
   /** The value as the BMC gave it, for evidence. */
   readonly raw: string;

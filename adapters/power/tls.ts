@@ -51,7 +51,9 @@ export const serverTls = section({
 export const verifiedTls = section({
   ca: path.optional().describe("PEM file with the certificate authority that signs the server's certificate; default the public ones."),
   pin: pin.optional().describe("SHA-256 fingerprint of the only certificate to accept."),
-  plain: flag.optional().describe("Uses HTTP without TLS: anyone on the network can read the token; default false."),
+  plain: flag
+    .optional()
+    .describe("Uses HTTP without TLS: anyone on the network can read the token; default false, for a Shelly without tls true."),
 })
   .transform((written, context) => chooseCheck({ ...written, trustOnFirstUse: false }, context))
   .prefault({})
@@ -102,6 +104,9 @@ export type TlsCheck =
   | { readonly pins: Pins; readonly legacy?: boolean }
   | { readonly plain: true };
 
+/** For a connection that pins nothing on first use. */
+export const noPins: Pins = { get: () => undefined, set: () => undefined };
+
 /** Reads what is needed to verify a certificate as configured. Throws if the file with the certificate authority cannot be read. */
 export function tlsCheck(tls: BmcTls, pins: Pins): TlsCheck {
   const { legacy } = tls;
@@ -119,6 +124,10 @@ export interface ShownCertificate {
   /** SHA-256, lower-case hexadecimal. */
   readonly fingerprint: string;
   readonly subject: string;
+  /** Absent if the certificate has signed itself. */
+  readonly issuer?: string;
+  /** An authority that this computer trusts confirms it for this address. */
+  readonly isTrusted?: true;
   /** Start and end of its validity, in milliseconds since the epoch. */
   readonly validFrom: number;
   readonly validTo: number;
@@ -137,11 +146,12 @@ export async function fetchBmcCertificate(options: {
 }): Promise<ShownCertificate> {
   const { host, legacy, port, signal, target } = options;
   try {
-    const { certificate: shown } = await fetchServerCertificate({ host, port, ...(legacy ? oldTls : {}) }, signal);
+    const { certificate: shown, untrusted } = await fetchServerCertificate({ host, port, ...(legacy ? oldTls : {}) }, signal);
     return {
       fingerprint: fingerprintOf(shown.fingerprint256),
-      // Node returns `undefined` for an empty subject, although its types do not allow it.
-      subject: ((shown.subject as string | undefined) ?? "").replaceAll("\n", ", "),
+      subject: inOneLine(shown.subject),
+      ...(shown.issuer !== shown.subject && { issuer: inOneLine(shown.issuer) }),
+      ...(untrusted === undefined && { isTrusted: true }),
       validFrom: shown.validFromDate.getTime(),
       validTo: shown.validToDate.getTime(),
     };
@@ -152,6 +162,9 @@ export async function fetchBmcCertificate(options: {
     throw new DeviceError("LO_BMC_UNREACHABLE", about, `${host}:${port}: no TLS connection: ${why}`, { cause, hint });
   }
 }
+
+/** Node returns `undefined` for an empty name, although its types do not allow it. */
+const inOneLine = (name: string | undefined): string => (name ?? "").replaceAll("\n", ", ");
 
 /** A SHA-256 fingerprint in one spelling: lower-case hexadecimal without colons, and without the `SHA256:` that tools print before it. */
 export function fingerprintOf(text: string): string {
@@ -185,6 +198,6 @@ export function createConnector(options: { machine: string; tls: TlsCheck; conne
 
 function wrong(machine: string, why: string): DeviceError {
   return new DeviceError("LO_BMC_CERTIFICATE", { target: machine, operation: "connect", effect: "none" }, why, {
-    hint: "If this BMC got a new certificate, pin its new fingerprint; if not, somebody intercepts the connection",
+    hint: "If this device got a new certificate, pin its new fingerprint, or name its issuer in tls.ca; if not, somebody intercepts the connection",
   });
 }

@@ -1,5 +1,5 @@
 import type { PowerDriver } from "#adapters/power/driver.ts";
-import { type AnyBmc, bmcKinds, drivers, portOf } from "#adapters/power/drivers.ts";
+import { type AnyBmc, bmcKinds, drivers, portOf, renewalOf } from "#adapters/power/drivers.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { fetchBmcCertificate } from "#adapters/power/tls.ts";
 import { DeviceError } from "#events";
@@ -36,7 +36,8 @@ export async function checkCertificate(
     fetchBmcCertificate({ target: name, host, port: portOf(bmc), legacy, signal }),
   );
   if ("error" in fetched) return { findings: [await unanswered(bmc, fetched.error, context.withinMs)], trusted: false };
-  const { fingerprint, validTo } = fetched.found;
+  const { fingerprint, issuer, validTo } = fetched.found;
+  const renewal = tls.verify === "ca" ? undefined : renewalOf(bmc.kind, fetched.found);
   context.saw(name, fingerprint);
   const shown = `its fingerprint is sha256 ${fingerprint}`;
   if (tls.verify === "first-use" && !context.pinned) {
@@ -45,7 +46,10 @@ export async function checkCertificate(
   }
   const pin = tls.verify === "pin" ? tls.pin : tls.verify === "first-use" ? context.pinned?.get(name) : undefined;
   if (pin !== undefined && pin !== fingerprint) {
-    const todo = "If this BMC got a new certificate, pin the new fingerprint; if not, somebody intercepts the connection";
+    const ifNew = renewal
+      ? `It may have renewed its certificate. ${renewal.todo}`
+      : "If this BMC got a new certificate, pin the new fingerprint";
+    const todo = `${ifNew}; if ${renewal ? "that fails too" : "not"}, somebody intercepts the connection`;
     return { findings: [failure("certificate", `${shown}, but ${pin} is pinned`, todo)], trusted: false };
   }
   const trust =
@@ -54,7 +58,12 @@ export async function checkCertificate(
       : pin === undefined
         ? "nothing is pinned yet: `lightsout serve` pins the first certificate that it sees"
         : "it is the pinned one";
-  return { findings: [ok("certificate", `${shown}; ${trust}`), ...expiryFindings(tls, validTo, context.now())], trusted: true };
+  const findings = [
+    ok("certificate", `${shown}; ${trust}${issuer === undefined ? "" : `; issued by ${issuer}`}`),
+    ...(renewal ? [warning("certificate renewal", renewal.seen, renewal.todo)] : []),
+    ...expiryFindings(tls, validTo, context.now()),
+  ];
+  return { findings, trusted: true };
 }
 
 const unread =
@@ -62,7 +71,13 @@ const unread =
 
 /** A pinned certificate is accepted after its expiry date too, so an expired one is only a warning. */
 function expiryFindings(tls: WithTls["tls"], validTo: number, now: number): readonly Finding[] {
-  const expiry = judgeExpiry("certificate", "it", validTo, now, "Renew it at the BMC, and pin the new fingerprint");
+  const expiry = judgeExpiry(
+    "certificate",
+    "it",
+    validTo,
+    now,
+    `Renew it at the BMC${tls.verify === "ca" ? "" : ", and pin the new fingerprint"}`,
+  );
   if (expiry.result === "ok") return [];
   return [tls.verify === "ca" ? expiry : { ...expiry, result: "warning" }];
 }

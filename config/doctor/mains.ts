@@ -43,12 +43,12 @@ async function checkOutlet(outlet: OpenOutlet, hasId: boolean, withinMs: number)
     about: await outlet.about(signal),
   }));
   if ("error" in read) return { state: "unknown", findings: [broken("outlet", read.error)] };
-  const { about, id, raw, state, watts } = read.found;
+  const { about, id, raw, state, todo, watts } = read.found;
   const is = `${outlet.name} is ${state} (${raw})${watts === undefined ? "" : `, ${Math.round(watts)} W`}`;
   const which = id === undefined ? "" : hasId ? `; it is ${id}` : `; with id: "${id}" no other device at this address is switched`;
   const first =
     state === "unknown"
-      ? warning("outlet", is, "Such a state proves nothing: check the plug and its radio link")
+      ? warning("outlet", is, todo ?? "Such a state proves nothing: check the plug and its radio link")
       : ok("outlet", is + which);
   return { state, watts, findings: [first, ...judgeSettings(outlet.name, about)] };
 }

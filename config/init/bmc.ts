@@ -1,6 +1,7 @@
 import { Failure, type InitMachine } from "#adapters/cli/mod.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
-import { type AnyBmc, drivers, portOf, unitOf } from "#adapters/power/drivers.ts";
+import { type AnyBmc, drivers, portOf, renewalOf, unitOf } from "#adapters/power/drivers.ts";
+import { noPins } from "#adapters/power/tls.ts";
 import { Secret } from "#adapters/values.ts";
 import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present } from "#events";
 import { notSetHere } from "../load.ts";
@@ -13,7 +14,6 @@ import { askFor, askName, nameFor, noTerminal } from "./questions.ts";
 type Bmc = AnyBmc & { readonly port: number };
 type Keys = Readonly<Record<string, unknown>>;
 
-const pins = { get: () => undefined, set: () => undefined };
 const unit = (bmc: AnyBmc) => unitOf(bmc, { macs: [] });
 
 export const isAt = (bmc: AnyBmc | undefined, { address, kind, port }: Pick<Answer, "address" | "kind" | "port">): boolean =>
@@ -50,7 +50,7 @@ export const isIdentified = ({ serial, uuid }: MachineConfig): boolean => (uuid 
 async function chooseListed({ asked, clock, draft, logins }: Setup, bmc: Bmc) {
   const { list }: PowerDriver = drivers[bmc.kind];
   if (!list) return undefined;
-  const vms = await logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins, signal: AbortSignal.timeout(withinMs) }));
+  const vms = await logins.attempt(bmc.address, bmc, () => list(bmc, { clock, pins: noPins, signal: AbortSignal.timeout(withinMs) }));
   const all = vms.map((one) => ({ ...one, id: Object.values(one.keys).join() }));
   if (all.length === 0) throw new Failure("failed", `${bmc.address} lists no VM`, { hint: "Give the token the right VM.Audit on them" });
   const known = new Map(machinesIn(draft).flatMap(({ bmc: own, name }) => (own && isAt(own, bmc) ? [[unit(own), name] as const] : [])));
@@ -76,7 +76,7 @@ async function chooseListed({ asked, clock, draft, logins }: Setup, bmc: Bmc) {
 /** Logs in, reads and logs out. A placeholder uuid or serial is left out. */
 async function read(bmc: Bmc, clock: Clock) {
   const driver: PowerDriver = drivers[bmc.kind];
-  const opened = driver.open({ clock, pins });
+  const opened = driver.open({ clock, pins: noPins });
   const power = opened.create({ name: bmc.address, macs: [] }, bmc);
   const signal = AbortSignal.timeout(withinMs);
   try {
@@ -134,6 +134,8 @@ async function enter(setup: Setup, device: Answer, way: { bmc: Bmc; written: Key
     notes.push(
       `neither uuid nor serial identifies it: write ${configured ? "its uuid, or acts on it ask first" : "one of them, or acts on it are refused"}`,
     );
+  const renewal = certificate && "tls" in bmc && bmc.tls.verify === "pin" ? renewalOf(bmc.kind, certificate) : undefined;
+  if (renewal) notes.push(`${renewal.seen}. ${renewal.todo}`);
   const comment = `${box}${firmware === undefined ? "" : `, BMC firmware ${firmware}`}`.replace(/\s+/g, " ");
   if (Object.keys(keys).length > 0) draft.enter({ name, comment, keys });
   return {

@@ -4,7 +4,7 @@ import type { Clock } from "#events";
 import type { MachineConfig } from "../schema.ts";
 import type { Draft } from "./file.ts";
 import type { Logins } from "./logins.ts";
-import { type Answer, driverOf, isPlain } from "./probe.ts";
+import { type Answer, defaultPort, driverOf, isPlain } from "./probe.ts";
 
 /** What the steps of one `init` share. */
 export interface Task {
@@ -28,10 +28,8 @@ export const machinesIn = ({ config }: Draft): readonly MachineConfig[] => confi
 /** The keys for the file that say how a device is reached, including those of `login`. */
 export function keysOf(device: Answer, legacy: boolean, login: object): Readonly<Record<string, unknown>> {
   const { address, certificate, kind, port } = device;
-  const driver = driverOf(kind);
-  const usualPort = (isPlain(device) && "plainPort" in driver && driver.plainPort) || driver.port;
   return {
-    ...{ kind, address, ...(port !== usualPort && { port: String(port) }), ...login },
+    ...{ kind, address, ...(port !== defaultPort(device) && { port: String(port) }), ...login },
     ...(certificate && { tls: { pin: certificate.fingerprint, ...(legacy && { legacy: "true" }) } }),
     ...(isPlain(device) && { tls: { plain: "true" } }),
   };

@@ -52,7 +52,12 @@ async function enter(setup: Setup, device: Answer, which: object): Promise<InitM
   }
   const fed = machinesIn(draft).find(({ mains = [] }) => mains.some((one) => placeOf(one) === placeOf(settings)));
   const name = (asked.feeds ?? asked.name) === undefined && fed ? fed.name : await askFed(setup, address);
-  if (fed?.name === name) return { name, ...about, completed: [], notes: [] };
+  if (fed?.name === name) {
+    const own = fed.mains?.find((one) => placeOf(one) === placeOf(settings));
+    const lacksTls = device.certificate && own && !("tls" in own && own.tls?.verify !== "plain");
+    const notes = lacksTls ? [`it speaks HTTPS: write mains.tls: { pin: ${device.certificate?.fingerprint} }`] : [];
+    return { name, ...about, completed: [], notes };
+  }
   const machine = machinesIn(draft).find((one) => one.name === name);
   const entry = keysOf(device, false, { ...which, ...("id" in driverOf(kind).keys && present({ id })), ...login?.written });
   draft.enter({ name, comment: `On ${outletName(settings)}`, keys: { mains: [...(machine?.mains ?? []).map(() => ({})), entry] } });

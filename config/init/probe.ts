@@ -6,7 +6,7 @@ import { type OutletKind, outletDrivers, outletKinds } from "#adapters/power/mai
 export type Kind = BmcKind | OutletKind;
 
 /** A protocol that an address answers. */
-export interface Answer extends Recognised, Partial<Omit<RecognisedOutlets, keyof Recognised>> {
+export interface Answer extends Recognised, Partial<Omit<RecognisedOutlets, keyof Recognised | "port">> {
   readonly kind: Kind;
   readonly address: string;
   readonly port: number;
@@ -16,8 +16,23 @@ export const isBmcKind = (kind: Kind): kind is BmcKind => kind in drivers;
 export const driverOf = (kind: Kind): PowerDriver | OutletDriver => (isBmcKind(kind) ? drivers[kind] : outletDrivers[kind]);
 export const allKinds: readonly Kind[] = [...bmcKinds, ...outletKinds];
 
-/** Whether it answers without TLS, although its protocol has TLS. */
-export const isPlain = ({ certificate, kind }: Answer): boolean => !certificate && "tls" in driverOf(kind).keys;
+/** Whether it answers without TLS, although TLS is the default of its kind. */
+export const isPlain = ({ certificate, kind }: Answer): boolean =>
+  !certificate && "tls" in driverOf(kind).keys && !("tlsPort" in driverOf(kind));
+
+type Ports = Pick<PowerDriver, "plainPort"> & Pick<OutletDriver, "port" | "tlsPort" | "otherPort">;
+
+/** The ports at which a kind is looked for, the best first. */
+export function usualPorts(kind: Kind): readonly number[] {
+  const { otherPort, plainPort, port, tlsPort }: Ports = driverOf(kind);
+  return [tlsPort, port, plainPort, otherPort].filter((one) => one !== undefined);
+}
+
+/** The port that the file means for this device if it names none. */
+export function defaultPort(device: Answer): number {
+  const { port, plainPort = port, tlsPort = port }: Ports = driverOf(device.kind);
+  return device.certificate ? tlsPort : plainPort;
+}
 
 /** For example `Redfish 1.17.0 (Dell Integrated Dell Remote Access Controller)`. */
 export const speaks = ({ kind, maker, version }: Answer): string =>
@@ -34,11 +49,10 @@ export async function probe(
     const found = await driverOf(kind)
       .probe({ host: address, port, legacy, signal })
       .catch(() => undefined);
-    return found && { ...found, kind, address, port };
+    return found && { port, ...found, kind, address };
   };
   const answers = kinds.map(async (kind) => {
-    const { plainPort, port }: Pick<PowerDriver, "plainPort" | "port"> = driverOf(kind);
-    const ports = options.port === undefined ? [port, plainPort ?? []].flat() : [options.port];
+    const ports = options.port === undefined ? usualPorts(kind) : [options.port];
     return (await Promise.all(ports.map((one) => ask(kind, one)))).find((answer) => answer !== undefined) ?? [];
   });
   return (await Promise.all(answers)).flat();

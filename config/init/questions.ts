@@ -21,6 +21,7 @@ export function described(device: Answer): string[] {
   return [
     `${address} speaks ${speaks(device)}`,
     ...(certificate ? [`  its certificate: sha256 ${certificate.fingerprint}, ${certificate.subject || "without a name"}`] : []),
+    ...(certificate?.issuer === undefined ? [] : [`  issued by ${certificate.issuer}`]),
   ];
 }
 

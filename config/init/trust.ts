@@ -1,4 +1,5 @@
 import { Failure } from "#adapters/cli/mod.ts";
+import { outletPort } from "#adapters/power/mains/drivers.ts";
 import { fingerprintOf } from "#adapters/power/tls.ts";
 import { isAt, isUnpinned } from "./bmc.ts";
 import { machinesIn, type Setup } from "./device.ts";
@@ -44,7 +45,9 @@ export async function requireTrust(setup: Setup, { device, isAccepted, machine }
 /** The fingerprints that the file and the store have for a device. `undefined` if the store may have one, and cannot be read. */
 async function pinsOf({ draft, stored }: Setup, device: Answer): Promise<readonly string[] | undefined> {
   const own = machinesIn(draft).flatMap(({ bmc, name }) => (bmc && "tls" in bmc && isAt(bmc, device) ? { name, tls: bmc.tls } : []));
-  const written = own.flatMap(({ tls }) => (tls.verify === "pin" ? tls.pin : []));
+  const outlets = machinesIn(draft).flatMap(({ mains = [] }) => mains.filter(({ address }) => address === device.address));
+  const ofOutlets = outlets.flatMap((one) => ("tls" in one && one.tls && outletPort(one) === device.port ? { tls: one.tls } : []));
+  const written = [...own, ...ofOutlets].flatMap(({ tls }) => (tls.verify === "pin" ? tls.pin : []));
   const unpinned = own.filter(({ tls }) => tls.verify === "first-use");
   if (written.length > 0 || unpinned.length === 0) return written;
   const pins = await stored();

@@ -43,6 +43,11 @@ export function completeMains(
   const outlets = [written].flat().map((own: Entry, index) => {
     let merged: Entry = present(own);
     for (const other of shared) if (agree(merged, other)) merged = { ...present(other), ...merged };
+    if (merged.kind !== undefined && "tlsPort" in outletDrivers[merged.kind]) {
+      // A `tls` for all kinds is meant for those that need one. It must not turn on HTTPS for a plug.
+      const named = shared.filter((other) => (other.kind ?? other.address) !== undefined && agree(merged, other));
+      merged = { ...merged, tls: [own, ...named].find(({ tls }) => tls !== undefined)?.tls };
+    }
     const at = Array.isArray(written) ? ["mains", index] : ["mains"];
     return complete(merged, own, ({ path, ...finding }) => report({ path: [...at, ...path], ...finding }));
   });

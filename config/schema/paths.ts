@@ -75,7 +75,7 @@ function ofDevice<Device extends AnyBmc | AnyOutlet>(device: Device, absolute: A
 
 /** The file with the certificate authority that verifies the device's certificate, if one is configured. */
 const authorityOf = (device: AnyBmc | AnyOutlet | undefined) =>
-  device && "tls" in device && device.tls.verify === "ca" ? device.tls.ca : undefined;
+  device && "tls" in device && device.tls?.verify === "ca" ? device.tls.ca : undefined;
 
 function ofStorage({ http, truenas, ...rest }: Config["storage"], absolute: Absolute): Config["storage"] {
   const ofGate = <Gate extends { readonly tls: BmcTls }>(gate: Gate): Gate =>

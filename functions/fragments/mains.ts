@@ -148,7 +148,7 @@ async function lookBeforeCut(machine: string, ports: Cutting, signal: AbortSigna
 
 /** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
 export function whileDown(machine: string, act: Act, ports: Pick<Ports, "inventory" | "os">): Act {
-  const before: Act["observe"] = async (signal) => ({ ...(await act.observe(signal)), isDown: true });
+  const before: Act["observe"] = async (signal) => ({ ...(await (act.before ?? act.observe)(signal)), isDown: true });
   return onlyIf((signal) => requireSilent(machine, ports, signal), { ...act, before });
 }
 
@@ -159,9 +159,11 @@ async function requireSilent(machine: string, ports: Pick<Ports, "inventory" | "
 
 /** `doubt` is the evidence that the machine still has power. `mayLag`: it comes only from an outlet, whose readings may be delayed. */
 async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSignal) {
+  let isSure = true;
   const ofOutlet = async (outlet: Outlet) => {
-    const [{ raw, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
-    if (state !== "off") return `${outlet.name} is no longer off (${raw})`;
+    const [{ raw, seems, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
+    isSure &&= !seems;
+    if ((seems ?? state) !== "off") return `${outlet.name} is no longer off (${raw})`;
     return watts < leakWatts ? undefined : `${outlet.name} still delivers ${watts} W: its relay is stuck`;
   };
   const [unproven, life, bmc, ...outlets] = await Promise.all([
@@ -180,6 +182,6 @@ async function lookWithoutMains(machine: string, ports: Cutting, signal: AbortSi
     doubt,
     mayLag: doubt !== null && ofMachine === undefined,
     bmcAnswers: typeof bmc !== "string",
-    isProven: unproven === undefined,
+    isProven: unproven === undefined && isSure,
   };
 }

@@ -1,4 +1,5 @@
-import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError } from "#events";
+import type { Outlet } from "#adapters/power/mains/port.ts";
+import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
 import { bmcAnswers, outletStates } from "../mains.ts";
 import { isFulfilled } from "../rules/journals.ts";
@@ -9,19 +10,21 @@ import type { Adapt } from "./steps.ts";
 
 type Feeding = Pick<Ports, "inventory" | "mains" | "power">;
 
+function outletOf(machine: string, name: string, { mains }: Feeding): Outlet {
+  const found = mains.outlets(machine).find((one) => one.name === name);
+  if (!found) throw new RefusedError(`${name} is no longer an outlet of ${machine} in lightsout.yaml`);
+  return found;
+}
+
 /** Switches one outlet. */
 function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Feeding): Act {
-  const outlet = () => {
-    const found = ports.mains.outlets(machine).find((one) => one.name === name);
-    if (!found) throw new RefusedError(`${name} is no longer an outlet of ${machine} in lightsout.yaml`);
-    return found;
-  };
+  const outlet = () => outletOf(machine, name, ports);
   const look =
     (ifUnknown: Observation["is"]): Act["observe"] =>
     async (signal) => {
-      const { raw, state } = await outlet().state(signal);
+      const { raw, seems, state } = await outlet().state(signal);
       return {
-        is: state === "unknown" ? ifUnknown : state === to ? "done" : "not-done",
+        is: (seems ?? state) === to ? "done" : state === "unknown" ? ifUnknown : "not-done",
         seen: `${name} is ${state === "unknown" ? raw : state}`,
       };
     };
@@ -39,6 +42,16 @@ function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Fe
   };
 }
 
+/** Sends the order to an outlet whose `off` is old. Somebody else has switched it off, so it leaves no mark and counts as no cut. */
+const repeatOff = (machine: string, name: string, ports: Feeding): Act => ({
+  ...switchOutlet(machine, name, "off", ports),
+  async before(signal) {
+    const { raw, seems } = await outletOf(machine, name, ports).state(signal);
+    return { is: seems ? "not-done" : "done", seen: `${name} is ${raw}` };
+  },
+  within: "1m",
+});
+
 /**
  * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
  * off, so an outlet that somebody else had switched off stays off later.
@@ -47,7 +60,18 @@ function switchOutlet(machine: string, name: string, to: "on" | "off", ports: Fe
  */
 export async function switchOutletsOff(machine: string, step: Step, ports: Feeding, adapt: (act: Act, isFirst: boolean) => Act) {
   let outcome: ActOutcome = { result: "already", seen: "no mains" };
-  for (const name of await step.read("which outlets to switch off", () => namesOf(machine, ports))) {
+  const names = await step.read("which outlets to switch off", () => namesOf(machine, ports));
+  const unsure = await step.read("which of them only seem off", async (signal) =>
+    (await outletStates(machine, ports, withTimeout(signal, 10_000))).flatMap(({ name, seems }) => (seems ? name : [])),
+  );
+  for (const name of names) {
+    if (unsure.includes(name)) {
+      const repeated = await step.act(
+        `make sure that ${name} is off`,
+        adapt(repeatOff(machine, name, ports), outcome.result === "already"),
+      );
+      if (isFulfilled(repeated.seen)) return repeated;
+    }
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
     const act = adapt({ ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" }, outcome.result === "already");

@@ -114,6 +114,8 @@ export interface FakeOutlet {
   welded: boolean;
   /** Reports `unknown` until it is switched again. */
   unsure: boolean;
+  /** Its last report is an old `off`, whatever it is now. That ends when it switches. */
+  oldOff?: boolean;
   /** The position of its switch. */
   isOn(): boolean;
   /** Switches it, as its button does. `ours` means that Lightsout did it. */

@@ -18,6 +18,7 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
       unsure: false,
       isOn: () => isOn,
       press(to, ours = false) {
+        if (isOn || to === "on") outlet.oldOff = false;
         isOn = to === "on";
         outlet.unsure = false;
         const fed = fedBy(outlet);
@@ -38,7 +39,7 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
       const verb = `mains-${to}` as const;
       admit(permit, machine.name, verb);
       answered(verb);
-      if (outlet.isOn() === (to === "on")) return { did: "already", answer: to };
+      if (outlet.isOn() === (to === "on") && !outlet.oldOff) return { did: "already", answer: to };
       await permit.gate();
       reached({ machine: machine.name, verb, run: permit.run });
       machine.take(verb, permit.run);
@@ -50,6 +51,7 @@ export function createFakeMains(machines: readonly FakeMachine[], reached: Surro
       name: outlet.name,
       async state() {
         answered("state");
+        if (outlet.oldOff) return { state: "unknown", seems: "off", raw: "off, reported long ago" };
         const state = outlet.unsure ? "unknown" : outlet.isOn() ? "on" : "off";
         return { state, raw: state };
       },

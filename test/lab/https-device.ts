@@ -26,6 +26,8 @@ export interface HttpsDevice {
   readonly port: number;
   /** SHA-256 of its certificate. */
   fingerprint(): string;
+  /** Shows another certificate from now on. */
+  show(certificate: LabCertificate): void;
   /** The last thousand, as `METHOD /path`. */
   readonly requests: string[];
   close(): Promise<void>;
@@ -41,12 +43,12 @@ let certificate: LabCertificate | undefined;
 
 /** Serves JSON with a certificate that nobody knows. `isDead` is asked before and after the work, so an answer alone can be lost. */
 export async function startHttpsDevice(
-  { address = "127.0.0.1", port = 0 }: Listening,
+  { address = "127.0.0.1", port = 0, shows }: Listening & { readonly shows?: LabCertificate },
   isDead: (request: DeviceRequest) => boolean,
   answer: (request: DeviceRequest) => DeviceAnswer,
 ): Promise<HttpsDevice> {
   certificate ??= createLabCertificate("device of the lab");
-  const { cert, key } = certificate;
+  let { cert, key } = shows ?? certificate;
   const requests: string[] = [];
   const sockets = new Set<Socket>();
   const server = createServer({ cert, key }, async (incoming, response) => {
@@ -67,6 +69,11 @@ export async function startHttpsDevice(
   return {
     port: (server.address() as AddressInfo).port,
     fingerprint: () => new X509Certificate(cert).fingerprint256,
+    show(next) {
+      ({ cert, key } = next);
+      server.setSecureContext({ cert, key });
+      for (const socket of sockets) socket.destroy();
+    },
     requests,
     async close() {
       for (const socket of sockets) socket.destroy();

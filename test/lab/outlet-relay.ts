@@ -11,6 +11,8 @@ export interface SimulatedRelay {
   watts(): number;
   /** The orders so far, oldest first. */
   readonly orders: readonly boolean[];
+  /** When it last switched, in milliseconds since the epoch. May be changed. */
+  changedAt: number;
   /** `stuck`: it takes orders, stays as it is, and says so. `welded`: it says off, and still feeds its host. */
   fault: "stuck" | "welded" | undefined;
 }
@@ -29,6 +31,7 @@ export function createRelay(host: Host | undefined): SimulatedRelay {
   const live = () => all.filter((supply) => supply()).length;
   const relay: SimulatedRelay = {
     orders,
+    changedAt: Date.now(),
     fault: undefined,
     isOn: () => on,
     order(wanted) {
@@ -38,6 +41,7 @@ export function createRelay(host: Host | undefined): SimulatedRelay {
     press(wanted) {
       if (relay.fault === "stuck") return;
       const had = live() > 0;
+      if (on !== wanted) relay.changedAt = Date.now();
       on = wanted;
       if (had !== live() > 0) host?.mains(!had);
     },
@@ -52,6 +56,8 @@ export interface OutletFaults {
   offline: boolean;
   /** It carries out orders, but its answers to them are lost. */
   losesAnswers: boolean;
+  /** A Shelly forgets each nonce at once, as when other clients fill its slots. */
+  dropsNonces?: boolean;
 }
 
 /** What all simulators of plugs and PDUs are given. */
@@ -62,6 +68,8 @@ export interface OutletDevice {
   readonly id: string;
   readonly address: string;
   readonly password: string | undefined;
+  /** It has one meter for all its relays. */
+  readonly oneMeter?: boolean | undefined;
   /** All may be changed. `timer` is the seconds after which a plug switches off by itself. */
   readonly settings: { afterOutage: "last" | "off"; timer: number };
 }

@@ -1,8 +1,17 @@
-import { createHash, randomInt } from "node:crypto";
+import { createHash, randomInt, X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import type { ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { createServer } from "node:tls";
+import { fingerprintOf } from "#adapters/power/tls.ts";
+import { createLabCertificate } from "./kube-cert.ts";
 import type { OutletDevice } from "./outlet-relay.ts";
 import { startWebService, type WebAnswer, type WebRequest, type WebService } from "./web-service.ts";
 
-type Handler = (request: WebRequest) => WebAnswer;
+/** If it returns nothing, it has written the response itself. */
+export type Handler = (request: WebRequest, response: ServerResponse) => WebAnswer | undefined;
+
+const totalOf = (relays: OutletDevice["relays"]) => relays.reduce((sum, relay) => sum + relay.watts(), 0);
 
 /** Serves a plug's API, with its faults. */
 export function servePlug({ address, faults, relays }: OutletDevice, handle: Handler): Promise<WebService> {
@@ -10,23 +19,27 @@ export function servePlug({ address, faults, relays }: OutletDevice, handle: Han
   return startWebService((request, response) => {
     if (faults.offline) return void response.destroy();
     const before = ordered();
-    const answer = handle(request);
+    const answer = handle(request, response);
     return faults.losesAnswers && ordered() > before ? void response.destroy() : answer;
   }, address);
 }
 
 /** A Shelly of the first generation, with basic authentication. */
-export function shellyFirst({ id, password, relays, settings }: OutletDevice): Handler {
+export function shellyFirst({ id, oneMeter, password, relays, settings }: OutletDevice): Handler {
   return ({ headers, url }) => {
     const count = relays.length;
     if (url.pathname === "/shelly")
-      return [200, { type: "SHPLG-S", mac: id, auth: !!password, fw: "20230913-113421/v1.14.0", num_outputs: count, num_meters: count }];
+      return [
+        200,
+        { type: "SHPLG-S", mac: id, auth: !!password, fw: "20230913-113421/v1.14.0", num_outputs: count, num_meters: oneMeter ? 1 : count },
+      ];
     if (password && headers.authorization !== `Basic ${btoa(`admin:${password}`)}`)
       return [401, undefined, { "www-authenticate": 'Basic realm="shelly"' }];
     const [, part, index] = /^\/(relay|meter|settings\/relay)\/(\d+)$/.exec(url.pathname) ?? [];
     const relay = relays[Number(index)];
     if (!relay) return [404];
-    if (part === "meter") return [200, { power: relay.watts(), is_valid: true }];
+    if (part === "meter" && oneMeter && index !== "0") return [404];
+    if (part === "meter") return [200, { power: oneMeter ? totalOf(relays) : relay.watts(), is_valid: true }];
     if (part !== "relay") return [200, { ison: relay.isOn(), default_state: settings.afterOutage, auto_on: 0, auto_off: settings.timer }];
     const turn = url.searchParams.get("turn");
     if (turn !== null) relay.order(turn === "on");
@@ -34,26 +47,29 @@ export function shellyFirst({ id, password, relays, settings }: OutletDevice): H
   };
 }
 
-/** A Shelly of a later generation, with digest authentication. Its nonce is good for `uses` requests. */
-export function shellyLater({ id, password, relays, settings }: OutletDevice, uses = 100): Handler {
+/** A Shelly of a later generation, with digest authentication. Its nonce is good for `uses` requests, and then is stale. */
+export function shellyLater({ faults, id, password, relays, settings }: OutletDevice, uses = 100): Handler {
   const realm = `shellyplusplugs-${id.toLowerCase()}`;
   const hash = (...parts: unknown[]) => createHash("sha256").update(parts.join(":")).digest("hex");
   const counts = new Map<string, number>();
-  const isLoggedIn = ({ headers: { authorization = "" }, method, url }: WebRequest) => {
+  const loginOf = ({ headers: { authorization = "" }, method, url }: WebRequest) => {
     const given = (name: string) => new RegExp(`[ ,]${name}="?([^",]*)`).exec(authorization)?.[1] ?? "";
     const [nonce, count] = [given("nonce"), Number.parseInt(given("nc"), 16)];
-    if (!(count > (counts.get(nonce) ?? uses) && count <= uses)) return false;
-    counts.set(nonce, count);
     const parts = [nonce, given("nc"), given("cnonce"), "auth", hash(method, url.pathname + url.search)];
-    return given("response") === hash(hash("admin", realm, password), ...parts);
+    if (given("response") !== hash(hash("admin", realm, password), ...parts)) return "wrong";
+    if (faults.dropsNonces || !(count > (counts.get(nonce) ?? uses) && count <= uses)) return "stale";
+    counts.set(nonce, count);
+    return "right";
   };
   return (request) => {
     const { pathname, searchParams } = request.url;
     if (pathname === "/shelly") return [200, { id: realm, mac: id, model: "SNPL-00112EU", gen: 2, ver: "1.4.4", auth_en: !!password }];
-    if (password && !isLoggedIn(request)) {
+    const login = password ? loginOf(request) : "right";
+    if (login !== "right") {
       const nonce = String(randomInt(2 ** 40));
       counts.set(nonce, 0);
-      return [401, undefined, { "www-authenticate": `Digest qop="auth", realm="${realm}", nonce="${nonce}", algorithm=SHA-256` }];
+      const challenge = `Digest qop="auth", realm="${realm}", nonce="${nonce}", algorithm=SHA-256`;
+      return [401, undefined, { "www-authenticate": login === "stale" ? `${challenge}, stale=true` : challenge }];
     }
     if (!/^\/rpc\/Switch\.(GetStatus|GetConfig|Set)$/.test(pathname)) return [404];
     const index = Number(searchParams.get("id"));
@@ -71,11 +87,15 @@ export function shellyLater({ id, password, relays, settings }: OutletDevice, us
 }
 
 /** Tasmota, which says `words` for off and on. */
-export function tasmota({ id, password, relays, settings }: OutletDevice, words: readonly [string, string] = ["OFF", "ON"]): Handler {
+export function tasmota(
+  { id, oneMeter, password, relays, settings }: OutletDevice,
+  words: readonly [string, string] = ["OFF", "ON"],
+): Handler {
   const states = () =>
     relays.map((relay, index) => [relays.length === 1 ? "POWER" : `POWER${index + 1}`, words[Number(relay.isOn())]] as const);
   const status = (which: string) => {
-    const watts = relays.map((relay) => Math.round(relay.watts()));
+    // One value for each channel of the meter, and no list for a single one (xdrv_03_energy.ino, EnergyFormat).
+    const watts = (oneMeter ? [totalOf(relays)] : relays.map((relay) => relay.watts())).map(Math.round);
     return {
       ...(which === "0" && { StatusFWR: { Version: "14.3.0(tasmota)" }, StatusSTS: Object.fromEntries(states()) }),
       ...("05".includes(which) && { StatusNET: { Mac: id.replace(/(..)(?=.)/g, "$1:") } }),
@@ -98,24 +118,28 @@ export function tasmota({ id, password, relays, settings }: OutletDevice, words:
   };
 }
 
-/** Home Assistant with `switch.outlet_1`, `sensor.outlet_1_power` and so on. `instead` replaces fields of the switches' states. */
-export function homeAssistant({ password, relays }: OutletDevice, instead: object = {}): Handler {
-  const relayOf = (entity: unknown) => relays[Number(/^(?:switch|sensor)\.outlet_(\d+)/.exec(String(entity))?.[1]) - 1];
-  return ({ body, headers, method, url: { pathname } }) => {
-    if (pathname === "/manifest.json") return [200, { name: "Home Assistant", short_name: "Home Assistant" }];
-    if (!pathname.startsWith("/api/")) return [404];
-    if (headers.authorization !== `Bearer ${password}`) return [401];
-    if (method === "POST") {
-      // Home Assistant answers 200 for an entity that it does not have, too.
-      relayOf(JSON.parse(body).entity_id)?.order(pathname === "/api/services/switch/turn_on");
-      return [200, []];
-    }
-    const entity = pathname.slice("/api/states/".length);
-    const relay = relayOf(entity);
-    if (!relay) return [404, { message: "Entity not found." }];
-    const common = { entity_id: entity, last_reported: new Date().toISOString().replace("Z", "000+00:00") };
-    return entity.startsWith("sensor")
-      ? [200, { ...common, state: String(relay.watts() / 1000), attributes: { unit_of_measurement: "kW" } }]
-      : [200, { ...common, state: relay.isOn() ? "on" : "off", attributes: {}, ...instead }];
+/** The HTTPS of a new Shelly. Its `plainPort` only redirects. */
+export interface PlugHttps {
+  readonly port: number;
+  readonly plainPort: number;
+  readonly fingerprint: string;
+  close(): Promise<void>;
+}
+
+/** Puts TLS before a plug, with a certificate of an authority that nobody knows. */
+export async function serveHttps(web: WebService, address: string): Promise<PlugHttps> {
+  const { cert, key } = createLabCertificate("shellyplugsg4");
+  const secure = createServer({ cert, key }, (socket) => web.server.emit("connection", socket));
+  await once(secure.listen(0, address), "listening");
+  const { port } = secure.address() as AddressInfo;
+  const plain = await startWebService(({ url }) => [307, undefined, { location: `https://${address}:${port}${url.pathname}` }], address);
+  return {
+    port,
+    plainPort: Number(new URL(plain.url).port),
+    fingerprint: fingerprintOf(new X509Certificate(cert).fingerprint256),
+    async close() {
+      secure.close();
+      await Promise.all([plain.close(), web.close()]);
+    },
   };
 }

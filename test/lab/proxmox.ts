@@ -1,5 +1,8 @@
+import { generateKeyPairSync } from "node:crypto";
+import { commonName, keyPem, makeCertificate, organization } from "./certificate.ts";
 import type { Host } from "./host.ts";
 import { type DeviceAnswer, type DeviceRequest, type HttpsDevice, type Listening, startHttpsDevice } from "./https-device.ts";
+import type { LabCertificate } from "./kube-cert.ts";
 import { configOf, createVm, type LabVm, runTask, start, statusOf } from "./proxmox-vm.ts";
 
 /** A simulated cluster of Proxmox VE, reached through a node that has no VMs of its own. */
@@ -10,6 +13,26 @@ export interface Proxmox extends HttpsDevice {
   readonly down: Set<string>;
   /** The token's rights on every VM. */
   readonly rights: Set<string>;
+  /** The content of /etc/pve/pve-root-ca.pem. */
+  readonly ca: string;
+  /** Replaces the node's certificate, as its daily job does before that expires. */
+  renew(): void;
+  /** While its cluster file system is down, it cannot read its tokens, and rejects all. */
+  readonly faults: { noTokens: boolean };
+}
+
+/** Returns a function that issues a node's certificate by one authority (pve-cluster, PVE/Cluster/Setup.pm). */
+function createAuthority(): () => LabCertificate {
+  const newKeys = () => generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const authority = newKeys();
+  const issuer = [commonName("Proxmox Virtual Environment"), organization("PVE Cluster Manager CA")];
+  const issued = { issuer, issuerKey: authority.privateKey, days: [-1, 730] } as const;
+  const ca = makeCertificate({ ...issued, subject: issuer, subjectKey: authority.publicKey });
+  return () => {
+    const { privateKey, publicKey } = newKeys();
+    const subject = [organization("Proxmox Virtual Environment"), commonName("pve0.lab")];
+    return { ca, key: keyPem(privateKey), cert: makeCertificate({ ...issued, subject, subjectKey: publicKey, usage: "server" }) };
+  };
 }
 
 const headers = { server: "pve-api-daemon/3.0" };
@@ -30,6 +53,7 @@ export async function createProxmox(
   const vms = hosts.map((host, index) => createVm(100 + index, host, "pve1"));
   const down = new Set<string>();
   const rights = new Set(["VM.Audit", "VM.PowerMgmt", "VM.Config.Disk", "VM.Config.Options"]);
+  const faults = { noTokens: false };
   const tasks = new Map<string, string>();
   const stops = vms.map((vm) =>
     vm.host.onChange(() => {
@@ -79,7 +103,7 @@ export async function createProxmox(
   const answer = ({ body, headers: { authorization }, method, url }: DeviceRequest): DeviceAnswer => {
     const path = decodeURIComponent(url.pathname).replace(/^\/api2\/json/, "");
     if (path === "/access/domains") return ok([{ realm: "pam", type: "pam" }]);
-    if (authorization !== `PVEAPIToken=${user}=${password}`) return refuse(401, "authentication failure");
+    if (faults.noTokens || authorization !== `PVEAPIToken=${user}=${password}`) return refuse(401, "authentication failure");
     if (path === "/version") return ok({ version });
     if (path === "/cluster/resources") return ok(rights.has("VM.Audit") ? [...vms.map(listed), ...others] : []);
     if (path === "/access/permissions")
@@ -103,9 +127,13 @@ export async function createProxmox(
     const faults = vms[Number(/\/qemu\/(\d+)/.exec(url.pathname)?.[1]) - 100]?.host.faults;
     return faults !== undefined && (faults.bmcDead || faults.noMains);
   };
-  const device = await startHttpsDevice(options, isDead, answer);
+  const issue = createAuthority();
+  const shows = issue();
+  const device = await startHttpsDevice({ ...options, shows }, isDead, answer);
   return {
-    ...{ ...device, vms, down, rights },
+    ...{ ...device, vms, down, rights, faults },
+    ca: shows.ca,
+    renew: () => device.show(issue()),
     async close() {
       for (const stop of stops) stop();
       await device.close();

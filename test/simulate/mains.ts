@@ -1,4 +1,4 @@
-import { powerCycle, reviveRequested } from "#events";
+import { powerCycle, powerOffRequested, reviveRequested } from "#events";
 import type { FakeMachine, FakeOutlet, FakeWorld } from "#functions/testing/mod.ts";
 import type { Shown } from "./attention.ts";
 import { forAWhile, forDuration } from "./faults.ts";
@@ -129,6 +129,27 @@ export const atOutlets = {
     tell: ({ machine }) =>
       `${machine} may have a button that toggles and a dark LED for 5 minutes: lightsout power cycle ${machine} --hard`,
   },
+  "hangs with a loose LED, off --hard": {
+    weight: 2,
+    happen({ later, observed, send, world }, { machine }) {
+      const box = world.machine(machine);
+      const { bmc, facts } = box;
+      if (!facts.bmc || facts.mains || facts.role !== "worker" || bmc.looseLed || !box.up()) return;
+      observed.failed(machine);
+      bmc.looseLed = true;
+      box.hang();
+      send(powerOffRequested.type, { machine, hard: true });
+      later(300, () => void Object.assign(bmc, { looseLed: false }));
+    },
+    tell: ({ machine }) => `${machine} may hang with a dark LED for 5 minutes: lightsout power off ${machine} --hard`,
+  },
+  "its off grows old": ofOutlet(3, "has an outlet that reports nothing while it is off", (outlet, on) => {
+    outlet.oldOff = on && !outlet.isOn();
+  }),
+  "its meter is shared": ofOutlet(1, "has an outlet on a strip with one meter", (outlet, on) => {
+    // Without a meter, nothing shows that a relay is welded.
+    outlet.hasMeter = !on || outlet.welded;
+  }),
   revive: order(1, reviveRequested.type, "lightsout revive %"),
   "its outlet is silent": ofOutlet(2, "has an outlet that does not answer", (outlet, silent) => Object.assign(outlet, { silent })),
   "its outlet loses answers": ofOutlet(2, "has an outlet whose answers are lost", (outlet, on) => {
@@ -139,7 +160,7 @@ export const atOutlets = {
   }),
   "its relay is welded": ofOutlet(1, "has an outlet whose relay does not open", (outlet, on) => {
     // A relay can weld only while it is closed.
-    outlet.welded = on && outlet.isOn();
+    outlet.welded = on && outlet.isOn() && outlet.hasMeter;
   }),
   "its plug is replaced": ofOutlet(1, "has another device at the address of its outlet", (outlet, on) => {
     outlet.deviceId = on ? "another" : `id of ${outlet.name}`;
@@ -169,7 +190,7 @@ export function repairOutlets(world: FakeWorld): void {
     Object.assign(bmc, { broken: false, looseLed: false });
     for (const outlet of outlets) {
       if (outlet.feeds !== name) outlet.press("on");
-      Object.assign(outlet, { feeds: name, silent: false, losesAnswers: false, ignores: 0, welded: false });
+      Object.assign(outlet, { feeds: name, silent: false, losesAnswers: false, ignores: 0, welded: false, oldOff: false, hasMeter: true });
       outlet.deviceId = `id of ${outlet.name}`;
     }
   }

@@ -10,6 +10,10 @@ export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   /** The kind's name in messages. */
   readonly name: string;
   readonly port: number;
+  /** The port with `tls`, for a kind that speaks plain HTTP unless `tls` is written. */
+  readonly tlsPort?: number;
+  /** Another usual port, which `lightsout init` tries too. */
+  readonly otherPort?: number;
   /** The keys of `mains`, except `kind`. A key that is neither optional nor has a default must be given. */
   readonly keys: Keys;
   /** Finds values that are valid by themselves, but not for this kind. */
@@ -19,7 +23,7 @@ export interface OutletDriver<Keys extends OutletKeys = OutletKeys> {
   /** Finds out whether a device is of this kind. Sends no secret and changes nothing. If it is not, returns `undefined` or rejects. */
   probe(at: Omit<ProbeTarget, "legacy">): Promise<RecognisedOutlets | undefined>;
   /** Sends nothing before the first call. */
-  open(settings: OutletSettings<Keys> & { readonly port: number }, options: RelayOptions): Relay;
+  open(settings: OutletSettings<Keys> & { readonly port: number }, options: RelayOptions, shared: Shared): Relay;
 }
 
 type OutletKeys = Readonly<Record<string, z.ZodType>> & Pick<typeof device, "address" | "port" | "spacing">;
@@ -34,6 +38,14 @@ export interface RelayOptions {
   readonly timeoutMs?: number | undefined;
 }
 
+/** What the outlets that have one device and one login know together. */
+export interface Shared {
+  /** The calls that this login has no right to make. */
+  readonly forbidden: Set<string>;
+  /** The outlets that name each meter. */
+  readonly meters: Map<string, Set<string>>;
+}
+
 /** The protocol of one outlet. `createOutlets` adds what all kinds share: the permit, the queue, and the checks before an act. */
 export interface Relay {
   state(signal?: AbortSignal): Promise<PowerStatus>;
@@ -46,6 +58,8 @@ export interface Relay {
 
 /** What a plug or PDU reports without a login. */
 export interface RecognisedOutlets extends Recognised {
+  /** The port to which it has redirected. */
+  readonly port?: number;
   /** It needs a login. */
   readonly locked: boolean;
   /** The value for the key `id`. */
@@ -60,7 +74,9 @@ export const outletDriver = <Keys extends OutletKeys>(driver: OutletDriver<Keys>
 /** Keys of every kind. */
 export const device = {
   address: host.describe("Host name or IP address of the plug, the PDU or Home Assistant, without scheme and port."),
-  port: whole(1, 65_535).optional().describe("Its port; default 80 for plugs, 161 for PDUs, 8123 for Home Assistant."),
+  port: whole(1, 65_535)
+    .optional()
+    .describe("Its port; default 80 for plugs (443 for a Shelly with tls), 161 for PDUs, 8123 for Home Assistant."),
   spacing: duration("1m").optional().describe("Least time between two readings or acts on this device; default none."),
 };
 

@@ -18,9 +18,17 @@ export type AnyOutlet = {
     : never);
 }[OutletKind];
 
+function usualPortOf(outlet: AnyOutlet): number {
+  const { port, tlsPort = port }: OutletDriver = outletDrivers[outlet.kind];
+  return "tls" in outlet && outlet.tls && outlet.tls.verify !== "plain" ? tlsPort : port;
+}
+
+/** The port of the outlet's device: the configured one, or the usual one. */
+export const outletPort = (outlet: AnyOutlet): number => outlet.port ?? usualPortOf(outlet);
+
 /** The address of the outlet's device, with its port unless that is the usual one. */
-export const deviceOf = ({ address, kind, port }: AnyOutlet): string =>
-  port === undefined || port === outletDrivers[kind].port ? address : `${hostInUrl(address)}:${port}`;
+export const deviceOf = (outlet: AnyOutlet): string =>
+  outletPort(outlet) === usualPortOf(outlet) ? outlet.address : `${hostInUrl(outlet.address)}:${outlet.port}`;
 
 /** Where an outlet is, such as `10.0.30.2 outlet 5`. Two entries with the same place mean the same outlet. */
 export function placeOf(outlet: AnyOutlet): string {

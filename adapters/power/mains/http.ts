@@ -21,9 +21,12 @@ export interface Call {
 export interface Answer {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
+  readonly text: string;
   /** `undefined` if the body is not JSON. */
   readonly json: unknown;
 }
+
+export const checkNetwork = "Check its address, its power and the network";
 
 /** The largest answer to read, in bytes. */
 const sizeLimit = 256 * 1024;
@@ -33,11 +36,11 @@ const sizeLimit = 256 * 1024;
  * connection of its own, because a plug has only a few and drops idle ones. A plug is switched by a GET, which `../http.ts` cannot gate.
  */
 export function createCaller(
-  options: RelayOptions,
+  options: RelayOptions & { readonly whenSilent?: string },
   at: { address: string; port: number },
   tls: TlsCheck = { plain: true },
 ): (call: Call) => Promise<Answer> {
-  const { target, timeoutMs = 10_000 } = options;
+  const { target, timeoutMs = 10_000, whenSilent = checkNetwork } = options;
   const host = `${hostInUrl(at.address)}:${at.port}`;
   const connector = createConnector({ machine: target, tls, connectMs: timeoutMs });
   const connect = (over: AbortSignal) =>
@@ -55,7 +58,7 @@ export function createCaller(
     const within = () => AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]);
     const connecting = within();
     const socket = await raceAbort(connect(connecting).catch(toError), connecting).catch(toError);
-    if (socket instanceof Error) throw failed(socket, { target, operation, effect: "none" }, "no connection");
+    if (socket instanceof Error) throw failed(socket, { target, operation, effect: "none" }, "no connection", whenSilent);
     try {
       await permit?.gate();
       const payload = body === undefined ? undefined : JSON.stringify(body);
@@ -64,13 +67,12 @@ export function createCaller(
         const options = { method: payload ? "POST" : "GET", path, headers: all, signal: within(), createConnection: () => socket };
         request(options, resolve).on("error", reject).end(payload);
       })
-        .then(async (response) => ({
-          status: response.statusCode ?? 0,
-          headers: response.headers,
-          json: jsonOf(String(await readAll(sizeLimit, response))),
-        }))
+        .then(async (response) => {
+          const text = String(await readAll(sizeLimit, response));
+          return { status: response.statusCode ?? 0, headers: response.headers, text, json: jsonOf(text) };
+        })
         .catch((error: Error) => {
-          throw failed(error, { target, operation, effect: permit ? "unknown" : "none" }, "no answer");
+          throw failed(error, { target, operation, effect: permit ? "unknown" : "none" }, "no answer", whenSilent);
         });
     } finally {
       socket.destroy();
@@ -81,29 +83,46 @@ export function createCaller(
 const toError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
 
 /** Keeps only the code of the cause: its message may quote the request. */
-function failed(error: NodeJS.ErrnoException, about: ConstructorParameters<typeof DeviceError>[1], what: string): DeviceError {
+function failed(
+  error: NodeJS.ErrnoException,
+  about: ConstructorParameters<typeof DeviceError>[1],
+  what: string,
+  whenSilent: string,
+): DeviceError {
   if (error instanceof DeviceError) return error;
   const code = String(error.code ?? error.name);
   if (/CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|ERR_TLS/.test(code)) {
     const hint = "Set mains.tls.ca to the CA that signed it, or mains.tls.pin to its fingerprint";
     return new DeviceError("LO_BMC_CERTIFICATE", about, `its certificate is not trusted: ${code}`, { hint });
   }
-  const hint = code.startsWith("ERR_SSL_")
-    ? "If it has no TLS, write mains.tls.plain: true"
-    : "Check its address, its power and the network";
+  const hint = code.startsWith("ERR_SSL_") ? "If it has no TLS, write mains.tls.plain: true" : whenSilent;
   const isLate = /Timeout|Abort|TIMEOUT/.test(`${error.name} ${code}`);
   return new DeviceError(isLate ? "LO_BMC_TIMEOUT" : "LO_BMC_UNREACHABLE", about, isLate ? `${what} in time` : `${what}: ${code}`, {
     hint,
   });
 }
 
+/** Where an answer redirects to, if that is HTTPS. Never show it: it repeats the path, which may hold a password. */
+export function httpsTarget({ headers, status }: Answer): URL | undefined {
+  const url = status >= 300 && status < 400 ? URL.parse(headers.location ?? "") : null;
+  return url?.protocol === "https:" ? url : undefined;
+}
+
 /** Returns the JSON of a good answer, and throws for any other. `unknown` is the hint for a device that does not know the outlet. */
-export function accepted({ json, status }: Answer, target: string, { operation, permit }: Call, unknown: string): unknown {
+export function accepted(answer: Answer, target: string, { operation, permit }: Call, unknown: string): unknown {
+  const { json, status } = answer;
   if (status === 200 && json !== undefined) return json;
   if (status === 401) throw wrongLogin(target, operation, "the device rejects the login");
   const isRefusal = status >= 400 && status < 500;
   const about = { target, operation, effect: permit && !isRefusal ? "unknown" : "none" } as const;
   if (status === 429 || status === 503) throw new DeviceError("LO_BMC_BUSY", about, `the device is busy: HTTP ${status}`);
+  if (httpsTarget(answer)) {
+    const hint =
+      "Write mains.tls with its pin or its CA, and its HTTPS port unless that is the usual one. `lightsout init <address> --add` shows a Shelly's fingerprint";
+    throw new DeviceError("LO_BMC_PROTOCOL", about, `the device redirects to HTTPS (HTTP ${status})`, { hint });
+  }
+  if (status === 403)
+    throw new DeviceError("LO_BMC_REFUSED", about, "the device answers HTTP 403", { hint: "Check that it has not banned this host" });
   if (status >= 400) throw new DeviceError("LO_BMC_REFUSED", about, `the device answers HTTP ${status}`, { hint: unknown });
   throw new DeviceError("LO_BMC_PROTOCOL", about, `the answer (HTTP ${status}) is not JSON`, {
     hint: "Check mains.kind, address and port",

@@ -3,8 +3,8 @@ import { raceAbort } from "../../race-abort.ts";
 import { Secret } from "../../values.ts";
 import { createGovernor, type Governor } from "../governor.ts";
 import type { Receipt } from "../port.ts";
-import { type OutletDriver, wrongLogin } from "./driver.ts";
-import { type AnyOutlet, deviceOf, outletDrivers, outletName } from "./drivers.ts";
+import { type OutletDriver, type Shared, wrongLogin } from "./driver.ts";
+import { type AnyOutlet, deviceOf, outletDrivers, outletName, outletPort } from "./drivers.ts";
 import type { Outlet, OutletAbout } from "./port.ts";
 
 export interface OpenOutlet extends Outlet {
@@ -12,11 +12,16 @@ export interface OpenOutlet extends Outlet {
   about(signal?: AbortSignal): Promise<OutletAbout>;
 }
 
+/** One user and secret at one device. */
+interface Login extends Shared {
+  /** A `rejected` login is not sent again, because devices block whoever keeps trying. */
+  is: "unproven" | "accepted" | "rejected";
+}
+
 /** What the outlets of one plug, PDU or Home Assistant share. */
 interface Device {
   readonly governor: Governor;
-  /** The secrets that it has rejected. They are not sent again, because devices block whoever keeps trying. */
-  readonly rejected: Set<string>;
+  readonly logins: Map<string, Login>;
   /** The error of the last reading that got no answer. */
   silence?: DeviceError;
 }
@@ -33,29 +38,36 @@ export function createOutlets(options: {
   const devices = new Map<string, Device>();
   return (machine, settings) => {
     const where = deviceOf(settings);
-    const key = `${settings.address} ${settings.port ?? outletDrivers[settings.kind].port}`;
+    const key = `${settings.address} ${outletPort(settings)}`;
     const spacingMs = settings.spacing === undefined ? 0 : milliseconds(settings.spacing);
-    const device = devices.get(key) ?? { governor: createGovernor({ machine: where, clock, spacingMs }), rejected: new Set() };
+    const device = devices.get(key) ?? { governor: createGovernor({ machine: where, clock, spacingMs }), logins: new Map() };
     devices.set(key, device);
     return openOutlet(machine, settings, device, timeoutMs);
   };
 }
 
+function loginAt({ logins }: Device, settings: AnyOutlet): Login {
+  const given = Object.entries(settings).filter(([key, value]) => value instanceof Secret || key === "user" || key === "auth");
+  const key = JSON.stringify(given.map(([key, value]) => [key, value instanceof Secret ? value.reveal() : value]));
+  const login = logins.get(key) ?? { is: "unproven", forbidden: new Set(), meters: new Map() };
+  logins.set(key, login);
+  return login;
+}
+
 function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeoutMs: number | undefined): OpenOutlet {
   const target = outletName(settings);
   const driver: OutletDriver = outletDrivers[settings.kind];
-  const relay = driver.open({ ...settings, port: settings.port ?? driver.port }, { target, timeoutMs });
-  const login = Object.values(settings)
-    .flatMap((value) => (value instanceof Secret ? value.reveal() : []))
-    .join("\n");
+  const login = loginAt(device, settings);
+  const relay = driver.open({ ...settings, port: outletPort(settings) }, { target, timeoutMs }, login);
 
   const turn = <Result>(operation: string, work: () => Promise<Result>) =>
     device.governor.turn(operation, async () => {
-      if (device.rejected.has(login)) throw wrongLogin(target, operation, "the device has rejected this login before");
+      if (login.is === "rejected") throw wrongLogin(target, operation, "the device has rejected this login before");
       try {
         return await work();
       } catch (error) {
-        if (error instanceof DeviceError && error.code === "LO_BMC_AUTH") device.rejected.add(login);
+        // A device that restarts, a damaged datagram and a missing right look like a wrong secret. So one that has worked gets a second try.
+        if (error instanceof DeviceError && error.code === "LO_BMC_AUTH") login.is = login.is === "accepted" ? "unproven" : "rejected";
         throw error;
       }
     });
@@ -85,6 +97,12 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
       });
     };
 
+  const readState = async (signal: AbortSignal | undefined) => {
+    const status = await relay.state(signal);
+    login.is = "accepted";
+    return status;
+  };
+
   const checkDevice = async (operation: string, signal: AbortSignal | undefined) => {
     const expected = "id" in settings ? settings.id : undefined;
     if (expected === undefined) return;
@@ -100,7 +118,7 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
     const operation = `switch ${wanted}`;
     return turn(operation, async () => {
       await checkDevice(operation, permit.signal);
-      const { raw, state } = await relay.state(permit.signal);
+      const { raw, state } = await readState(permit.signal);
       return state === wanted ? { did: "already", answer: raw } : { did: "sent", answer: await relay.set(wanted === "on", permit) };
     });
   };
@@ -110,7 +128,7 @@ function openOutlet(machine: string, settings: AnyOutlet, device: Device, timeou
     // The state of another device must not count as proof.
     state: read("read state", async (signal) => {
       await checkDevice("read state", signal);
-      return relay.state(signal);
+      return readState(signal);
     }),
     watts: read("read power draw", relay.watts),
     deviceId: read("read id", relay.deviceId),

@@ -99,7 +99,9 @@ async function stateOf(outlets: readonly Outlet[], signal: AbortSignal | undefin
   if (states.some(({ state }) => state === "on")) return { state: "on", raw: "mains on" };
   const failed = answers.find((answer) => answer.status === "rejected");
   if (failed) throw failed.reason;
-  return states.find(({ state }) => state === "unknown") ?? { state: "off", raw: "no mains" };
+  const unknown = states.filter(({ state }) => state === "unknown");
+  // The machine seems off only if each outlet is or seems so.
+  return unknown.find(({ seems }) => !seems) ?? unknown[0] ?? { state: "off", raw: "no mains" };
 }
 
 /** The answer of the BMC, unless the outlets show first that the machine has no mains. */

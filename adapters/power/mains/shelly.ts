@@ -1,12 +1,15 @@
-import { DeviceError } from "#events";
+import { DeviceError, present } from "#events";
 import { authorizationOf } from "../../authorization.ts";
 import { createDigest } from "../digest.ts";
+import type { ProbeTarget } from "../driver.ts";
 import { at, numeric, text } from "../fields.ts";
-import { direct, outletDriver, statusOf } from "./driver.ts";
-import { accepted, type Call, createCaller } from "./http.ts";
+import { fetchBmcCertificate, noPins, tlsCheck, verifiedTls } from "../tls.ts";
+import { direct, outletDriver, type RecognisedOutlets, statusOf } from "./driver.ts";
+import { type Answer, accepted, type Call, checkNetwork, createCaller, httpsTarget } from "./http.ts";
 import type { OutletAbout } from "./port.ts";
 
-// Source: shelly-api-docs.shelly.cloud, gen1 (`/relay`, `/meter`, `/settings/relay`) and gen2 (`Switch`, "Authentication").
+// Source: shelly-api-docs.shelly.cloud, gen1 (`/relay`, `/meter`, `/settings/relay`) and gen2 (`Switch`, "Authentication",
+// "CustomHTTPSCertificates").
 
 /** The paths and fields of one generation, for the outlet with this number. */
 const firstGeneration = (outlet: number) => ({
@@ -32,33 +35,54 @@ function described(json: unknown) {
   const [id, model] = [text(json, "mac"), text(json, "model") ?? text(json, "type")];
   if (id === undefined || model === undefined) return undefined;
   const generation = numeric(json, "gen") ?? 1;
-  // A Shelly 1 has no meter, and reports a constant that its owner has set.
-  const meters = generation > 1 || (numeric(json, "num_meters") ?? 0) > 0;
+  const outlets = numeric(json, "num_outputs");
+  // A Shelly 1 has no meter, and reports a constant that its owner has set. A Shelly 2 has one for both relays.
+  const meters = generation > 1 || (numeric(json, "num_meters") ?? 0) >= (outlets || 1);
   return {
     id,
     model,
     generation,
     meters,
     locked: (at(json, "auth_en") ?? at(json, "auth")) === true,
-    outlets: numeric(json, "num_outputs"),
+    outlets,
   };
+}
+
+const [port, tlsPort] = [80, 443];
+
+/** Units that were made with firmware 2.0 or later have a certificate of Shelly's own authority, and redirect HTTP to HTTPS. */
+async function probe(to: Omit<ProbeTarget, "legacy">, needsTls = to.port === tlsPort): Promise<RecognisedOutlets | undefined> {
+  const { host, signal } = to;
+  const certificate = to.port === port ? undefined : await fetchBmcCertificate({ ...to, target: host }).catch(() => undefined);
+  if (needsTls && !certificate) return undefined;
+  const send = createCaller({ target: host }, { address: host, port: to.port }, certificate && { pin: certificate.fingerprint });
+  const answer = await send({ operation: "probe", path: "/shelly", signal });
+  const redirect = certificate ? undefined : httpsTarget(answer);
+  // Only the port is taken from a redirect, never the host.
+  if (redirect) return probe({ ...to, port: Number(redirect.port || tlsPort) }, true);
+  const found = described(answer.json);
+  if (!found) return undefined;
+  const { generation, id, locked, model, outlets } = found;
+  return { version: `generation ${generation}`, maker: `Shelly ${model}`, id, locked, port: to.port, ...present({ outlets, certificate }) };
 }
 
 export const shelly = outletDriver({
   name: "Shelly",
-  port: 80,
-  keys: direct,
-  which: ({ outlet }) => (outlet ? `outlet ${outlet}` : ""),
-  async probe({ host, port, signal }) {
-    const { json } = await createCaller({ target: host }, { address: host, port })({ operation: "probe", path: "/shelly", signal });
-    const found = described(json);
-    if (!found) return undefined;
-    const { generation, id, locked, model, outlets } = found;
-    return { version: `generation ${generation}`, maker: `Shelly ${model}`, id, locked, ...(outlets !== undefined && { outlets }) };
+  port,
+  tlsPort,
+  keys: {
+    ...direct,
+    tls: verifiedTls
+      .unwrap()
+      .optional()
+      .describe("How to check the certificate of Home Assistant or a Shelly; without it a Shelly gets plain HTTP."),
   },
-  open({ outlet = 0, password, user = "admin", ...where }, options) {
+  which: ({ outlet }) => (outlet ? `outlet ${outlet}` : ""),
+  probe,
+  open({ outlet = 0, password, tls, user = "admin", ...where }, options) {
     const { target } = options;
-    const send = createCaller(options, where);
+    const whenSilent = `${checkNetwork}${tls ? "" : ". If it speaks HTTPS at this port, write mains.tls.pin"}`;
+    const send = createCaller({ ...options, whenSilent }, where, tls && tlsCheck(tls, noPins));
     const digest = password && createDigest({ user, password: password.reveal() });
     const unknown = `Check that it has outlet ${outlet}: a Shelly counts from 0`;
     let known: ReturnType<typeof described>;
@@ -78,12 +102,26 @@ export const shelly = outletDriver({
       const authorization = digest?.authorization("GET", call.path);
       return send({ ...call, headers: authorization === undefined ? {} : { authorization } });
     };
+    const busy = ({ operation }: Call, why: string) =>
+      new DeviceError("LO_BMC_BUSY", { target, operation, effect: "none" }, why, { hint: "Try again" });
+    /** Returns the challenge of a 401. Throws if the plug asks for the login of another generation, so that it has not judged ours. */
+    const challengeOf = ({ headers, status }: Answer, call: Call) => {
+      // Each request with a dead nonce prolongs a 429.
+      if (status === 429) digest?.learn(undefined);
+      if (status !== 401 || !digest) return undefined;
+      const challenge = digest.learn(headers["www-authenticate"]);
+      if ((known?.generation === 1) === (challenge !== undefined)) throw busy(call, "it asks for another kind of login than before");
+      return challenge;
+    };
     const ask = async (call: Call): Promise<unknown> => {
       try {
-        const answer = await sendWithLogin(call);
-        if (answer.status !== 401 || !digest?.learn(answer.headers["www-authenticate"])) return accepted(answer, target, call, unknown);
-        if (!call.permit) return accepted(await sendWithLogin(call), target, call, unknown);
-        throw new DeviceError("LO_BMC_BUSY", { target, operation: call.operation, effect: "none" }, "the login has just expired");
+        const first = await sendWithLogin(call);
+        if (!challengeOf(first, call)) return accepted(first, target, call, unknown);
+        if (call.permit) throw busy(call, "the login has just expired");
+        const second = await sendWithLogin(call);
+        // Firmware 2.0 has few slots for nonces, and drops them early.
+        if (challengeOf(second, call)?.stale) throw busy(call, "the login expired at once");
+        return accepted(second, target, call, unknown);
       } catch (error) {
         // The plug may have been replaced by one of another generation.
         known = undefined;

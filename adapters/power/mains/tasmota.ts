@@ -13,6 +13,9 @@ const afterOutage = ["off", "on", "other", "last"] as const;
 /** Older versions answer this with HTTP 200, newer ones with 401. */
 const wantsLogin = (json: unknown) => /user=.*password=/.test(text(json, "WARNING") ?? "");
 
+/** Counts the relays in the answer to `Status 0`. */
+const relaysOf = (json: unknown): number => Object.keys(fields(json, "StatusSTS")).filter((key) => /^POWER\d*$/.test(key)).length;
+
 /** With `SetOption128 0`, Tasmota answers only requests that come from its own pages. */
 const headersFor = (host: string) => ({ referer: `http://${hostInUrl(host)}/` });
 
@@ -27,7 +30,7 @@ export const tasmota = outletDriver({
     const { json } = await send({ operation: "probe", path: "/cm?cmnd=Status%200", headers: headersFor(host), signal });
     if (wantsLogin(json)) return { version: "", locked: true };
     const [version, id] = [text(json, "StatusFWR", "Version"), text(json, "StatusNET", "Mac")];
-    const outlets = Object.keys(fields(json, "StatusSTS")).filter((key) => /^POWER\d*$/.test(key)).length;
+    const outlets = relaysOf(json);
     return version === undefined || id === undefined ? undefined : { version, id, outlets, locked: false };
   },
   open({ outlet = 1, password, user = "admin", ...where }, options) {
@@ -63,8 +66,10 @@ export const tasmota = outletDriver({
       },
       set: (on, permit) => power(on ? " 1" : " 0", { permit }),
       async watts(signal) {
-        const watts = at(await run("Status 8", { signal }), "StatusSNS", "ENERGY", "Power");
-        return numeric(Array.isArray(watts) ? watts[outlet - 1] : watts);
+        const json = await run("Status 0", { signal });
+        // There is a value for each channel of the meter. Many strips have one channel for all their relays.
+        const channels = [at(json, "StatusSNS", "ENERGY", "Power")].flat();
+        return channels.length === relaysOf(json) ? numeric(channels[outlet - 1]) : undefined;
       },
       deviceId: async (signal) => text(await run("Status 5", { signal }), "StatusNET", "Mac"),
       async about(signal): Promise<OutletAbout> {

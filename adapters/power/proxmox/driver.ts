@@ -20,6 +20,13 @@ export const proxmox = powerDriver({
   },
   unit: ({ vmid }) => `VM ${vmid}`,
   can: proxmoxCan,
+  // Its daily job renews those of the cluster's own authority and of ACME (pve-manager, bin/pveupdate).
+  insteadOfPin({ issuer }) {
+    if (issuer === undefined) return undefined;
+    return issuer.includes("PVE Cluster Manager CA")
+      ? "Copy /etc/pve/pve-root-ca.pem from a node, and write bmc.tls: { ca: pve-root-ca.pem }"
+      : "Write the certificate's host name in bmc.address, and bmc.tls: { trustOnFirstUse: false }; for an authority of your own, bmc.tls: { ca: <file> }";
+  },
   async probe({ host, port, signal }) {
     const certificate = await fetchBmcCertificate({ target: host, host, port, signal });
     const http = createConnection({ machine: host, address: `${hostInUrl(host)}:${port}`, tls: { pin: certificate.fingerprint } });

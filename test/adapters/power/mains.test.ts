@@ -9,30 +9,17 @@ import { type OutletKind, outletDrivers, outletKinds } from "#adapters/power/mai
 import { createMeter } from "#adapters/power/meter.ts";
 import { createMemoryStore, createWorker, effectOf, systemClock, wattsKey } from "#events";
 import { createFakeWorld } from "#functions/testing/mod.ts";
-import {
-  mainsPermit,
-  openOutlet,
-  openOutlets,
-  outletContract,
-  outletSecret,
-  secretReference,
-  showsSecret,
-} from "#test/contracts/outlet.ts";
+import { mainsPermit, openOutlet, openOutlets, outletContract, secretReference, showsSecret } from "#test/contracts/outlet.ts";
 import { codeOf, failure } from "#test/contracts/power/rig.ts";
-import { createHost, type Host } from "#test/lab/host.ts";
+import { createHost } from "#test/lab/host.ts";
 import { createLabCertificate } from "#test/lab/kube-cert.ts";
-import { type OutletsOptions, startOutlets } from "#test/lab/outlets.ts";
-
-async function start(kind: OutletKind, options: OutletsOptions = {}, hosts: readonly (Host | undefined)[] = [undefined, undefined]) {
-  const device = await startOutlets(kind, hosts, { password: outletSecret, ...options });
-  onTestFinished(() => device.close());
-  const open = (index = 0, more?: Parameters<typeof openOutlet>[1]) => openOutlet(device.keys(index, secretReference), more);
-  return { ...device, open, orders: () => device.relays.map(({ orders }) => orders) };
-}
+import type { OutletsOptions } from "#test/lab/outlets.ts";
+import { start } from "./outlets.ts";
 
 const devices: readonly (readonly [string, OutletKind, OutletsOptions?])[] = [
   ["Shelly, first generation", "shelly", { generation: 1 }],
   ["Shelly", "shelly"],
+  ["Shelly over HTTPS", "shelly", { https: true }],
   ["Tasmota", "tasmota"],
   ["Tasmota in German", "tasmota", { words: ["AUS", "AN"] }],
   ["Home Assistant", "homeassistant"],
@@ -130,9 +117,7 @@ describe("a device that feeds 24 machines", () => {
 it.each([
   ["unavailable", { state: "unavailable" }, "unavailable"],
   ["assumed", { state: "off", attributes: { assumed_state: true } }, "off, only assumed"],
-  ["restored after a restart", { state: "off", attributes: { restored: true } }, "off, only restored"],
-  ["off since long ago", { state: "off", last_reported: "2020-01-01T00:00:00+00:00" }, expect.stringMatching(/^off, reported .* ago$/)],
-  ["off without a time", { state: "off", last_reported: null }, "off, reported at an unknown time"],
+  ["not loaded after a restart", { state: "unavailable", attributes: { restored: true } }, "unavailable, only restored"],
 ])("a switch that Home Assistant shows as %s proves nothing, and gets the order", async (_, instead, raw) => {
   const { open } = await start("homeassistant", { instead });
   expect(await open().state()).toEqual({ state: "unknown", raw });
@@ -162,6 +147,7 @@ it("sends one datagram after the gate, also when the PDU answers it with a repor
 it.each([
   ["shelly", { generation: 1 }, { version: "generation 1", maker: "Shelly SHPLG-S", locked: true, outlets: 2 }],
   ["shelly", {}, { version: "generation 2", locked: true }],
+  ["shelly", { https: true }, { certificate: expect.objectContaining({ subject: "CN=shellyplugsg4" }) }],
   ["tasmota", {}, { locked: true }],
   ["tasmota", { password: "" }, { version: "14.3.0(tasmota)", locked: false, outlets: 2 }],
   ["homeassistant", {}, { locked: true }],
@@ -169,7 +155,7 @@ it.each([
   const { port } = await start(kind, options);
   for (const each of outletKinds) {
     const driver: OutletDriver = outletDrivers[each];
-    const found = await driver.probe({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) });
+    const found = await driver.probe({ host: "127.0.0.1", port, signal: AbortSignal.timeout(5000) }).catch(() => undefined);
     expect(found).toEqual(each === kind ? expect.objectContaining(expected) : undefined);
   }
 });

@@ -1,10 +1,13 @@
 import { describe, expect, onTestFinished, test } from "vitest";
+import { renewalOf } from "#adapters/power/drivers.ts";
 import type { BmcAbout } from "#adapters/power/port.ts";
 import { proxmox as driver } from "#adapters/power/proxmox/driver.ts";
 import { Secret } from "#adapters/values.ts";
 import { steadyClock } from "#events/testing/mod.ts";
+import { newFile } from "#test/config/init/run.ts";
 import { reads, simulated } from "#test/contracts/power/rig.ts";
 import { powerContract, powerFaultContract } from "#test/contracts/power.ts";
+import { eventually } from "#test/eventually.ts";
 import { createHost } from "#test/lab/host.ts";
 import { createProxmox } from "#test/lab/proxmox.ts";
 import { configured, permitFor, secret } from "./configured.ts";
@@ -220,4 +223,34 @@ describe("setting up", () => {
     const listed = await driver.list?.(bmc, { clock, signal, pins: { get: () => undefined, set: () => undefined } });
     expect(listed).toEqual([{ keys: { vmid: "100" }, name: "w1", state: "running" }]);
   });
+});
+
+test("a renewed certificate breaks a pin, and not a check by the cluster's authority", async () => {
+  const { open, proxmox } = await rig();
+  const ca = newFile(proxmox.ca);
+  const [pinned, verified] = [{ pin: proxmox.fingerprint() }, { ca }].map((tls) => open({}, { tls }).of("w1"));
+  expect([(await pinned?.state())?.state, (await verified?.state())?.state]).toEqual(["on", "on"]);
+  proxmox.renew();
+  await eventually(() =>
+    expect(pinned?.state()).rejects.toMatchObject({ code: "LO_BMC_CERTIFICATE", hint: expect.stringContaining("tls.ca") }),
+  );
+  await eventually(async () => expect((await verified?.state())?.state).toBe("on"));
+});
+
+test.each([
+  ["proxmox", {}, undefined],
+  ["proxmox", { issuer: "C=US, O=Let's Encrypt, CN=R11" }, "host name in bmc.address"],
+  ["redfish", { issuer: "CN=Default Issuer (Do not trust)" }, undefined],
+  ["redfish", { issuer: "C=US, O=Let's Encrypt, CN=R11", isTrusted: true }, "trustOnFirstUse: false"],
+] as const)("advises against a pin only where it will not last: %s %j", (kind, shown, todo) => {
+  const renewal = renewalOf(kind, { fingerprint: "", subject: "CN=pve", validFrom: 0, validTo: 0, ...shown });
+  expect(renewal?.todo).toEqual(todo && expect.stringContaining(todo));
+});
+
+test("logs in again after a node could not read its tokens for a while", async () => {
+  const { power, proxmox } = await rig();
+  proxmox.faults.noTokens = true;
+  await expect(power.state()).rejects.toMatchObject({ code: "LO_BMC_AUTH" });
+  proxmox.faults.noTokens = false;
+  expect((await power.state()).state).toBe("on");
 });

@@ -212,6 +212,7 @@ test("says what Proxmox, a PiKVM and Wake-on-LAN can do and prove, and what is w
   const checks = await ask();
   expect(one(checks, "vm", "abilities").seen).toContain("proves on, off, identity");
   expect(one(checks, "vm", "account")).toMatchObject({ result: "failure", todo: expect.stringContaining("VM.PowerMgmt") });
+  expect(one(checks, "vm", "certificate renewal")).toMatchObject({ result: "warning", todo: expect.stringContaining("pve-root-ca.pem") });
   expect(one(checks, "kvm", "abilities").seen).toContain("its reading does not prove off");
   expect(one(checks, "kvm", "identity").seen).toContain("only a drill shows");
   expect(one(checks, "mini", "BMC").seen).toContain("power on (");

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { Failure } from "#adapters/cli/mod.ts";
+import { usualPorts } from "#config/init/probe.ts";
 import { readSubnet, scan } from "#config/init/scan.ts";
 import { loadConfig } from "#config/load.ts";
 import { createPins } from "#config/pins.ts";
@@ -54,7 +55,8 @@ describe("every kind of box", () => {
     const flags = { kind: "proxmox", user };
     await expect(run(file, port, flags).made).rejects.toMatchObject({ hint: expect.stringContaining("101 (talos-b)") });
     await expect(run(file, port, { ...flags, vm: ["9000"] }).made).rejects.toThrow('has no VM "9000"');
-    await run(file, port, { ...flags, vm: ["talos-b"] }).made;
+    const [vm] = (await run(file, port, { ...flags, vm: ["talos-b"] }).made).machines;
+    expect(vm?.notes).toEqual([expect.stringMatching(/issued by .*PVE Cluster Manager CA.*pve-root-ca.pem/)]);
     const answers = ["", "BMC_PASSWORD", "100, 101", ""];
     const { made, said } = run(file, port, { kind: "proxmox", add: true, answers });
     expect((await made).machines).toMatchObject([{ name: "talos-a" }, { name: "talos-b", completed: [] }]);
@@ -110,6 +112,29 @@ describe("every kind of box", () => {
     ]);
     expect([...shelly.relays, ...pdu.relays].flatMap(({ orders }) => orders)).toEqual([]);
     if (form === "yaml") expect(readFileSync(file, "utf8")).toContain("# the loud one");
+  });
+
+  test("a Shelly that redirects to HTTPS is pinned there, and its password goes to no other certificate", async () => {
+    const { https, port } = await forTest(startOutlets("shelly", [undefined, undefined], { https: true, password: login.password }));
+    const [file, flags] = [newFile(), { kind: "shelly", user: "admin", name: "pi" }];
+    await run(file, https?.plainPort, flags).made;
+    expect(machinesOf(file)).toMatchObject([{ mains: [{ port, tls: { verify: "pin", pin: https?.fingerprint } }] }]);
+    writeFileSync(file, readFileSync(file, "utf8").replace(/pin: "?\w+"?/, `pin: ${"ab".repeat(32)}`));
+    await expect(run(file, port, { ...flags, add: true, outlet: "1" }).made).rejects.toThrow("is not the one that was pinned before");
+  });
+
+  test("a Shelly that the file has without TLS gets a note with its pin", async () => {
+    const { https, port } = await forTest(startOutlets("shelly", [undefined], { https: true }));
+    const file = newFile(`machines:\n  pi: { mains: { kind: shelly, address: 127.0.0.1, port: ${port} } }\n`);
+    const { machines } = await run(file, port, { kind: "shelly", add: true }).made;
+    expect(machines[0]?.notes).toEqual([expect.stringContaining(`pin: ${https?.fingerprint}`)]);
+  });
+
+  test("plugs and Home Assistant are looked for at each of their usual ports", () => {
+    expect([usualPorts("shelly"), usualPorts("homeassistant")]).toEqual([
+      [443, 80],
+      [8123, 80],
+    ]);
   });
 
   test("Home Assistant's switch becomes mains", async () => {
