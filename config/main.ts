@@ -54,6 +54,10 @@ const cli = createCli({
     const { doctor } = await import("./doctor/doctor.ts");
     return doctor({ ...asked, env: process.env, listen: process.env.LIGHTSOUT_LISTEN });
   },
+  async record(asked) {
+    const { record } = await import("./doctor/record.ts");
+    return record(asked, process.env);
+  },
   async personLink(asked) {
     const { personLink } = await import("./person-link.ts");
     return personLink(asked, process.env);

@@ -2,7 +2,7 @@ import type { DriverOptions, OpenDriver, PowerDriver } from "#adapters/power/dri
 import { type AnyBmc, type BmcKind, drivers, portOf } from "#adapters/power/drivers.ts";
 import { createOutlets, type OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import type { Mains } from "#adapters/power/mains/port.ts";
-import type { BmcAbout, Power, Powers, SelfDescribing } from "#adapters/power/port.ts";
+import type { BmcAbout, Power, Powers, Recording, RecordingOptions, SelfDescribing } from "#adapters/power/port.ts";
 import { createDisplayPower } from "#adapters/power/reads.ts";
 import type { Clock } from "#events";
 import { type FunctionSpec, UnsupportedError } from "#events";
@@ -26,6 +26,7 @@ export const earlyLogin =
 /** Power control for the machines, and information about their BMCs. */
 export interface OpenPowers extends Powers {
   about(machine: string, signal?: AbortSignal): Promise<BmcAbout>;
+  record(machine: string, how: RecordingOptions): Promise<Recording>;
   /** `undefined` if the machine has no BMC with a console. */
   consoleOf(machine: string): Power["openConsole"];
   close(): Promise<void>;
@@ -67,6 +68,11 @@ export function createPowers(options: { machines: readonly MachineConfig[] } & D
   return {
     of: (machine, why) => (why === "to-show" ? toShow(machine) : known(machine)),
     about: (machine, signal) => known(machine).about(signal),
+    async record(machine, how) {
+      const { record } = known(machine);
+      if (!record) throw new UnsupportedError(machine, "a recording", "only Redfish can be recorded");
+      return record(how);
+    },
     consoleOf: (machine) => consoles.get(machine),
     async close() {
       await Promise.allSettled([...powers.values()].map((power) => power.close()));

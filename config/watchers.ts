@@ -8,6 +8,7 @@ import { finderOf } from "#adapters/inventory/mod.ts";
 import { watchArms } from "#adapters/netboot/mod.ts";
 import type { Arms } from "#adapters/netboot/port.ts";
 import { watchPendingUpgrades, watchTalos } from "#adapters/os/watcher.ts";
+import { watchHardware } from "#adapters/power/hardware-watcher.ts";
 import { type PowerWatcher, watchPower } from "#adapters/power/watcher.ts";
 import { findInBmcEvents } from "#adapters/triggers/bmc/records.ts";
 import {
@@ -116,7 +117,7 @@ async function startClusterWatchers(
   return { cluster: shown.find, capacity: async () => findInCapacity(await ports.capacity.fleet(), ports) };
 }
 
-/** Watches the power of the machines, and their Talos. */
+/** Watches the power and the hardware of the machines, and their Talos. */
 function startMachineWatchers(
   config: Config,
   { intervalsMs, ports, started, stopAfterWorker, watchesTalos, worker: { runtime } }: WatcherOptions,
@@ -135,6 +136,7 @@ function startMachineWatchers(
     ...(intervalsMs && { everyMs: intervalsMs.power }),
   });
   stopAfterWorker(powerWatcher);
+  started(watchHardware({ power: ports.power, machines: config.machines.flatMap(({ bmc, name }) => (bmc ? name : [])), runtime }));
   started(watchAttested({ power: ports.power, runtime, ...(intervalsMs && { everyMs: intervalsMs.power }) }));
   if (watchesTalos) {
     const { configs, inventory, talos } = ports;

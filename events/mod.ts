@@ -38,6 +38,8 @@ export {
 export { recordsIn } from "./fleet-picture.ts";
 export type { Gpu, GpuFault, GpuRepair, GpuSign, KernelMarks, MachineGpus } from "./gpus.ts";
 export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuFaults, openFaults } from "./gpus.ts";
+export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./hardware-seen.ts";
+export { hardwareKey, partKinds, worstHealth } from "./hardware-seen.ts";
 export { cut, harmless, harmlessJson } from "./harmless.ts";
 export {
   compareIdentity,

@@ -1,6 +1,7 @@
 import { type Way, wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts";
 import { humanDuration } from "#events";
+import { hardwareLines, healthText } from "./hardware.ts";
 import { paint, table, wrapped } from "./text.ts";
 
 /** Display options. */
@@ -17,7 +18,12 @@ export function machineTable(
   { columns = Number.POSITIVE_INFINITY, wide = false }: TableOptions = {},
 ): string[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
-  return [...columnLines(machines, wide), ...wayLines(machines, wide, columns), ...objectionLines(machines, columns)];
+  return [
+    ...columnLines(machines, wide),
+    ...hardwareLines(machines, columns),
+    ...wayLines(machines, wide, columns),
+    ...objectionLines(machines, columns),
+  ];
 }
 
 function columnLines(machines: readonly MachineRow[], wide: boolean): string[] {
@@ -39,7 +45,7 @@ const narrowCells = (machine: MachineRow) => [
 
 const wideHeads = [
   ...["MACHINE", "POOL", "RACK", "ROLE", "NODE", "READY", "BMC", "POWER", "WANT", "IDENTITY"],
-  ...["OFF?", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN"],
+  ...["OFF?", "DRILL", "MEASURED", "GPUS", "TRUST", "RUN", "BIOS", "BMC-FIRMWARE", "HEALTH"],
 ];
 const wideCells = (machine: MachineRow) => [
   machine.name,
@@ -58,6 +64,9 @@ const wideCells = (machine: MachineRow) => [
   machine.gpus,
   trustText(machine),
   machine.run?.slice(0, 12),
+  machine.hardware?.firmware.bios,
+  machine.hardware?.firmware.bmc,
+  healthText(machine.hardware),
 ];
 
 const words: Readonly<Record<string, string>> = { true: "Ready", false: "NotReady", unknown: "Unknown", missing: "no status" };

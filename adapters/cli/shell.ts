@@ -1,4 +1,5 @@
 import type { Link } from "#adapters/http/routes/session.ts";
+import type { Recording, RecordingOptions } from "#adapters/power/port.ts";
 import type { Clock } from "#events";
 import type { Client } from "./client.ts";
 import type { Exit } from "./failure.ts";
@@ -19,6 +20,8 @@ export interface CliHooks {
     readonly pool?: string;
     readonly rack?: string;
   }): Promise<readonly Check[]>;
+  /** Saves what a machine's BMC answers to reads. */
+  record?(options: RecordOptions): Promise<RecordResult>;
   /** Creates a first configuration from what BMCs report. */
   init(asked: InitOptions): Promise<InitResult>;
   /** Gets a one-time link for a person from the Lightsout that runs on this host. */
@@ -61,6 +64,20 @@ export interface Check {
   readonly seen: string;
   /** The next thing to do. */
   readonly todo?: string;
+}
+
+export interface RecordOptions extends Pick<RecordingOptions, "onProgress"> {
+  readonly config: string;
+  readonly machine: string;
+  /** Must not exist. It is gzipped if its name ends in `.gz`. */
+  readonly file: string;
+}
+
+export interface RecordResult extends Pick<Recording, "cutOff" | "unread"> {
+  readonly machine: string;
+  readonly file: string;
+  /** How many the file holds. */
+  readonly resources: number;
 }
 
 /** The input for a first configuration. Missing values are asked for at the terminal, if there is one. */

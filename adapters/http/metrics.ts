@@ -1,8 +1,8 @@
 import { Counter, Gauge, Registry } from "prom-client";
-import { createPause } from "#events";
+import { createPause, type PartHealth } from "#events";
 import { type Figures, type FleetFigures, type MachineFigures, machineStates } from "../operator/figures.ts";
 import { gpuStates } from "../operator/gpus.ts";
-import type { OperatorApi, UpsRow } from "../operator/port.ts";
+import type { HardwareRow, OperatorApi, UpsRow } from "../operator/port.ts";
 
 type Value = number | boolean | undefined;
 type Labels = Readonly<Record<string, string>>;
@@ -84,6 +84,37 @@ function* ofMachines(machines: readonly MachineFigures[]): Generator<Metric> {
   ];
 }
 
+function* ofHardware(machines: readonly MachineFigures[]): Generator<Metric> {
+  const each = (read: (hardware: HardwareRow, about: Labels) => readonly Sample[]) =>
+    machines.flatMap(({ hardware, machine, pool }) => (hardware ? read(hardware, { machine, pool }) : []));
+  const isOk = (health: PartHealth) => (health === "unknown" ? undefined : health === "ok");
+  yield [
+    "lightsout_machine_hardware_ok",
+    "Whether its BMC reports all parts of this kind as healthy.",
+    each(({ parts, system }, about) => Object.entries({ ...parts, system }).map(([kind, health]) => [isOk(health), { ...about, kind }])),
+  ];
+  yield [
+    "lightsout_hardware_faults",
+    "Parts that are degraded or have failed.",
+    each(({ faults }, about) =>
+      // Samples with the same labels must be one, also where the text is cut into parts.
+      [...Map.groupBy(faults, ({ health, kind, name }) => `${health} ${kind} ${name}`).values()].flatMap((alike) =>
+        alike.slice(0, 1).map(({ health, kind, name = "" }): Sample => [alike.length, { ...about, kind, part: name, health }]),
+      ),
+    ),
+  ];
+  yield [
+    "lightsout_machine_firmware_info",
+    "The versions of its BIOS and its BMC.",
+    each(({ firmware: { bios = "", bmc = "" } }, about) => (bios || bmc ? [[1, { ...about, bios, bmc }]] : [])),
+  ];
+  yield [
+    "lightsout_machine_hardware_read_timestamp_seconds",
+    "When its health and firmware were read.",
+    each(({ readAt }, about) => [[seconds(Date.parse(readAt)), about]]),
+  ];
+}
+
 function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {
   const pools = [...Map.groupBy(gpus, ({ pool }) => pool)].flatMap(([pool, all]) => countBy(all, "state", gpuStates, { pool }));
   const open = gpus.flatMap(({ address = "", faults, machine, pool }) =>
@@ -100,6 +131,7 @@ function* metricsOf(figures: Figures, about: Labels): Generator<Metric> {
   yield* ofEnergy(figures.fleet);
   yield* ofGpus(figures.fleet);
   yield* ofMachines(figures.fleet.machines);
+  yield* ofHardware(figures.fleet.machines);
 }
 
 function encode([name, help, samples]: Metric): Promise<string> {

@@ -1,6 +1,7 @@
 import type { AttentionEntry, RunSummary } from "#events";
 import type { Saving, UpsRow } from "./capacity.ts";
 import type { GpuRow } from "./gpus.ts";
+import type { HardwareRow } from "./hardware.ts";
 
 // What is unknown is absent, never 0.
 
@@ -16,6 +17,7 @@ export interface MachineFigures {
   readonly isOn?: boolean | undefined;
   readonly bmcUp?: boolean | undefined;
   readonly watts?: number | undefined;
+  readonly hardware?: HardwareRow | undefined;
   /** While it wakes: when it will have taken twice its usual boot time, in milliseconds since the epoch. */
   readonly wakeDue?: number | undefined;
 }

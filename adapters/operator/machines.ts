@@ -1,4 +1,5 @@
 import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
+import type { HardwareRow } from "./hardware.ts";
 import type { RefusedBoot } from "./netboot.ts";
 
 export interface InventoryEntry {
@@ -57,6 +58,8 @@ export interface MachineRow extends Trusted {
   /** The last drill that the machine passed. */
   readonly drill?: DrillRow;
   readonly gpus: string;
+  /** Absent until its BMC has been read, and if that cannot tell. */
+  readonly hardware?: HardwareRow;
   readonly want?: string;
   /** It is off, and whoever needs it may wake it. */
   readonly asleep?: true;

@@ -12,6 +12,7 @@ export type * from "./capacity.ts";
 export type * from "./console.ts";
 export type * from "./figures.ts";
 export type * from "./gpus.ts";
+export type * from "./hardware.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";

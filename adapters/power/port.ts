@@ -1,4 +1,4 @@
-import type { BmcIdentity, Permit } from "#events";
+import type { BmcIdentity, Hardware, Permit } from "#events";
 
 export type { BmcIdentity } from "#events";
 
@@ -51,6 +51,11 @@ export interface Power {
   openConsole?(listener: ConsoleListener, how: { readonly takeOver: boolean; readonly signal: AbortSignal }): Promise<SerialConsole>;
   /** The GPUs that the BMC knows both the uuid and the serial of. Many list none. Absent if the protocol cannot tell. */
   gpus?(signal?: AbortSignal): Promise<readonly { readonly uuid: string; readonly serial: string }[]>;
+  /**
+   * The health of supplies, fans, memory and drives, and the versions of the firmware. Absent if the protocol cannot tell. With `last`, a
+   * recent reading, a healthy roll-up may stand for the parts that were healthy then. Without it every part is read, which can take minutes.
+   */
+  hardware?(last?: Hardware, signal?: AbortSignal): Promise<Hardware>;
   /** Absent if the protocol cannot send events. */
   readonly events?: BmcEvents;
   /** Closes sessions and sockets. */
@@ -207,6 +212,27 @@ export interface BmcCheck {
 export interface SelfDescribing {
   /** Sends several requests, all of them reads. */
   about(signal?: AbortSignal): Promise<BmcAbout>;
+  /** Reads all that the BMC offers, which takes minutes. Absent if the protocol cannot be replayed. */
+  record?(how: RecordingOptions): Promise<Recording>;
+}
+
+export interface RecordingOptions {
+  /** What must not appear in the recording, besides what the BMC itself shows to be private. */
+  readonly secrets: readonly string[];
+  readonly names: readonly string[];
+  /** Called before each request. `left` grows while links are found. */
+  readonly onProgress: (progress: { readonly read: number; readonly left: number }) => void;
+  readonly signal: AbortSignal;
+}
+
+/** What a BMC answers to reads, without accounts, addresses, host names and secrets. */
+export interface Recording {
+  /** The bodies by their path. */
+  readonly resources: Readonly<Record<string, unknown>>;
+  /** What the BMC links to, but did not hand out. */
+  readonly unread: readonly { readonly path: string; readonly why: string }[];
+  /** How many links were left when the recording reached its limit. */
+  readonly cutOff: number;
 }
 
 /** Power control of all machines, by machine name. Throws `LO_UNSUPPORTED` for a machine without a BMC in its configuration. */

@@ -4,6 +4,8 @@ import type { Power, SelfDescribing } from "./port.ts";
 
 /** Default timeout of one read, in real milliseconds. The first read from a slow BMC takes a dozen requests of several seconds each. */
 const defaultMs = 120_000;
+/** A reading of all parts may take hundreds of requests, each of which waits for all others. So it gets this many times as long. */
+const hardwareFactor = 15;
 /** After the caller aborts, wait this long for the read's own error, because that error says what the read was waiting for. */
 const ownErrorMs = 100;
 
@@ -12,7 +14,7 @@ const ownErrorMs = 100;
  * responses and all retries. `close` aborts the running reads. Acts are not limited here, because their permit has a deadline.
  */
 export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power & SelfDescribing {
-  const { gpus } = power;
+  const { gpus, hardware } = power;
   const running = new Set<AbortController>();
 
   const read = <Result>(
@@ -20,18 +22,19 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     signal: AbortSignal | undefined,
     work: (signal: AbortSignal) => Promise<Result>,
     effect: "none" | "unknown" = "none",
+    withinMs = ms,
   ): Promise<Result> =>
     new Promise((resolve, reject) => {
       const about = { target: power.machine, operation, effect };
       const over = new AbortController();
       const late = () =>
         over.abort(
-          new DeviceError("LO_BMC_TIMEOUT", about, `no result within ${ms / 1000} s`, {
+          new DeviceError("LO_BMC_TIMEOUT", about, `no result within ${withinMs / 1000} s`, {
             hint: "Check the BMC and the network to it; restart the BMC if it stays slow",
           }),
         );
       const stop = () => over.abort(signal?.reason);
-      const timer = setTimeout(late, ms);
+      const timer = setTimeout(late, withinMs);
       const end = () => {
         clearTimeout(timer);
         signal?.removeEventListener("abort", stop);
@@ -59,6 +62,9 @@ export function limitReads(power: Power & SelfDescribing, ms = defaultMs): Power
     powerReading: (signal) => read("read power draw", signal, power.powerReading),
     activity: (signal) => read("read activity", signal, power.activity),
     ...(gpus && { gpus: (signal?: AbortSignal) => read("read GPUs", signal, gpus) }),
+    ...(hardware && {
+      hardware: (last, signal) => read("read hardware health", signal, (within) => hardware(last, within), "none", ms * hardwareFactor),
+    }),
     about: (signal) => read("read account", signal, power.about),
     identify: (seconds, signal) => read("identify", signal, (within) => power.identify(seconds, within), "unknown"),
     async close() {

@@ -26,7 +26,7 @@ import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
 import { checkNotifications } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
-import { checkServer, findRunning, listenOf, readPins, readSleepers, servesSite } from "./server.ts";
+import { checkServer, findRunning, listenOf, type Running, readPins, readSleepers, servesSite } from "./server.ts";
 import { checkSnapshots } from "./snapshots.ts";
 import { checkStorage } from "./storage.ts";
 import { checkStore } from "./store.ts";
@@ -86,7 +86,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
     findings("listener", withinMs, () => checkNetboot(config, running)),
     findings("place", withinMs, (signal) => checkSnapshots(config, signal)),
   ]);
-  const pinned = store.pinned ?? (servesSite(running, config.site) ? await readPins(running, env.LIGHTSOUT_TOKEN) : undefined);
+  const pinned = await pinnedIn(store, config, running, env);
   const storage = await findings("gates", withinMs, () => checkStorage(config, { inventory, nodes: cluster.nodes, pinned: store.pinned }));
   const runs = servesSite(running, config.site);
   const asleep = runs && Object.keys(config.scale).length > 0 ? await readSleepers(running, env.LIGHTSOUT_TOKEN) : undefined;
@@ -129,6 +129,15 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
     await talos.talos?.close();
   }
 }
+
+/** The fingerprints that were pinned on first use, from the store or from the Lightsout that has it open. */
+export async function pinsOf(config: Config, env: Environment, withinMs: number): Promise<ReadonlyMap<string, string> | undefined> {
+  const running = await findRunning(config, listenOf(config, env.LIGHTSOUT_LISTEN), env.LIGHTSOUT_TOKEN);
+  return pinnedIn(await storeOf(config, { running, withinMs, now: () => systemClock.now() }), config, running, env);
+}
+
+const pinnedIn = async (store: StoreSeen, { site }: Config, running: Running | undefined, env: Environment): Promise<StoreSeen["pinned"]> =>
+  store.pinned ?? (servesSite(running, site) ? readPins(running, env.LIGHTSOUT_TOKEN) : undefined);
 
 function chooseMachines(config: Config, inventory: Inventory, { machines = [], pool, rack }: DoctorOptions): Config["machines"] {
   const named = new Set(machines.map((name) => inventory.machine(name).name));

@@ -91,6 +91,13 @@ groups:
         annotations:
           summary: "{{ $labels.machine }} is in quarantine"
           description: "Next: lightsout why {{ $labels.machine }}"
+      - alert: LightsoutHardwareFault
+        expr: min by (job, machine, pool) (lightsout_machine_hardware_ok) == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The BMC of {{ $labels.machine }} reports faulty hardware"
+          description: "Next: lightsout machines {{ $labels.machine }}"
       - alert: LightsoutBmcSilent
         expr: max by (job, pool, machine) (lightsout_machine_bmc_up) == 0 unless on (job, machine) lightsout_machine_state{state="off"}
         for: 10m

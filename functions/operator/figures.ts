@@ -4,6 +4,7 @@ import type { Member } from "../scaling/fleet.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
 import type { FleetSources } from "./fleet-view.ts";
 import { listGpus } from "./gpus.ts";
+import { hardwareOf } from "./hardware.ts";
 import type { Tally } from "./tally.ts";
 
 interface Sources extends FleetSources, Pick<OperatorApi, "configs"> {
@@ -41,7 +42,10 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   const seen = ports.cluster.seen();
   const ready = seen?.reachable ? new Set(seen.nodes.map((node) => node.ready === "true" && node.machine)) : undefined;
   const all = [...members.values()];
-  const machines = all.map((one) => figuresOf(one, stateOf(one, lost.has(one.name), ready?.has(one.name))));
+  const records = await picture.records("seen");
+  const machines = all.map((one) =>
+    figuresOf(one, stateOf(one, lost.has(one.name), ready?.has(one.name)), hardwareOf(one.machine, records, now)),
+  );
   const { limit, price } = ports.policy.watts;
   return {
     machines,
@@ -65,7 +69,7 @@ function stateOf({ entry, state }: Member, isLost: boolean, isReady: boolean | u
   return isReady ? "ready" : "not-ready";
 }
 
-function figuresOf(member: Member, state: MachineFigures["state"]): MachineFigures {
+function figuresOf(member: Member, state: MachineFigures["state"], hardware: MachineFigures["hardware"]): MachineFigures {
   const { bootMs, entry, machine, power, run } = member;
   const bmcUp = machine.bmc && power ? !power.silent : undefined;
   return {
@@ -76,6 +80,7 @@ function figuresOf(member: Member, state: MachineFigures["state"]): MachineFigur
     bmcUp,
     isOn: bmcUp && power?.state ? power.state === "on" : undefined,
     watts: bmcUp === false ? undefined : drawOf(member),
+    hardware,
     wakeDue: state === "waking" && run ? Date.parse(run.startedAt) + 2 * bootMs : undefined,
   };
 }

@@ -1,5 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Etcd } from "#adapters/etcd/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { HardwareRow } from "#adapters/operator/port.ts";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Capability, Power } from "#adapters/power/port.ts";
 import {
@@ -20,6 +22,7 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { canAskEtcd, etcdOf } from "../etcd-picture.ts";
+import { hardwareOf } from "./hardware.ts";
 
 /** The sources that guards and lists read: live, or as `viewFleet` returns them. */
 export interface FleetSources {
@@ -36,6 +39,8 @@ export interface FleetView extends FleetSources {
   readonly silent: Pick<ReadonlySet<string>, "has">;
   /** All BMCs were read since then, ISO 8601; `undefined` if they have not been read yet. */
   readonly readAt: string | undefined;
+  /** Always the last reading, because a new one can take minutes. */
+  readonly hardware: (machine: Machine) => HardwareRow | undefined;
 }
 
 /** A person is waiting for the output, so whatever has not answered by then is shown as silent. */
@@ -93,6 +98,7 @@ export async function viewFleet(
     nodes,
     silent: { has: isSilent },
     readAt: live ? began : await powerReadSince(store),
+    hardware: (machine) => hardwareOf(machine, seen, clock.now()),
     runs: createRuns(store),
     runtime: { ...runtime, ...records, ...readOnce(records, ports, clock.now()), store },
     ports: {

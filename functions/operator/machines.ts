@@ -75,6 +75,7 @@ async function rowOf(
     objections(name),
   ]);
   const pinned = await pinOf(name);
+  const hardware = look.hardware(machine);
   const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
   // Outlets that answer prove nothing before a drill.
   const needsDrill = isCutByOutlets(machine) && !ways.some(({ proves }) => proves.includes("off"));
@@ -98,6 +99,7 @@ async function rowOf(
     ...trusted,
     ...(drill && { drill }),
     gpus: await gpuCountText(machine, node, runtime),
+    ...(hardware && { hardware }),
     ...(ledger.want && { want: ledger.want }),
     ...(ledger.asleep && { asleep: true }),
     holds,

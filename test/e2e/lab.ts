@@ -85,11 +85,14 @@ export async function startScene(
     env?: Record<string, string>;
     log?: RuntimeLog;
     watch?: boolean;
+    /** Changes the rack before Lightsout starts. */
+    prepare?: (rack: Rack) => void;
   } = {},
 ): Promise<Scene> {
   const { machines = smallRack("dell"), store, change, env = {}, watch = true } = options;
   const folder = memoryFolder("lightsout-e2e-");
   const rack = await createRack({ machines, scale: options.scale ?? scale, lostAfterMs: 25_000 });
+  options.prepare?.(rack);
   const told: string[] = [];
   const log: RuntimeLog = {
     fact(name, fact) {

@@ -65,6 +65,7 @@ export function createClasses(
     CIM_ServiceAvailableToElement: () => [{ UserOfService: system }, power()],
     IPS_PowerManagementService: () => (settings.old ? undefined : [{ OSPowerSavingState: settings.standby ? 3 : 2 }]),
     CIM_ComputerSystemPackage: () => [{ Antecedent: chassis, Dependent: system, PlatformGUID: storedGuid(identity().uuid) }],
+    CIM_BIOSElement: () => [{ Name: "Primary BIOS", PrimaryBIOS: true, Version: host.bios }],
     CIM_Chassis: () => [
       { Manufacturer: identity().manufacturer, Model: identity().model, SerialNumber: identity().serial, Tag: "CIM_Chassis" },
     ],

@@ -25,7 +25,17 @@ export interface Faults {
   bmcClockAheadMs: number;
   /** GPUs that do not come up after a boot. */
   missingGpus: number;
+  /** The parts that its BMC reports as faulty, by their `partNames`. The machine runs on. */
+  parts: Map<string, "degraded" | "failed">;
 }
+
+/** The parts of every simulated machine. */
+export const partNames = {
+  supply: ["PSU1", "PSU2"],
+  fan: ["FAN1", "FAN2"],
+  memory: ["DIMM_A1", "DIMM_B1"],
+  drive: ["Disk0", "Disk1"],
+} as const;
 
 export interface HostIdentity {
   uuid: string;
@@ -50,5 +60,6 @@ export const noFaults = (): Faults => ({
   firmwareUpdate: false,
   loss: 0,
   missingGpus: 0,
+  parts: new Map(),
   bmcClockAheadMs: 0,
 });

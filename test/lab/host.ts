@@ -38,6 +38,8 @@ export interface Host {
   readonly identity: HostIdentity;
   /** The MACs of its network cards. It boots from the first. */
   readonly macs: readonly string[];
+  /** The version of its BIOS. */
+  bios: string;
   readonly gpus: number;
   /** Its GPUs one by one, and the ways to make them fail. */
   readonly nvidia: FakeGpus;
@@ -204,6 +206,7 @@ export function createHost(options: {
   const host: Host = {
     name,
     identity,
+    bios: "2.4.1 (03/11/2025)",
     macs: options.macs ?? [macOf(name)],
     gpus,
     nvidia,

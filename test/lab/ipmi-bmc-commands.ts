@@ -1,5 +1,6 @@
 import type { CipherSuite } from "#adapters/power/ipmi/algorithms.ts";
 import type { Host, HostAction, HostLogEntry } from "./host.ts";
+import { partNames } from "./host-faults.ts";
 import { fruBytes } from "./ipmi-bmc-fru.ts";
 import { sdrInfo, sdrPart } from "./ipmi-bmc-sdr.ts";
 
@@ -62,6 +63,8 @@ export function createIpmiCommands(options: {
 }) {
   const { user, host, offered, guidOrder, hasKg, keepsLog, selStep, sessions, restart } = options;
   let identifying = false;
+  const faultBit = (kind: keyof typeof partNames, bit: number) =>
+    partNames[kind].some((name) => host.faults.parts.get(name) === "failed") ? bit : 0;
 
   const outside: Record<string, (data: Buffer) => Reply> = {
     "6/37": () => give(wireGuid(host, guidOrder)),
@@ -97,8 +100,20 @@ export function createIpmiCommands(options: {
     "6/44": (data) => (data.length < 2 ? refuse(short) : ok(10, 2, 1, 0x10 | (data[1] === userId ? user.privilege : 0x0f))),
     "6/46": (data) =>
       data.length < 1 ? refuse(short) : give(Buffer.alloc(16).fill(data[0] === userId ? user.name.padEnd(16, "\0") : "\0")),
+    // Of the system's parameters it has only the version of the BIOS, in blocks of 16 bytes (IPMI 2.0 §22.14b).
+    "6/59"(data) {
+      if (data.length < 4) return refuse(short);
+      if (data[1] !== 1) return refuse(0x80);
+      const [block, bytes] = [data.readUInt8(2), Buffer.from(`\0\0${host.bios}`.padEnd(256, "\0"), "latin1")];
+      bytes[1] = host.bios.length;
+      return ok(0x11, block, ...bytes.subarray(block * 16, block * 16 + 16));
+    },
     "0/1": () =>
-      ok((host.reportedPower() === "off" ? 0 : 1) | 0x20, host.log.at(-1)?.what === "ac-restored" ? 1 : 0, 0x40 | (identifying ? 0x10 : 0)),
+      ok(
+        (host.reportedPower() === "off" ? 0 : 1) | 0x20 | faultBit("supply", 0x08),
+        host.log.at(-1)?.what === "ac-restored" ? 1 : 0,
+        0x40 | (identifying ? 0x10 : 0) | faultBit("fan", 0x08) | faultBit("drive", 0x04),
+      ),
     "0/2"(data) {
       if (data.length < 1) return refuse(short);
       const action = actions[data.readUInt8(0)];

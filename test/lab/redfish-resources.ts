@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { isPlaceholderSerial } from "#events";
 import type { Host, HostLogEntry } from "./host.ts";
 import { driveDocument } from "./redfish-media.ts";
+import { partDocuments } from "./redfish-parts.ts";
 import type { Personality } from "./redfish-personalities.ts";
 
 /** What the BMC itself keeps beside the host: the light, tasks, sessions. */
@@ -69,7 +70,13 @@ const words: Readonly<Record<HostLogEntry["what"], readonly [message: string, se
 export function documents(host: Host, personality: Personality, state: BmcState): Map<string, Document> {
   const paths = pathsOf(personality);
   const { at } = paths;
-  const docs = new Map<string, Document>();
+  const below =
+    (owner: string, id: string) =>
+    (...more: string[]) =>
+      at(owner, id, ...more);
+  const places = { system: below("Systems", personality.ids.system), chassis: below("Chassis", personality.ids.chassis) };
+  const parts = partDocuments(host, places, personality.meter !== "Power");
+  const docs = parts.documents;
   const put = (path: string, id: string, body: Document) => docs.set(path, { "@odata.id": path, Id: id, Name: id, ...body });
   const identity = { ...host.identity, ...host.faults.reports };
 
@@ -99,7 +106,7 @@ export function documents(host: Host, personality: Personality, state: BmcState)
   docs.set(paths.sessions, collection("SessionCollection", [...state.sessions.values()].map(ref)));
   for (const path of state.sessions.values()) put(path, path.replace(/\/$/, "").split("/").at(-1) ?? "", { UserName: "lab" });
 
-  put(paths.system, personality.ids.system, systemOf(host, personality, state, identity));
+  put(paths.system, personality.ids.system, { ...systemOf(host, personality, state, identity), ...parts.system });
   put(at("Systems", personality.ids.system, "ResetActionInfo"), "ResetActionInfo", {
     Parameters: [{ Name: "ResetType", Required: true, DataType: "String", AllowableValues: personality.resetTypes }],
   });
@@ -131,9 +138,11 @@ export function documents(host: Host, personality: Personality, state: BmcState)
   put(paths.chassis, personality.ids.chassis, {
     "@odata.type": "#Chassis.v1_19_0.Chassis",
     [personality.meter]: ref(at("Chassis", personality.ids.chassis, personality.meter)),
+    ...parts.chassis,
   });
   const meter = at("Chassis", personality.ids.chassis, personality.meter);
-  if (personality.meter === "Power") put(meter, "Power", { PowerControl: [{ MemberId: "0", PowerConsumedWatts: host.watts() }] });
+  if (personality.meter === "Power")
+    put(meter, "Power", { PowerControl: [{ MemberId: "0", PowerConsumedWatts: host.watts() }], ...parts.power });
   else put(meter, "EnvironmentMetrics", { PowerWatts: { Reading: host.watts() } });
 
   docs.set(paths.logs, collection("LogServiceCollection", [ref(paths.log)]));

@@ -131,6 +131,17 @@ tests:
             exp_annotations: { summary: "m1 is in quarantine", description: "Next: lightsout why m1" }
   - interval: 1m
     input_series:
+      - { series: 'lightsout_machine_hardware_ok{job="lightsout", instance="a", machine="m1", pool="gpu", kind="fan"}', values: 1+0x9 0+0x6 }
+      - { series: 'lightsout_machine_hardware_ok{job="lightsout", instance="a", machine="m1", pool="gpu", kind="drive"}', values: 1+0x16 }
+    alert_rule_test:
+      - { alertname: LightsoutHardwareFault, eval_time: 14m, exp_alerts: [] }
+      - alertname: LightsoutHardwareFault
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: lightsout, machine: m1, pool: gpu, severity: warning }
+            exp_annotations: { summary: "The BMC of m1 reports faulty hardware", description: "Next: lightsout machines m1" }
+  - interval: 1m
+    input_series:
       - { series: 'lightsout_machine_bmc_up{job="lightsout", instance="a", machine="m1", pool="gpu"}', values: 1+0x9 0+0x11 }
       - { series: 'lightsout_machine_bmc_up{job="lightsout", instance="b", machine="m1", pool="gpu"}', values: 1+0x9 0+0x11 }
       - { series: 'lightsout_machine_bmc_up{job="lightsout", instance="a", machine="unplugged", pool="gpu"}', values: 0+0x21 }

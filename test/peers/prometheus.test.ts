@@ -42,8 +42,11 @@ test.skipIf(!promtool)("promtool accepts the rules, and each alert fires when it
 test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the rules and the docs name exactly such metrics", async () => {
   const one = { pool: 'a "pool"\n\\', state: "waking", quarantined: true, isOn: true, bmcUp: true, watts: 1, wakeDue: 1 } as const;
   const fault = { id: "1", why: "", fatalToAll: false, openedAt: "", signs: [], repairs: [] };
+  const part = { kind: "fan", health: "failed", name: 'Fan "1"\\', raw: "Critical" } as const;
+  const parts = { supply: "ok", fan: "failed", memory: "unknown", drive: "ok" } as const;
+  const hardware = { health: "failed", system: "ok", parts, faults: [part, part, part], firmware: { bios: '"} 1' }, readAt: "2026-01-01" };
   const fleet: FleetFigures = {
-    machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one })),
+    machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware })),
     attention: [{ id: "parked/1f2e", severity: "normal", what: "", machines: [], commands: [], since: "" }],
     gpus: [{ machine: "m0", pool: "a", state: "faulty", faults: [{ ...fault, cause: "Xid 79", remedy: "cold-cycle" }] }],
     ups: [{ name: "eaton", on: "mains", charge: 80, runtimeMs: 1, watts: 1 }],

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { recordBmc } from "../record.ts";
 import type { GroupOptions } from "../scope.ts";
 import type { Check, Shell } from "../shell.ts";
 import { paint } from "../text.ts";
@@ -11,9 +12,11 @@ export function doctorCommand(program: Command, shell: Shell): void {
     .description("check configuration, store, every BMC, cluster and certificates, and say what to do; changes nothing")
     .option("--pool <pool>", "check only the machines of this pool")
     .option("--rack <rack>", "check only the machines in this rack")
+    .option("--record <file>", "instead of checking, save what one machine's Redfish BMC answers to reads, without what is private")
     .option("--config <file>", "the configuration", "lightsout.yaml")
     .action(
-      shell.action(async (machines: readonly string[], given: GroupOptions & { config: string }) => {
+      shell.action(async (machines: readonly string[], { record, ...given }: GroupOptions & { config: string; record?: string }) => {
+        if (record !== undefined) return recordBmc(shell, machines, record, given);
         const checks = await shell.hooks.doctor({ ...given, machines });
         const ok = checks.every(({ result }) => result !== "failure");
         shell.show({ ok, checks }, () => [...groups(checks), "", summary(checks)]);

@@ -27,7 +27,8 @@ Columns:
   IDENTITY  how many of BMC, Node and inventory agree on which machine it is: ✔ no contradiction, ✘ a contradiction, ? not known
   OFF?      whether its BMC, or its outlets after a drill, can prove that it is off; without that it is never fenced
   DRILL     when it last passed a drill; lapsed: the machine, its BMC's firmware or its address has changed since
-  TRUST     the level in force, and the level that was set if that is higher`;
+  TRUST     the level in force, and the level that was set if that is higher
+  HEALTH    of its supplies, fans, memory and drives, as its BMC last reported it; Lightsout asks once an hour`;
 
 /** Readings that are older than this are pointed out. */
 const oldMs = 3 * 60_000;
@@ -45,7 +46,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
     .option("--rack <rack>", "only the machines in this rack")
     .option("--live", "ask their BMCs now")
     .option("--watch", "keep running, and print each machine that changes")
-    .option("--wide", "with pools, racks, Node names, addresses, measured times and GPUs")
+    .option("--wide", "with pools, racks, Node names, addresses, measured times, GPUs, firmware and hardware health")
     .addHelpText("after", columnsHelp)
     .action(
       shell.action(async (names: readonly string[], { watch = false, wide = false, ...only }: Options) => {

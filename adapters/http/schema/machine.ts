@@ -4,6 +4,7 @@ import type { Incident, LedgerEntry } from "#events";
 import type { DrillRow, InventoryEntry, MachineRow, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
+import { hardwareRow } from "./hardware.ts";
 import { obligation, runStatus, runSummary, timestamp, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
@@ -85,6 +86,7 @@ export const machineRow = component<MachineRow>()(
       ...trusted,
       drill: drill.exactOptional(),
       gpus: z.string(),
+      hardware: hardwareRow.exactOptional(),
       want: z.string().exactOptional(),
       asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
       holds: z.array(z.string()).describe("all holds on it"),

@@ -1,15 +1,18 @@
 import { type ActVerb, admit, compareIdentity, DeviceError, type Identity, type Permit } from "#events";
 import { hostOf } from "../../url-host.ts";
+import { firmwareOf, unknownHardware } from "../hardware.ts";
 import type { HttpDevice } from "../http.ts";
 import type { Capability, Power, Receipt, SelfDescribing } from "../port.ts";
 import { basicPower } from "../unsupported.ts";
 import { readAbout } from "./about.ts";
 import { requests, reset, switchOff, switchOn } from "./acts.ts";
 import { readOverride, setOverride, whyNoOverride } from "./boot.ts";
+import { get, optional } from "./classes.ts";
 import { type AmtConsole, openConsole, requireConsole } from "./console.ts";
 import { createLink, type Reader, type Writer } from "./link.ts";
 import { readLog } from "./log.ts";
 import { readBootReason, readIdentity, readPower, readPowerAndStandby, versionIn } from "./readings.ts";
+import { text } from "./xml.ts";
 
 const always: readonly Capability[] = ["on", "off", "prove-off", "reset", "identity", "event-log", "needs-agent", "resume"];
 
@@ -62,6 +65,10 @@ export function createAmtPower(options: HttpDevice & { readonly expect: Identity
       const identity = await readIdentity(await link.reader(signal));
       const firmware = versionIn(link.server());
       return { ...identity, ...(firmware && { firmware }) };
+    },
+    async hardware(_last, signal) {
+      const bios = await optional(get(await link.reader(signal), "CIM_BIOSElement"));
+      return { ...unknownHardware, firmware: firmwareOf(text(bios, "Version"), versionIn(link.server())) };
     },
     eventLog: async ({ limit = 32 } = {}, signal) => await readLog(await link.reader(signal), limit),
     // AMT reports neither a firmware update nor the end of a boot.

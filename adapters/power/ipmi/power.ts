@@ -11,6 +11,7 @@ import { lastPowerEvent, readSelRecord } from "./commands/sel.ts";
 import { completionText, firmwareUpdating, insufficientPrivilege, isUnavailable } from "./completion.ts";
 import type { Conversation } from "./conversation.ts";
 import { readNewest } from "./eventlog.ts";
+import { readHardware } from "./health.ts";
 import { checkIdentity, type Expectation, fruOf, readUuids } from "./identity.ts";
 import { createLink } from "./link.ts";
 import { createSol } from "./sol.ts";
@@ -199,6 +200,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
         if (device.completion === firmwareUpdating) return { firmwareUpdate: true, raw };
         throw bmc.fail("LO_BMC_REFUSED", "none", raw);
       }),
+    hardware: (_last, signal) => read("read hardware health", signal, readHardware),
     about: (signal) => read("read account", signal, (bmc) => readAbout(bmc, options.user)),
     openConsole(listener, how) {
       sol ??= createSol({ machine, port, link, level, timeouts, clock, checkIdentity: check });

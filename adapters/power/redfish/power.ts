@@ -9,12 +9,14 @@ import { createConsole } from "./console.ts";
 import type { Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
 import { readPower } from "./front-panel.ts";
+import { createHealth } from "./health.ts";
 import { hasIdentity, identityOf } from "./identity.ts";
 import { createLight, hasLight } from "./light.ts";
 import { readLog } from "./log.ts";
 import { readOverride } from "./override.ts";
 import { createProgress } from "./progress.ts";
 import { readActivity, readGpus, resetProof } from "./readings.ts";
+import { recordService } from "./record.ts";
 import { createSession, type RedfishOptions } from "./session.ts";
 import { idOf } from "./systems.ts";
 import { createMeter, mayHaveMeter } from "./watts.ts";
@@ -73,8 +75,10 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
     activity: async (signal) => readActivity(reads, await session.system(reads, signal), progress, signal),
     openConsole: serial.openConsole,
     gpus: async (signal) => readGpus(reads, (await session.system(reads, signal)).system, signal),
+    hardware: createHealth(session),
     events: createEvents(machine, session, expect),
     about: async (signal) => readAbout(reads, await session.service(reads, signal), options.user, signal),
+    record: (how) => recordService(reads, how),
     async close() {
       light.close();
       progress.close();

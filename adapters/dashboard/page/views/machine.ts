@@ -5,6 +5,7 @@ import { mayAct, refreshCount, tiles } from "../live.ts";
 import { type Order, orders } from "../orders.ts";
 import { axisOver, curve, lane, runLane, tickLabels, timesOf } from "../parts/charts.ts";
 import { openDialog } from "../parts/dialog.ts";
+import { faultyParts, hardware } from "../parts/hardware.ts";
 import { attentionLine, type Line, lines, runLine } from "../parts/lines.ts";
 import { gpus, gpuText, html, lampNames, lamps, lampWords, mark, problem, say, section, tree, type View } from "../parts/marks.ts";
 import { orderButton } from "../parts/order.ts";
@@ -38,10 +39,12 @@ export function Machine({ board, name }: { board: Board; name: string }): View {
       <div>
         ${lines("Needs you", board.attention.filter(({ machines }) => machines.includes(name)).map(attentionLine))}
         ${story && lines("Faults of its GPUs", faultLines(story.gpus))}
+        ${row?.hardware && faultyParts(row.hardware)}
         ${lines("Held", holds.map(holdLine))}
         ${story && chart(story, tile)}
         ${lines("What comes next", board.next.filter(({ machine }) => machine === name).map(nextLine))}
         ${story && lines("What happened, and why", story.runs.map(runLine))}
+        ${row?.hardware && hardware(row.hardware)}
         ${row?.ways.map(way)}
         ${row && facts(tile, row, why)}
       </div>

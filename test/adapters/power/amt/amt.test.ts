@@ -22,6 +22,13 @@ const answer = (body: string, status = 200) => ({ status, body: envelope({ actio
 const returns = (ReturnValue: number) => answer(written("CIM_PowerManagementService", { ReturnValue }, "RequestPowerStateChange_OUTPUT"));
 const saying = (text: string) => expect.stringContaining(text);
 
+test("tells the versions of its firmware, and no health", async () => {
+  const { host, power } = await useRig();
+  const { firmware, parts } = await power.hardware();
+  expect(firmware).toEqual({ bios: host.bios, bmc: (await power.identity()).firmware });
+  expect(new Set(Object.values(parts))).toEqual(new Set(["unknown"]));
+});
+
 describe("power", () => {
   test("is cut with 8, which AMT offers, and not with 6", async () => {
     const { bmc, permit, power } = await useRig();

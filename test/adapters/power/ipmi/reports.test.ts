@@ -24,6 +24,27 @@ describe("what a BMC reports", () => {
     expect(commands.slice(commands.indexOf("0/2") - 1)).toEqual(["6/37", "0/2", "6/3c"]);
   });
 
+  it("its fault bits and versions; a bit that is clear proves no health", async () => {
+    const rig = await rigWith();
+    rig.host.faults.parts.set("PSU1", "failed").set("Disk1", "failed");
+    expect(await rig.power.hardware()).toEqual({
+      firmware: { bios: "2.4.1 (03/11/2025)", bmc: "2.71" },
+      parts: { supply: "failed", fan: "unknown", memory: "unknown", drive: "failed" },
+      system: "unknown",
+      faults: [
+        { kind: "supply", health: "failed", raw: "power fault" },
+        { kind: "drive", health: "failed", raw: "drive fault" },
+      ],
+    });
+  });
+
+  it("no version of the BIOS: the rest is still read", async () => {
+    const rig = await rigWith({ bmc: { refuses: ({ netFn, cmd }) => (netFn === 6 && cmd === 0x59 ? 0xc1 : undefined) } });
+    rig.host.faults.parts.set("FAN2", "failed");
+    const { faults, firmware } = await rig.power.hardware();
+    expect([firmware, faults]).toEqual([{ bmc: "2.71" }, [{ kind: "fan", health: "failed", raw: "cooling fault" }]]);
+  });
+
   it("no locator light: an error says what to do instead", async () => {
     const rig = await rigWith({ bmc: { refuses: ({ netFn, cmd }) => (netFn === 0 && cmd === 4 ? 0xc1 : undefined) } });
     await expect(rig.power.identify(5)).rejects.toMatchObject({

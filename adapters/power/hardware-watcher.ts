@@ -1,0 +1,121 @@
+import {
+  createRecords,
+  encodeToken,
+  explain,
+  type HardwareSeen,
+  hardwareKey,
+  type PowerSeen,
+  powerKey,
+  type RuntimeContext,
+  type Stop,
+  shareOf,
+  startPolling,
+} from "#events";
+import { withLowPriority } from "./governor.ts";
+import type { Powers } from "./port.ts";
+
+const everyMs = 3_600_000;
+/** Some BMCs report a healthy roll-up above a failed part, so every part is read once a day. */
+const fullyEveryMs = 24 * everyMs;
+/** How soon a reading is tried again after a failure. */
+const retryMs = 15 * 60_000;
+/** How long after its start a machine is read again. */
+const postMs = 10 * 60_000;
+/** The longest pause between two searches for machines that are due. */
+const roundMs = 60_000;
+/** So many readings of a round begin without a pause, so that a small site is known right after its start. */
+const withoutPause = 10;
+/** The longest time from the start of one reading to that of the next. In a large fleet it is less, so that all are read in time. */
+const apartMs = 1000;
+/** How many BMCs are read at the same time. */
+const atOnce = 250;
+
+interface Options {
+  readonly power: Powers;
+  /** The machines that have a BMC. */
+  readonly machines: readonly string[];
+  readonly runtime: Pick<RuntimeContext, "clock" | "log" | "picture" | "store" | "worker">;
+}
+
+/**
+ * Reads the health and firmware of every machine once an hour, one machine after the other, and keeps the readings in the store. The live
+ * workers share the machines. All other requests to a BMC go first. A BMC that is silent, or whose machine a run holds, is left alone.
+ */
+export function watchHardware({ machines, power, runtime }: Options): Stop {
+  const { clock, log, picture, store } = runtime;
+  const records = createRecords<HardwareSeen>(store.kv, "seen");
+  const reading = new Map<string, Promise<void>>();
+  const failedAt = new Map<string, number>();
+  /** Machines whose driver cannot tell. */
+  const unable = new Set<string>();
+  // A clock that was set back must not stop the readings.
+  const isWithin = (at: string, ms: number) => Math.abs(clock.now() - Date.parse(at)) < ms;
+
+  /** What the store knows, if the machine is due. */
+  const finder = async () => {
+    const [seen, claims] = await Promise.all([picture.records("seen"), picture.records("claims")]);
+    return (machine: string): Due | undefined => {
+      const { bmc, silent, since = "", state } = (seen.get(powerKey(machine))?.value ?? {}) as Partial<PowerSeen>;
+      const stored = seen.get(hardwareKey(machine))?.value as HardwareSeen | undefined;
+      const last = stored?.from === bmc?.from ? stored : undefined;
+      // Parts are replaced and firmware is flashed while a machine is off, and the BMC learns of them during POST.
+      const hasStarted = state === "on" && last !== undefined && since > last.at && !isWithin(since, postMs);
+      // The power watcher makes the first contact with a BMC.
+      if (!bmc || silent || (last && isWithin(last.at, everyMs) && !hasStarted)) return undefined;
+      const hasJustFailed = clock.mono() - (failedAt.get(machine) ?? Number.NEGATIVE_INFINITY) < retryMs;
+      if (hasJustFailed || reading.has(machine) || claims.has(encodeToken(machine))) return undefined;
+      return { from: bmc.from, last: last && isWithin(last.fullyAt, fullyEveryMs) ? last : undefined };
+    };
+  };
+
+  const read = async (machine: string, { from, last }: Due, signal: AbortSignal) => {
+    try {
+      const found = await withLowPriority(async () => power.of(machine).hardware?.(last, signal));
+      if (!found) return void unable.add(machine);
+      const at = new Date(clock.now()).toISOString();
+      await records.change(hardwareKey(machine), () => ({ ...found, at, fullyAt: last?.fullyAt ?? at, ...(from && { from }) }));
+      failedAt.delete(machine);
+    } catch (error) {
+      if (!failedAt.has(machine) && !signal.aborted) log.note("warn", `cannot read the hardware health of ${machine}: ${explain(error)}`);
+      failedAt.set(machine, clock.mono());
+    }
+  };
+
+  const round = async (signal: AbortSignal) => {
+    const able = machines.filter((machine) => !unable.has(machine));
+    const due = able.length === 0 ? [] : able.filter(await finder());
+    if (due.length === 0) return;
+    const { isMine } = await shareOf(runtime.worker(), store);
+    const pauseMs = Math.min(apartMs, (0.8 * everyMs) / able.length);
+    for (const [index, machine] of due.filter(isMine).entries()) {
+      if (index >= withoutPause) await clock.sleep(pauseMs, signal);
+      while (reading.size >= atOnce) await clock.sleep(apartMs, signal);
+      // A round may take most of an hour.
+      const stillDue = (await finder())(machine);
+      if (!stillDue) continue;
+      reading.set(
+        machine,
+        read(machine, stillDue, signal).then(() => void reading.delete(machine)),
+      );
+    }
+  };
+
+  const started = clock.mono();
+  const stop = startPolling(
+    clock,
+    // The power watcher reports a store that does not answer, and the next round tries again.
+    (signal) => round(signal).catch(() => undefined),
+    // At first the rounds follow closely, because the power watcher is still meeting the BMCs.
+    () => Math.min(roundMs, Math.max(1000, (clock.mono() - started) / 2)),
+  );
+  return async () => {
+    await stop();
+    await Promise.all(reading.values());
+  };
+}
+
+interface Due {
+  readonly from: string | undefined;
+  /** The last reading, unless every part must be read. */
+  readonly last: HardwareSeen | undefined;
+}

@@ -1,0 +1,29 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { HardwareRow } from "#adapters/operator/port.ts";
+import { type HardwareSeen, hardwareKey, type PartHealth, type PowerSeen, powerKey, worstHealth } from "#events";
+
+/** A reading is stale when two in a row were missed. */
+const staleMs = 3 * 3_600_000;
+
+/**
+ * What is known of a machine's hardware; `undefined` until the BMC that it has now was read.
+ *
+ * @param seen the records of the bucket `seen`
+ */
+export function hardwareOf(
+  { bmc, name }: Pick<Machine, "bmc" | "name">,
+  seen: ReadonlyMap<string, { readonly value: unknown }>,
+  now: number,
+): HardwareRow | undefined {
+  const last = seen.get(hardwareKey(name))?.value as HardwareSeen | undefined;
+  if (!bmc || !last || last.from !== (seen.get(powerKey(name))?.value as PowerSeen | undefined)?.bmc?.from) return undefined;
+  const { at, faults, firmware } = last;
+  const isStale = now - Date.parse(at) > staleMs;
+  // A part does not mend itself, so faults outlast the reading.
+  const aged = (health: PartHealth) => (isStale && health === "ok" ? "unknown" : health);
+  const { drive, fan, memory, supply } = last.parts;
+  const parts = { supply: aged(supply), fan: aged(fan), memory: aged(memory), drive: aged(drive) };
+  const system = aged(last.system);
+  const health = worstHealth([...Object.values(parts), ...(system === "unknown" ? [] : [system])]);
+  return { health, parts, system, faults, firmware, readAt: at, ...(isStale && { stale: true }) };
+}
