@@ -50,7 +50,7 @@ export function createNut(options: { name: string; server: string; port: number;
 }
 
 function readingOf(text: string): UpsReading {
-  const values = new Map([...text.matchAll(/^VAR \S+ (\S+) "(.*)"$/gm)].map(([, key, value = ""]) => [key, value.trim()]));
+  const values = new Map([...text.matchAll(/^VAR \S+ (\S+) "(.*)"$/gm)].map(([, key = "", value = ""]) => [key, value.trim()]));
   const number = (key: string) => (/^\d{1,9}(\.\d+)?$/.test(values.get(key) ?? "") ? Number(values.get(key)) : undefined);
   const [charge, runtime] = [number("battery.charge"), number("battery.runtime")];
   // Many devices report 0 for a load that they cannot measure.
