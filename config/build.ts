@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path";
 import { readPage } from "#adapters/dashboard/assets.ts";
 
-// Runs before `npm pack` and writes to dist/ what the package runs, because Node refuses TypeScript files below node_modules.
+// Runs before `npm pack`, and when npm installs from a git URL. Writes to dist/ what the package runs, because Node refuses TypeScript files below node_modules.
 rmSync("dist", { recursive: true, force: true });
 execFileSync("tsc", ["--project", "tsconfig.build.json"], { stdio: "inherit" });
 for (const read of ["config/lightsout.schema.json", "deploy/kubernetes"]) cpSync(read, `dist/${read}`, { recursive: true });

@@ -45,9 +45,3 @@ export function provideNode() {
   symlinkSync(found, link);
   return undefined;
 }
-
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const missing = provideNode();
-  if (missing) process.stderr.write(`${missing}\n`);
-  process.exitCode = missing ? 1 : 0;
-}

@@ -105,6 +105,6 @@ test("only the printer that cleans each line writes to the terminal", () => {
     "config/ensure.js",
     "config/logging.ts",
     "config/main.ts",
-    "config/node.js",
+    "config/prepare.js",
   ]);
 });

@@ -1,34 +1,18 @@
-import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { loadAssets } from "#adapters/dashboard/assets.ts";
-import { missing } from "#test/peers/peer.ts";
+import { node, read, root, runIn } from "./install.ts";
 
-const root = fileURLToPath(new URL("../../", import.meta.url));
-const read = (path: string) => readFileSync(join(root, path), "utf8");
 const page = read("docs/writing-a-function.md");
 const files = [...page.matchAll(/^```ts\n\/\/ (own\/\S+)\n([\s\S]*?)^```$/gm)].map(([, name = "", text = ""]) => ({ name, text }));
-
-/** The oldest Node that the package promises to run on. */
-const oldest = /[\d.]+/.exec(JSON.parse(read("package.json")).engines.node)?.[0];
-const node = process.env.NODE_OLDEST ?? missing(`Node ${oldest}`, "conda-forge has it: name it in NODE_OLDEST") ?? process.execPath;
 
 /** The package is installed here: outside of the checkout, with a space in the path, and next to the function of the page on functions. */
 const home = mkdtempSync(join(tmpdir(), "lightsout package-"));
 afterAll(() => rmSync(home, { recursive: true, force: true }));
 
-const execute = promisify(execFile);
-/** Fails with what the program said. */
-async function run(file: string, args: readonly string[], cwd = home): Promise<{ readonly stdout: string; readonly stderr: string }> {
-  const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH}`, NO_COLOR: "1" };
-  return execute(file, args, { cwd, env }).catch((error) => {
-    throw new Error(`${file} ${args.join(" ")}\n${error.stdout}\n${error.stderr}`);
-  });
-}
+const run = (file: string, args: readonly string[], cwd = home) => runIn(cwd, file, args);
 
 beforeAll(async () => {
   const { stdout } = await run("npm", ["pack", "--silent", "--pack-destination", home], root);

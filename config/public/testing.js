@@ -1,0 +1,2 @@
+// `lightsout/testing`: the sources in a checkout, and dist/ in an installed package. The nearest package.json decides.
+export * from "#public/testing";
