@@ -8,6 +8,8 @@ import { paint, table, wrapped } from "./text.ts";
 interface TableOptions {
   /** Shows more columns. */
   readonly wide?: boolean;
+  /** The devices were asked just now: shows their answers too. */
+  readonly live?: boolean;
   /** The width of the terminal. Default: unlimited. */
   readonly columns?: number;
 }
@@ -15,11 +17,12 @@ interface TableOptions {
 /** The machines as a table, followed by the objections to acting on them. */
 export function machineTable(
   machines: readonly MachineRow[],
-  { columns = Number.POSITIVE_INFINITY, wide = false }: TableOptions = {},
+  { columns = Number.POSITIVE_INFINITY, live = false, wide = false }: TableOptions = {},
 ): string[] {
   if (machines.length === 0) return ["The inventory is empty; add machines to lightsout.yaml"];
   return [
     ...columnLines(machines, wide),
+    ...(live && !wide ? answerLines(machines, columns) : []),
     ...hardwareLines(machines, columns),
     ...wayLines(machines, wide, columns),
     ...objectionLines(machines, columns),
@@ -97,6 +100,14 @@ const maxNames = 6;
 function some(names: readonly string[]): string {
   const more = names.length - maxNames;
   return more > 1 ? `${names.slice(0, maxNames).join(", ")} and ${more} more` : names.join(", ");
+}
+
+/** The power states in the devices' own words, and why a device gave none. The wide table has them in a column. */
+function answerLines(machines: readonly MachineRow[], columns: number): string[] {
+  const lines = [...Map.groupBy(machines, ({ power }) => power)].flatMap(([answer, alike]) =>
+    wrapped(`  ${some(alike.map(({ name }) => name))}: ${answer}`, { columns, indent: 4 }),
+  );
+  return ["", "Power, as answered just now:", ...lines];
 }
 
 /** Lists what BMCs and outlets can do and prove, once for all machines that are alike. A full BMC gets a line only in the wide table. */

@@ -44,7 +44,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
     .argument("[machines...]", "only these machines")
     .option("--pool <pool>", "only the machines of this pool")
     .option("--rack <rack>", "only the machines in this rack")
-    .option("--live", "ask their BMCs now")
+    .option("--live", "ask their BMCs now, and show their answers")
     .option("--watch", "keep running, and print each machine that changes")
     .option("--wide", "with pools, racks, Node names, addresses, measured times, GPUs, firmware and hardware health")
     .addHelpText("after", columnsHelp)
@@ -70,7 +70,7 @@ export function machinesCommand(program: Command, shell: Shell): void {
           ...ageLines(list),
           ...(list.machines.length === 0 && query.length > 0
             ? ["No machine matches"]
-            : machineTable(list.machines, { wide, columns: shell.columns })),
+            : machineTable(list.machines, { wide, live: only.live === true, columns: shell.columns })),
         ]);
         if (watch) await printChanges(shell, list, read, wide);
         return "ok";

@@ -111,3 +111,9 @@ test("says what a limited BMC or outlet can do and prove, once for all machines 
   expect(machineTable(machines).at(-1)).toMatch(/^ {2}mini-01, mini-02: Wake-on-LAN can switch on; .*silence does not prove off/);
   expect(machineTable(machines, { wide: true }).at(-1)).toMatch(/gpu-01: Redfish can .*; proves on, off, identity$/);
 });
+
+test("a live list adds what the devices answered, once for each answer", () => {
+  expect(machineTable(rack, { live: true }).join("\n")).toContain(
+    "Power, as answered just now:\n  gpu-01, gpu-02, gpu-03: On\n  desk-01: no BMC\n",
+  );
+});
