@@ -1,5 +1,5 @@
 // Provides a Node that is new enough for Lightsout as `node_modules/.bin/node`, whichever Node npm itself runs on. npm scripts look there
-// first, and the systemd unit starts it. Runs after `npm ci`. Plain JavaScript for Node 20 without packages, because it can run before any
+// first, and the systemd unit starts it. Used after `npm ci`. Plain JavaScript for Node 20 without packages, because it can run before any
 // are installed.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";

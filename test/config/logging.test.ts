@@ -98,13 +98,14 @@ test("only the printer that cleans each line writes to the terminal", () => {
   );
   const writes = /\bconsole[.[](?!ts")\w|(?<!child\.)\bstd(out|err)\b(?!\.(columns|isTTY))|writeSync\([12]|destination\(/;
   const writers = files.filter((file) => writes.test(readFileSync(join(root, file), "utf8").replace(/^\s*(\/\/|\/?\*).*$/gm, "")));
-  // Three plain programs print their own message if Node is missing or too old.
+  // The plain programs print their own message if Node is missing or too old.
   expect(writers.sort()).toEqual([
     "adapters/cli/terminal.ts",
     "config/bin.js",
     "config/ensure.js",
     "config/logging.ts",
     "config/main.ts",
+    "config/node.js",
     "config/prepare.js",
   ]);
 });
