@@ -95,7 +95,14 @@ export function withAttestations(options: {
     },
     async end(machine, reason) {
       const source = `lightsout/${site}/power`;
-      await accept({ type: attestationEnded.type, data: { machine, reason }, origin: "operator", source, actor: "lightsout" });
+      await accept({
+        type: attestationEnded.type,
+        lsowner: "lightsout",
+        data: { machine, reason },
+        origin: "operator",
+        source,
+        actor: "lightsout",
+      });
     },
   });
 }

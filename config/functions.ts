@@ -2,13 +2,24 @@ import { readdirSync, statSync } from "node:fs";
 import { registerHooks } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { type EventDefinition, type FunctionSpec, LightsoutError } from "#events";
+import { nearest } from "#adapters/inventory/mod.ts";
+import {
+  builtinEvents,
+  type Contender,
+  type EventDefinition,
+  type FunctionSpec,
+  LightsoutError,
+  type Precedence,
+  shadowsBuiltin,
+} from "#events";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
 import bootstrap from "#functions/bootstrap.ts";
 import coldStart from "#functions/cold-start.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
 import csrApprover from "#functions/csr-approver.ts";
+import { portNames } from "#functions/define.ts";
+import { oldPortNames, withImpliedPorts } from "#functions/deprecated.ts";
 import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
 import drill from "#functions/drill.ts";
@@ -108,16 +119,36 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) => {
       throw notLoaded(path, error);
     });
-    const fail = (why: string, hint: string): never => {
-      throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
-    };
     const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
-    if (typeof spec?.id !== "string" || typeof spec.handler !== "function" || !spec.on)
-      fail("its default export is not a Lightsout function", "Write export default defineFunction(…), or move shared code to a subfolder");
-    else if (own.some((other) => other.id === spec.id)) fail(`the id "${spec.id}" is used twice in this folder`, "Give it another id");
-    else own.push(spec as FunctionSpec);
+    const [why, hint = ""] = mistakeIn(spec, own) ?? [];
+    if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
+    own.push(withImpliedPorts(spec as FunctionSpec));
   }
   return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
+}
+
+/** Why a file's default export cannot run beside the site's functions that were loaded before it. */
+function mistakeIn(
+  spec: Partial<FunctionSpec> | undefined,
+  before: readonly FunctionSpec[],
+): readonly [why: string, hint: string] | undefined {
+  const { acts, handler, id, on, uses } = spec ?? {};
+  if (typeof id !== "string" || typeof handler !== "function" || !on || !Array.isArray(acts))
+    return ["its default export is not a Lightsout function", "Write export default defineFunction(…), or move shared code to a subfolder"];
+  if (before.some((other) => other.id === id)) return [`the id "${id}" is used twice in this folder`, "Give it another id"];
+  if (!Array.isArray(uses))
+    return [`uses is ${JSON.stringify(uses)}, not a list of ports`, 'Write it like uses: ["inventory"], or uses: []'];
+  const isOwn = (event: EventDefinition): boolean => !builtinEvents.includes(event);
+  const twin = isOwn(on) && before.find((other) => other.on.type === on.type && other.on !== on && isOwn(other.on));
+  if (twin)
+    return [`the event ${on.type} is defined twice, also for the function ${twin.id}`, "Define it once, in a subfolder, and import it"];
+  const at = uses.findIndex((name) => !portNames.includes(name) && !oldPortNames.includes(name));
+  if (at < 0) return undefined;
+  const [similar] = nearest(String(uses[at]), portNames);
+  return [
+    `uses lists ${JSON.stringify(uses[at])}, which is no port`,
+    similar ? `Did you mean ${similar}?` : `Ports: ${portNames.join(", ")}`,
+  ];
 }
 
 /** What to do about the errors that Node reports for code that a compiler accepts. */
@@ -138,22 +169,42 @@ function notLoaded(path: string, cause: unknown): LightsoutError {
 }
 
 /**
- * Applies the configured budgets to the built-in functions. The default budget for the fleet is 4 recoveries in 24 hours, or 2 % of the
- * machines if that is more. The user's own functions keep the limits that are written in them.
+ * Applies the configured budgets. The default budget for the fleet is 4 recoveries in 24 hours, or 2 % of the
+ * machines if that is more. The site's own functions with a limit must keep both theirs and the configured one.
  */
 export function withBudgets(
   functions: readonly FunctionSpec[],
   { guards, machines }: Pick<Config, "guards" | "machines">,
 ): readonly FunctionSpec[] {
   const { perMachine, fleet = `${Math.max(4, Math.floor(machines.length / 50))}/24h` } = guards.budget;
-  return functions.map((spec) => (spec.limit && builtinFunctions.includes(spec) ? { ...spec, limit: { perMachine, fleet } } : spec));
+  return functions.map((spec) => {
+    if (!spec.limit) return spec;
+    if (isBuiltin(spec)) return { ...spec, limit: { perMachine, fleet } };
+    return { ...spec, limit: { ...spec.limit, perMachine: [...(spec.limit.perMachine ?? []), ...perMachine], siteFleet: fleet } };
+  });
+}
+
+/** The built-in events and functions whose names the site's own functions have taken, such as `the event gpu-fault`. */
+export function shadowedBy(functions: readonly FunctionSpec[]): string[] {
+  const own = functions.filter((spec) => !isBuiltin(spec));
+  const ids = own.filter(({ id }) => builtinFunctions.some((builtin) => builtin.id === id)).map(({ id }) => `the function ${id}`);
+  return [...new Set([...ids, ...own.filter(({ on }) => shadowsBuiltin(on)).map(({ on }) => `the event ${on.type}`)])];
+}
+
+/** A site's function that has the id of a built-in one, but works on another event, does not get that one's right to take machines over. */
+export function withoutNamesakes(precedence: Precedence, functions: readonly FunctionSpec[]): Precedence {
+  const namesakes = new Set(
+    functions.filter(({ id, on }) => builtinFunctions.some((one) => one.id === id && one.on !== on)).map(({ id }) => id),
+  );
+  const judged = (run: Contender): Contender => (namesakes.has(run.function) ? { ...run, function: `site/${run.function}` } : run);
+  return (by, holder) => precedence(judged(by), judged(holder));
 }
 
 /** Returns the id of the function that handles an event. Throws `LO_FUNCTION` if there is none. */
 export const functionIdFor =
   (functions: readonly FunctionSpec[]) =>
   (event: EventDefinition): string => {
-    const found = functions.find((spec) => spec.on.type === event.type);
+    const found = functions.find((spec) => spec.on === event);
     if (found) return found.id;
     throw new LightsoutError("LO_FUNCTION", `no function listens to ${event.type}`, { hint: "Check the folder of your own functions" });
   };

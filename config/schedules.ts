@@ -60,7 +60,7 @@ export function startSchedules(options: {
       if (due > published && due > now - recentMs) {
         const id = stableId("schedule", name, due);
         // The origin is `operator` because a person wrote the schedule.
-        await accept({ type, data, origin: "operator", source: `lightsout/${site}/schedule`, id }).then(
+        await accept({ type, lsowner: "lightsout", data, origin: "operator", source: `lightsout/${site}/schedule`, id }).then(
           () => {
             published = due;
           },

@@ -5,6 +5,7 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type BaseOptions,
+  builtinEvents,
   type Clock,
   createRuns,
   createWorkerBase,
@@ -22,6 +23,7 @@ import {
 } from "#events";
 import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
+import { oldPortsOf } from "#functions/deprecated.ts";
 import { createDrills } from "#functions/drills.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
@@ -33,7 +35,7 @@ import { createRestrictions } from "#functions/restrictions.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import { createShed } from "#functions/ups/shed.ts";
 import { withAttestations } from "./attested.ts";
-import { functionIdFor } from "./functions.ts";
+import { functionIdFor, withoutNamesakes } from "./functions.ts";
 import { policyOf, stopFile, stormLimits } from "./policy.ts";
 import type { Config } from "./schema.ts";
 import { retentionOf } from "./stores.ts";
@@ -72,7 +74,8 @@ export function createSiteWorker(
 ): SiteWorker {
   const { clock, drills, functions, inventory, leases, log, prepare, store, world } = options;
   const { site } = config;
-  const base = createWorkerBase({ site, store, clock, functions, precedence, check: knownNames(inventory), ...(prepare && { prepare }) });
+  const rules = { precedence: withoutNamesakes(precedence, functions), check: knownNames(inventory) };
+  const base = createWorkerBase({ site, store, clock, functions, ...rules, ...(prepare && { prepare }) });
   const { accept, runtime } = base;
   const { picture, settings } = runtime;
   const now = () => clock.now();
@@ -97,7 +100,7 @@ export function createSiteWorker(
   const storm = stormLimits(config);
   const guardsOver: SiteWorker["guardsOver"] = (sources) => createGuards({ stopFile: stopped, ...sources, storm, drills });
   const worker = createWorkerOn(base, {
-    ports: { ...ports },
+    ports: { ...ports, ...oldPortsOf(ports, clock) },
     guards: (sources) => guardsOver({ ...sources, ports }),
     makeSafe: createMakeSafe(ports),
     approvals: config.approvals,
@@ -124,7 +127,8 @@ const knownNames = (inventory: Inventory) => (definition: EventDefinition, data:
   const { machine, pool, scope = pool === undefined ? undefined : "pool", name = pool } = fields;
   const named = machine ?? (scope === "machine" ? name : undefined);
   if (named !== undefined) inventory.machine(named);
-  for (const each of fields.machines ?? []) inventory.machine(each);
+  // A site's own event may mean anything by `machines`.
+  if (builtinEvents.includes(definition)) for (const each of fields.machines ?? []) inventory.machine(each);
   if (name === undefined || (scope !== "pool" && scope !== "rack")) return;
   const known = [...new Set(inventory.machines().flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
   if (known.includes(name)) return;

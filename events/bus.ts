@@ -1,7 +1,7 @@
-import * as catalogue from "./catalogue/mod.ts";
 import { type CloudEvent, type EventDefinition, stableId } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import { isObject, type Json } from "./json.ts";
+import { byName, definitionOf, isEventOf, ownerOf } from "./shadowing.ts";
 import { type EventStore, encodeToken, type LogRecord, type Signer, type Stop } from "./store.ts";
 
 /** A stored event: the envelope and its position. Only positions define the order of events. */
@@ -17,7 +17,7 @@ export interface StoredEvent<Data = unknown> {
  * other programs may write into the store too, events are signed, and an event without a valid signature is unusable for every reader.
  */
 export interface Bus {
-  /** Definitions by type. */
+  /** Definitions by type. A site's own one shadows a built-in one. */
   readonly known: ReadonlyMap<string, EventDefinition>;
   /** Stores one event durably. A repetition within two minutes is stored once. Throws `LO_EVENT_INVALID`. */
   publish<Data>(definition: EventDefinition<string, Data>, data: Data, about: EventAbout): Promise<StoredEvent<Data>>;
@@ -41,14 +41,9 @@ export interface EventAbout {
   readonly time?: string | undefined;
 }
 
-/** Creates the bus of a store for the given event types. Two definitions of one type are an error. */
+/** Creates the bus of a store for the given event types. Two definitions of one type are an error, unless one is built in. */
 export function createBus(store: EventStore, definitions: readonly EventDefinition[]): Bus {
-  const known = new Map<string, EventDefinition>();
-  for (const definition of definitions) {
-    const before = known.get(definition.type);
-    if (before && before !== definition) throw new LightsoutError("LO_EVENT_TWICE", `event ${definition.type} is defined twice`);
-    known.set(definition.type, definition);
-  }
+  const known = byName(definitions);
   const { log, signer } = store;
   const subject = (definition: EventDefinition<string, never>, key: string) => `${definition.lane}.${definition.type}.${encodeToken(key)}`;
 
@@ -62,11 +57,11 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     const found = verified(record);
     if ("unusable" in found) return found;
     const { event } = found;
-    const definition = known.get(event.type);
+    const definition = definitionOf(known, event);
     if (!definition) return { unusable: `unknown event type "${event.type}"` };
     const data = upcast(definition, event);
     if ("unusable" in data) return data;
-    return { position: record.seq, received: record.time, event: { ...event, data: data.data } };
+    return { position: record.seq, received: record.time, event: { ...event, ...ownerOf(known, definition), data: data.data } };
   };
 
   return {
@@ -87,6 +82,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
         subject: definition.key(parsed.data),
         datacontenttype: "application/json",
         lsversion: definition.version,
+        ...ownerOf(known, definition),
         ...(about.time === undefined ? {} : { time: about.time }),
         ...(about.actor === undefined ? {} : { lsactor: about.actor }),
         ...(about.ingress === undefined ? {} : { lsdoor: about.ingress }),
@@ -101,7 +97,7 @@ export function createBus(store: EventStore, definitions: readonly EventDefiniti
     },
     async since<Data>(definition: EventDefinition<string, Data>, key: string, after: number) {
       const records = await log.read("events", subject(definition as never, key), { after });
-      return records.map(read).filter((item): item is StoredEvent<Data> => !("unusable" in item));
+      return records.map(read).filter((item): item is StoredEvent<Data> => !("unusable" in item) && isEventOf(definition, item.event));
     },
     follow: (after, onEvent) =>
       log.follow("events", ">", after, (record) => {
@@ -177,6 +173,3 @@ function problemOf({ code, path, message, keys }: Issue): string {
   if (/received undefined$/.test(message)) return `${field} is missing`;
   return `${field}: ${message}`;
 }
-
-/** All built-in events. Users' own functions may add more when the runtime is created. */
-export const builtinEvents: readonly EventDefinition[] = Object.values(catalogue) as unknown as readonly EventDefinition[];

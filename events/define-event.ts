@@ -33,6 +33,12 @@ export type Intent = "on" | "off";
  * Declares an event. The name is kebab-case and permanent.
  * @param details.origin default `internal`
  * @param details.version default 1; raise it with an upcaster from the version before
+ * @example
+ * const linkDown = defineEvent("link-down", {
+ *   origin: "external",
+ *   schema: z.strictObject({ machine: z.string().min(1) }),
+ *   key: (data) => data.machine,
+ * });
  */
 export function defineEvent<const Type extends string, Schema extends z.ZodType>(
   type: Type,
@@ -73,6 +79,8 @@ export interface CloudEvent<Data = Json> {
   readonly lsdoor?: string;
   /** The event that this one repeats (a replayed dead letter). */
   readonly lscause?: string;
+  /** Whose event it is. Set only if a site's own event and a built-in one have this type. */
+  readonly lsowner?: "site" | "lightsout";
   readonly data: Data;
 }
 
@@ -105,4 +113,6 @@ export interface Incoming {
   readonly id?: string;
   readonly time?: string;
   readonly cause?: string;
+  /** The built-in event is meant, even if a site's own event has this type. */
+  readonly lsowner?: "lightsout";
 }

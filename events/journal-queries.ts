@@ -16,7 +16,13 @@ const inheritedBy = (entries: readonly Entry[]): (Obligation & { readonly run: s
   entries.flatMap((entry) => (entry.is === "inherited" ? entry.obligations.map((item) => ({ ...item, run: item.run ?? entry.from })) : []));
 
 /** The earlier runs whose marks on the machine this run must remove. */
-export const inheritedRuns = (entries: readonly Entry[]): string[] => [...new Set(inheritedBy(entries).map(({ run }) => run))];
+export const inheritedRuns = (entries: readonly Entry[]): string[] => [
+  ...new Set([
+    ...inheritedBy(entries).map(({ run }) => run),
+    // In the first store format a mark does not name its run.
+    ...entries.flatMap((entry) => (entry.is === "inherited" ? (entry.before ?? []) : [])),
+  ]),
+];
 
 /** The kinds of marks that the run inherited, including those that were removed since. */
 export const inheritedMarks = (entries: readonly Entry[]): Obligation["kind"][] => inheritedBy(entries).map(({ kind }) => kind);

@@ -86,6 +86,8 @@ export type Fact =
       readonly is: "inherited";
       readonly from: string;
       readonly obligations: readonly Obligation[];
+      /** The runs from which `from` had inherited marks. */
+      readonly before?: readonly string[];
     }
   /** `timedOut`: what `step.until` waited for did not happen. */
   | { readonly is: "done"; readonly step: string; readonly result?: Json; readonly position?: number; readonly timedOut?: true }

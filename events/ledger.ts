@@ -18,8 +18,8 @@ export interface LedgerEntry extends DesiredPower {
   readonly revival?: { readonly run: string; readonly at: string };
   /** The run that claimed the machine last, until it has recorded its marks. No other run may record any, so a delayed worker cannot. */
   readonly turn?: string;
-  /** The marks that a run left, for the next run on the machine. */
-  readonly left?: { readonly run: string; readonly obligations: readonly Obligation[] };
+  /** The marks that a run left, for the next run on the machine. `before` are the runs from which it had inherited marks. */
+  readonly left?: { readonly run: string; readonly obligations: readonly Obligation[]; readonly before?: readonly string[] };
   /**
    * The run that last restarted the machine. `position` is the event position when the restart was observed. `ended` is the position when
    * the run ended.

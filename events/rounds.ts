@@ -11,6 +11,7 @@ import type { ActIntent } from "./runtime/function.ts";
 import { noAnswer } from "./runtime/run/approve.ts";
 import { askGuards, laterRefusals, previews } from "./runtime/run/ask-guards.ts";
 import { sweepOrders } from "./runtime/run/orders.ts";
+import { isBuiltinThat } from "./shadowing.ts";
 import type { Stop } from "./store.ts";
 
 const sourceOf = (runtime: Pick<RuntimeContext, "site">) => `lightsout/${runtime.site}/incidents`;
@@ -28,7 +29,7 @@ export async function emitRound(runtime: Pick<RuntimeContext, "bus" | "site">, i
 /** Whether a run has started for the incident's current round. */
 async function begun(runtime: Pick<RuntimeContext, "site" | "specs" | "store">, incident: Incident): Promise<boolean> {
   const source = sourceOf(runtime);
-  for (const spec of runtime.specs.filter((item) => item.on.type === nodeLost.type)) {
+  for (const spec of runtime.specs.filter((item) => item.on === nodeLost)) {
     const run = runIdOf(runtime.site, spec.id, source, incidentEventId(incident));
     if (await runtime.store.log.last("journal", journalSubject(spec.id, run))) return true;
   }
@@ -98,13 +99,14 @@ const releases = new Set(["hold-released", "freeze-released", "trust-changed"]);
  * as long as nothing was done to the machine.
  */
 export async function startRounds(runtime: RuntimeContext, runs: Runs): Promise<Stop> {
-  const recovery = runtime.specs.filter((spec) => isRecovery(spec.on.type)).map((spec) => spec.id);
+  const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
   const check = (which: Selection = {}) =>
     nextRounds(runtime, runs, which).catch((error) => runtime.log.note("warn", `cannot check the open incidents: ${explain(error)}`));
   // A command for many machines sends an event for each.
   const checkAll = shareReadings(check);
   const from = await runtime.bus.position();
   const unfollow = await runtime.bus.follow(from, ({ event }) => {
+    if (event.lsowner === "site") return;
     if (releases.has(event.type)) void checkAll();
     const data = event.data as { function?: string; machine?: string; reachable?: boolean };
     // A machine without a BMC can be recovered while a person attests that it is off.
@@ -205,7 +207,7 @@ async function isWorthRetrying(
 
 /** Whether a guard would hold back the next round too. A guard that asks for a quarantine does not count: the run informs a person. */
 async function isHeldBack(runtime: Pick<RuntimeContext, "guards" | "site" | "specs">, { machine }: Incident): Promise<boolean> {
-  const spec = runtime.specs.find(({ acts: [verb], on }) => on.type === nodeLost.type && verb !== undefined);
+  const spec = runtime.specs.find(({ acts: [verb], on }) => on === nodeLost && verb !== undefined);
   const [verb] = spec?.acts ?? [];
   if (!spec || !verb) return false;
   const intent: ActIntent = {

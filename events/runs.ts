@@ -2,7 +2,7 @@ import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
 import { createRecords, followBucket } from "./records.ts";
-import { type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
+import { decodeToken, type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
 
 /** A run as lists show it. It is derived from the run's journal, so it may lag behind and can be rebuilt. */
 export interface RunSummary {
@@ -52,6 +52,8 @@ export interface Runs {
    * @param key only the runs about this, such as a machine
    */
   newest(key?: string): AsyncIterable<RunSummary>;
+  /** @deprecated Reads every run. Use `open` or `newest`. */
+  all(): Promise<RunSummary[]>;
   /** The run whose id has this prefix. Throws LO_RUN_AMBIGUOUS if there are several. */
   find(prefix: string): Promise<RunSummary | undefined>;
   /** Adds a run to the index and returns the entry's revision. If the run is already there, changes nothing and returns `undefined`. */
@@ -82,6 +84,12 @@ const maxNamed = 5;
 const finishedSubject = ({ key, run }: Pick<RunSummary, "key" | "run">) => `${encodeToken(key)}.${run}`;
 const summaryOf = ({ data }: LogRecord) => data as unknown as RunSummary;
 const newestFirst = (one: RunSummary, other: RunSummary) => (one.startedAt < other.startedAt ? 1 : -1);
+
+/** The keys and ids of the finished runs, from their subjects alone. */
+export async function finishedRunNames({ log }: EventStore, key?: string): Promise<Pick<RunSummary, "key" | "run">[]> {
+  const subjects = await log.subjects("runs", `${key === undefined ? "*" : encodeToken(key)}.*`);
+  return subjects.map((subject) => subject.split(".")).map(([token = "", run = ""]) => ({ key: decodeToken(token), run }));
+}
 
 export function createRuns(store: EventStore): Runs {
   const { kv, log } = store;
@@ -123,6 +131,7 @@ export function createRuns(store: EventStore): Runs {
       return found.toSorted(newestFirst);
     },
     newest,
+    all: () => Array.fromAsync(newest()),
     async find(prefix) {
       const unfinished = (await open()).map(({ run }) => run);
       const finished = (await log.subjects("runs", "*.*")).map((subject) => subject.split(".")[1] ?? "");

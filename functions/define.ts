@@ -26,6 +26,7 @@ import type {
 } from "#events";
 import { LightsoutError } from "#events";
 import type { ChildRuns } from "./child-runs.ts";
+import type { OldPorts } from "./deprecated.ts";
 import type { Drills } from "./drills.ts";
 import type { Gpus } from "./gpus/port.ts";
 import type { GpuRepairs } from "./gpus/repairs.ts";
@@ -65,11 +66,44 @@ export interface Ports {
   readonly policy: Policy;
 }
 
+/** The ports as a function gets them: with the names of earlier releases. */
+export interface GivenPorts extends Omit<Ports, keyof OldPorts>, OldPorts {}
+
+const everyPort: Readonly<Record<keyof Ports, true>> = {
+  inventory: true,
+  power: true,
+  mains: true,
+  cluster: true,
+  scheduling: true,
+  os: true,
+  talos: true,
+  etcd: true,
+  configs: true,
+  netboot: true,
+  snapshots: true,
+  storage: true,
+  kubeconfig: true,
+  cni: true,
+  supplies: true,
+  shed: true,
+  childRuns: true,
+  drills: true,
+  restrictions: true,
+  history: true,
+  gpus: true,
+  gpuRepairs: true,
+  capacity: true,
+  policy: true,
+};
+
+/** The names that `uses` may list. */
+export const portNames: readonly string[] = Object.keys(everyPort);
+
 /** A run that cannot be replayed, with the ports that its function uses. */
-export type Unfinished<Use extends keyof Ports> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<Ports, Use> };
+export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<GivenPorts, Use> };
 
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
-export interface FunctionOptions<Data, Use extends keyof Ports> {
+export interface FunctionOptions<Data, Use extends keyof GivenPorts> {
   readonly id: string;
   /**
    * Raise it when you change the function's steps or their results. A run that another revision began is then not replayed, but made safe.
@@ -110,18 +144,25 @@ export interface FunctionOptions<Data, Use extends keyof Ports> {
    */
   readonly notes?: {
     readonly step: string;
-    readonly read: (machine: string, ports: Pick<Ports, Use>, signal: AbortSignal) => Promise<Json>;
+    readonly read: (machine: string, ports: Pick<GivenPorts, Use>, signal: AbortSignal) => Promise<Json>;
   };
 }
 
 /**
  * Declares a function: a handler that reads like the runbook an operator would write. If the handler returns a string, that is shown as the
  * result of a successful run.
+ * @example
+ * export default defineFunction(
+ *   { id: "switch-on", on: linkDown, uses: ["inventory", "power"], acts: ["power-on"], timeout: "10m" },
+ *   async ({ event, step, ports }) => {
+ *     await step.act("power on", powerOn(event.data.machine, ports));
+ *   },
+ * );
  */
-export function defineFunction<Data, const Use extends keyof Ports>(
+export function defineFunction<Data, const Use extends keyof GivenPorts>(
   options: FunctionOptions<Data, Use>,
   // biome-ignore lint/suspicious/noConfusingVoidType: most runbooks return nothing
-  handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<Ports, Use> }) => Promise<string | undefined | void>,
+  handler: (context: { event: CloudEvent<Data>; step: Step; ports: Pick<GivenPorts, Use> }) => Promise<string | undefined | void>,
 ): FunctionSpec {
   const { acts = [], certain = [], keeps = [], recovery = false, revision = 0 } = options;
   if (!Number.isSafeInteger(revision) || revision < 0) {

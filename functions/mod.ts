@@ -10,8 +10,8 @@
  * const schema = z.strictObject({ machine: z.string().min(1) });
  */
 export { z } from "zod";
-export { defineFunction, type FunctionOptions, type Ports } from "./define.ts";
-export { keepLooking, type Office, type StoredEventOf, spread, tellLoss, type Word } from "./deprecated.ts";
+export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
+export { createWorker, keepLooking, nextRounds, type Office, type StoredEventOf, spread, tellLoss, type Word } from "./deprecated.ts";
 export { fence } from "./fragments/fence.ts";
 export { collectEvidence } from "./fragments/lost.ts";
 export { forceOff, gracefulOff, powerOn, stayOff } from "./fragments/power.ts";
@@ -64,10 +64,10 @@ export {
 
 export {
   type Accepted, type Appended, agreeOnKey, askGuards, type BaseContext, type BaseOptions, type Bucket, type Bus, builtinEvents,
-  checkEventKey, checkName, clearLeases, createBus, createControl, createMemoryStore, createRecords, createSigner, createWorker,
+  checkEventKey, checkName, clearLeases, createBus, createControl, createMemoryStore, createRecords, createSigner,
   createWorkerBase, createWorkerOn, decodeToken, type EventStore, emitRound, encodeToken, endLoss, eventKeySetting, followBucket,
   forgetMarks, type GuardSources, hasWildcard, invalidEvent, isDecidedByPerson, isLeader, type KnownMachines, type Kv, type KvEntry,
-  type LeaseTimes, type Log, type LogRecord, type Loss, machinesOfWorkers, matches, nextRounds, noAnswer, planEvent, previews, type RunName,
+  type LeaseTimes, type Log, type LogRecord, type Loss, machinesOfWorkers, matches, noAnswer, planEvent, previews, type RunName,
   type RuntimeContext, type RuntimeLog, refuseReserved, reportLosses, reservedField, type Signer, type Stop, type StoredEvent,
   type StoreHealth, type Stream, type Subject, shareOf, startRounds, summaryFromJournal, verdictOfError, type Worker, type WorkerOptions,
   whileLeading, withTimeout,

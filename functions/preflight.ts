@@ -52,7 +52,7 @@ export function createPreflight(
 ): (machine: string) => Promise<readonly Objection[]> {
   const asked = previews(guards).filter(({ name }) => !later.includes(name));
   const known = cases.flatMap((one) => {
-    const spec = specs.find(({ on, acts }) => on.type === one.on.type && acts.includes(one.verb));
+    const spec = specs.find(({ on, acts }) => on === one.on && acts.includes(one.verb));
     return spec ? [{ ...one, spec }] : [];
   });
   return async (machine) => {

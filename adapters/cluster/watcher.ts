@@ -5,6 +5,7 @@ import {
   forEachConcurrently,
   type Incident,
   isAsleep,
+  isBuiltinThat,
   isRecovery,
   type Loss,
   lastDisruption,
@@ -76,7 +77,7 @@ export function watchCluster(options: {
   const { clock, bus, log } = runtime;
   const source = `lightsout/${runtime.site}/cluster`;
   const keepHolds = createHeldNodes(runtime.settings);
-  const recovery = runtime.specs.filter((spec) => isRecovery(spec.on.type)).map((spec) => spec.id);
+  const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
   const watched = new Map<string, Watched>();
   const stop = new AbortController();
   const readyEvents = createReadyEvents(options, source, stop.signal);

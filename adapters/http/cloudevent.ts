@@ -13,6 +13,8 @@ export interface Message {
   readonly time?: string | undefined;
   /** The id of the event that this one repeats. */
   readonly cause?: string;
+  /** The sender has chosen the type, so it may be a site's own. Other routes mean a built-in event. */
+  readonly isByName?: boolean;
 }
 
 /**

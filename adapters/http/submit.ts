@@ -1,6 +1,6 @@
 import { z } from "zod";
 import type { Accepted, Incoming } from "#events";
-import { submitEvent } from "../operator/submit.ts";
+import { addressed, submitEvent } from "../operator/submit.ts";
 import { requireRole } from "./auth.ts";
 import { headerId, idempotency, type Message } from "./cloudevent.ts";
 import type { ErrorGroup } from "./openapi/errors.ts";
@@ -47,13 +47,14 @@ export const plannable = <Body extends z.ZodType>(body: Body) => ({
 
 /** Sends an event with the rights of the request's token. The header `Idempotency-Key` is the event's id if the message has none. */
 export const submit = async (request: Sender, message: Message): Promise<Accepted> =>
-  submitEvent(request.operator, incoming(request, message), (role, what) => requireRole(request.who, role, what));
+  submitEvent(request.operator, incoming(request, message), (role, what) => requireRole(request.who, role, what), message.isByName);
 
 /** The response to an accepted event: 202, because a run does the work afterwards. */
 export const accepted = ({ position: _, ...told }: Accepted, more: object = {}): Response => json({ ...told, ...more }, 202);
 
 /** Sends the event, or with `?plan=true` returns what would follow and does nothing. */
 export async function submitOrPlan(request: RouteRequest<{ readonly plan: boolean }>, message: Message): Promise<Response> {
-  if (request.query.plan) return json({ plan: await request.operator.plan(incoming(request, message)) });
+  const { operator, query } = request;
+  if (query.plan) return json({ plan: await operator.plan(addressed(operator, incoming(request, message), message.isByName)) });
   return accepted(await submit(request, message));
 }

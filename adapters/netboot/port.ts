@@ -112,7 +112,15 @@ export interface BootProfile {
 }
 
 /** The steps that are recorded for an arm. `talos-started`: a Talos with the arm's token runs in memory and waits for its configuration. */
-export type Stage = "armed" | "script-fetched" | "kernel-sent" | "initramfs-sent" | "talos-started" | "consumed" | "disarmed";
+export type Stage =
+  | "armed"
+  | "script-fetched"
+  | "kernel-sent"
+  | "initramfs-sent"
+  | "talos-started"
+  | "config-sent"
+  | "consumed"
+  | "disarmed";
 
 export interface Evidence {
   readonly stage: Stage;
@@ -127,7 +135,8 @@ export interface Arm {
   /** As in its request; absent if 0. */
   readonly restarts?: number;
   readonly profile: BootProfile;
-  readonly state: "armed" | "consumed" | "disarmed";
+  /** Only an arm in the first store format can be `taken`: its machine has fetched its configuration, and it opens nothing more. */
+  readonly state: "armed" | "taken" | "consumed" | "disarmed";
   /** The next script wipes the disk instead of installing. */
   readonly wiping: boolean;
   /** Milliseconds since the epoch. From then on the arm gives access to nothing. */

@@ -1,4 +1,4 @@
-import { bootRefused, explain, type Runs, type RuntimeContext, runFinished, type Stop, stableId, startPolling } from "#events";
+import { bootRefused, explain, isEventOf, type Runs, type RuntimeContext, runFinished, type Stop, stableId, startPolling } from "#events";
 import type { Arms } from "./port.ts";
 
 /** A client that was refused to boot as an armed machine, and why. */
@@ -50,7 +50,7 @@ export async function watchArms(options: {
   };
 
   const unfollow = await bus.follow(await bus.position(), ({ event }) => {
-    if (event.type !== runFinished.type) return;
+    if (!isEventOf(runFinished, event)) return;
     const { machine, run } = event.data as { machine?: string; run: string };
     if (machine !== undefined) void disarm(machine, run);
   });

@@ -10,7 +10,7 @@ export interface NetbootApi {
 export interface ArmRow {
   readonly machine: string;
   readonly run: string;
-  readonly state: "armed" | "consumed" | "disarmed";
+  readonly state: "armed" | "taken" | "consumed" | "disarmed";
   /** The kernel that the arm lets the machine load. */
   readonly boots: string;
   /** ISO 8601. The arm is invalid from then on. */

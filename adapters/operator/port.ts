@@ -32,6 +32,8 @@ export interface OperatorApi extends ConsoleApi {
   accept(event: CheckedEvent): Promise<Accepted>;
   /** Runs, the newest first; with `machine`, only the runs about it. Reads only as many as are used. */
   runs(machine?: string): AsyncIterable<RunSummary>;
+  /** Which finished runs there are, in any order. Much cheaper than reading them. */
+  finishedRuns?(machine?: string): Promise<readonly Pick<RunSummary, "key" | "run">[]>;
   /**
    * A run's summary and its journal, newest entry last; `undefined` if there is no such run. The beginning of an id is enough if no other
    * run's id begins so; otherwise throws LO_RUN_AMBIGUOUS.
@@ -68,7 +70,7 @@ export interface OperatorApi extends ConsoleApi {
   /** Dead letters, newest first: at most `limit`, and only those whose number is below `before`. */
   dead(page: { readonly limit: number; readonly before?: number | undefined }): Promise<DeadLetters>;
   /** The event of a dead letter, for sending it again; `cause` is the event's id. Throws LO_DEAD_UNKNOWN and LO_DEAD_UNUSABLE. */
-  deadEvent(seq: number): Promise<{ readonly type: string; readonly data: unknown; readonly cause?: string }>;
+  deadEvent(seq: number): Promise<{ readonly type: string; readonly data: unknown; readonly cause?: string; readonly isByName?: boolean }>;
   /** The freeze in force, if any: from the store or the local STOP file. */
   frozen(): Promise<{ readonly reason: string; readonly by: string; readonly since: string } | undefined>;
   /**

@@ -13,6 +13,7 @@ import {
   runCancelRequested,
   runResumeRequested,
   scaleUpRequested,
+  shadowsBuiltin,
   trustChanged,
 } from "#events";
 import type { CheckedEvent, OperatorApi, Question, Role } from "./port.ts";
@@ -30,25 +31,34 @@ export const hasRole = (role: Role, needed: Role): boolean => rank[role] >= rank
  * and the conditions of decisions are the same on all of them.
  *
  * @param requireRole throws unless the sender has this role or a higher one; `what` names the action for the error
+ * @param isByName the sender has chosen the type, so a site's own event of that name is meant; buttons and routes mean the built-in one
  */
 export async function submitEvent(
   operator: OperatorApi,
   event: Incoming & { readonly actor: string },
   requireRole: (role: Role, what: string) => void,
+  isByName = false,
 ): Promise<Accepted> {
-  const what = Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
+  const isBuiltin = !isByName || !isShadowed(operator, event.type);
+  const what = isBuiltin && Object.hasOwn(adminOnly, event.type) ? adminOnly[event.type] : undefined;
   let isAllowed = false;
   try {
     requireRole(what === undefined ? "operator" : "admin", what ?? "Sending an event");
     isAllowed = true;
-    await conditions.get(event.type)?.(operator, event.data, event.actor);
-    return await operator.accept(event as Incoming as CheckedEvent);
+    if (isBuiltin) await conditions.get(event.type)?.(operator, event.data, event.actor);
+    return await operator.accept(addressed(operator, event, isByName) as CheckedEvent);
   } catch (error) {
     if (!isAllowed || (error instanceof LightsoutError && ["LO_APPROVAL_OWN", "LO_EVENT_FORBIDDEN"].includes(error.code)))
       operator.note({ by: event.actor, ingress: event.ingress, what: "refused", detail: `${event.type}: ${explain(error)}` });
     throw error;
   }
 }
+
+const isShadowed = ({ events }: OperatorApi, type: string): boolean => events.some((one) => one.type === type && shadowsBuiltin(one));
+
+/** Says that the built-in event is meant, where the name alone would mean the site's own. */
+export const addressed = (operator: OperatorApi, event: Incoming, isByName = false): Incoming =>
+  !isByName && isShadowed(operator, event.type) ? { ...event, lsowner: "lightsout" } : event;
 
 /** A check before an event is sent. It refuses what the runtime would accept, but is not allowed or would have no effect. */
 type Condition = (operator: OperatorApi, data: unknown, actor: string) => Promise<unknown>;

@@ -140,6 +140,6 @@ export type TalosFact =
  * - `lost`: the connection ended first, as it does when the machine goes down. Check the outcome in another way.
  */
 export interface SequenceEnd {
-  readonly end: "canceled" | "failed" | "done" | "lost";
+  readonly end: "refused" | "canceled" | "failed" | "done" | "lost";
   readonly seen: string;
 }

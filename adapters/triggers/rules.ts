@@ -57,7 +57,7 @@ export function createDataOf(rule: Rule, event: EventDefinition, machines: Machi
     if (found && "why" in found) unusable(found.why);
     const fill = (_: string, name: string) => labelOf(labels, name) || unusable(`it has no label ${name}`);
     const own = Object.fromEntries(Object.entries(rule.data).map(([key, text]) => [key, text.replace(placeholder, fill)]));
-    const known = { ...found, ...(event.type === gpuFault.type && ofDcgm(labels)) };
+    const known = { ...found, ...(event === gpuFault && ofDcgm(labels)) };
     return typed({ ...known, ...(reason && { reason: `the alert ${shown(labelOf(labels, "alertname"))} fires` }), ...own }, event);
   };
 }

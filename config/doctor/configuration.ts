@@ -1,6 +1,6 @@
 import type { Check } from "#adapters/cli/mod.ts";
 import { listed } from "#events";
-import { isBuiltin, loadFunctions } from "../functions.ts";
+import { isBuiltin, loadFunctions, shadowedBy } from "../functions.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { stopFile } from "../policy.ts";
 import { ConfigError } from "../schema/problem.ts";
@@ -45,8 +45,11 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
 /** Loads the site's own functions as `serve` does, which does not start if one of them cannot be loaded. */
 async function checkFunctions({ functions: folder }: Config): Promise<Finding[]> {
   if (folder === undefined) return [];
-  const own = (await loadFunctions(folder)).flatMap((spec) => (isBuiltin(spec) ? [] : spec.id));
-  return [ok("functions", `${folder} has ${own.length === 0 ? "none" : listed(own)}`)];
+  const functions = await loadFunctions(folder);
+  const own = functions.flatMap((spec) => (isBuiltin(spec) ? [] : spec.id));
+  const shadowed = shadowedBy(functions);
+  const instead = shadowed.length === 0 ? "" : `; in place of Lightsout's: ${listed(shadowed)}`;
+  return [ok("functions", `${folder} has ${own.length === 0 ? "none" : listed(own)}${instead}`)];
 }
 
 function checkMachines({ machines }: Config): Finding {

@@ -1,4 +1,4 @@
-import { builtinEvents, listed } from "#events";
+import { builtinEvents, byName, listed } from "#events";
 import { loadFunctions } from "../functions.ts";
 import type { Config } from "../schema.ts";
 import { openSilences, triggerProblems } from "../triggers.ts";
@@ -7,7 +7,7 @@ import { broken, type Finding, failure, ok, warning } from "./check.ts";
 /** Checks the rules for alerts and the senders of webhooks, and that Alertmanager lists its silences. It creates none. */
 export async function checkTriggers(config: Config, signal: AbortSignal): Promise<readonly Finding[]> {
   if (!config.alertmanager && !config.webhooks) return [];
-  const events = [...builtinEvents, ...(await loadFunctions(config.functions)).map(({ on }) => on)];
+  const events = [...byName([...builtinEvents, ...(await loadFunctions(config.functions)).map(({ on }) => on)]).values()];
   const problems = triggerProblems(config, events).map(({ fix, message, path }) => failure(path.join("."), message, fix));
   return [
     ...(problems.length > 0 ? problems : judgeReceivers(config)),

@@ -30,5 +30,5 @@ export const guards = section({
       ),
   })
     .prefault({})
-    .describe("How often machines are recovered. What people order does not count."),
+    .describe("How often machines are recovered, also by your own functions that declare a limit. What people order does not count."),
 });

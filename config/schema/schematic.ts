@@ -39,9 +39,11 @@ const customization = section({
   })
     .optional()
     .describe("Extensions in the image."),
-  bootloader: choice(["dual-boot", "grub", "sd-boot"], { auto: "Remove bootloader: then the Image Factory chooses" })
+  bootloader: choice(["auto", "dual-boot", "grub", "sd-boot"])
+    // The Image Factory does not know the word, and chooses if the key is absent.
+    .transform((chosen) => (chosen === "auto" ? undefined : chosen))
     .optional()
-    .describe("The boot loader in the image; by default the Image Factory chooses."),
+    .describe("The boot loader in the image; by default, and with auto, the Image Factory chooses."),
   secureboot: section({
     enrollKeys: choice(["off", "manual", "if-safe", "force"]).optional().describe("When Secure Boot keys are enrolled."),
     includeWellKnownCertificates: flag.optional().describe("Enrols Microsoft's certificates too."),

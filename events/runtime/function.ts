@@ -80,6 +80,8 @@ export interface RunOptions<Result> {
   readonly clears?: Obligation["kind"];
   /** Asks the guards before the work and every five seconds during it. The work is aborted if one objects, and restarted when all agree. */
   readonly guarded?: boolean;
+  /** @deprecated Use `step.read`. The work only reads, so a plan does it too. */
+  readonly reads?: boolean;
   /** The result that a plan assumes for work that it must not run. */
   readonly planned?: Result | undefined;
 }
@@ -124,7 +126,11 @@ export interface Step {
    * step.
    */
   left(kind: Obligation["kind"]): Obligation | undefined;
-  /** Reads or checks something. The result is recorded once. A plan does it too, unless `planned` or `assumed` is given. */
+  /**
+   * Reads or checks something. The result is recorded once. A plan does it too, unless `planned` or `assumed` is given.
+   * @example
+   * const node = await step.read("find its Node", async (signal) => (await ports.cluster.node(machine, signal))?.name ?? null);
+   */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   read<Result extends StepResult | void>(
     name: string,
@@ -141,6 +147,8 @@ export interface Step {
   /**
    * Does something that may be done twice, such as an idempotent write. The result is recorded once. A plan does not do it. Long work
    * awaits `showWait` with what holds it up: lists and the journal show each new reason.
+   * @example
+   * await step.run("tell its Node", (signal) => ports.cluster.report(machine, { type: "Normal", reason: "LinkUp", message: "up" }, signal));
    */
   // biome-ignore lint/suspicious/noConfusingVoidType: work without a result returns void, which is treated as undefined
   run<Result extends StepResult | void>(
@@ -150,11 +158,16 @@ export interface Step {
   ): Promise<Result>;
   /**
    * Performs an act, and repeats it only if an observation has shown that it did not happen. Parks the run if the outcome stays unknown.
+   * @example
+   * await step.act("power on", powerOn(machine, ports));
    */
   act(name: string, act: Act, options?: { readonly attempts?: number }): Promise<ActOutcome>;
   /**
    * Waits until `probe` returns something other than `undefined`, `null` or `false`. An error means "not yet" and is shown in lists.
    * Returns `undefined` on timeout. Once the run has acted, time in which the cluster is unreachable does not count, up to a day.
+   * @example
+   * const isReady = async (signal: AbortSignal) => (await ports.cluster.node(machine, signal))?.ready === "true";
+   * const ready = await step.until("it is Ready", isReady, { every: "10s", within: "5m" });
    */
   until<Result extends StepResult>(
     name: string,
@@ -172,9 +185,15 @@ export interface Step {
   /**
    * A durable timer. With `since`, it starts at the time when the outcome of the act with that name was recorded. With `paused`, it does
    * not count against the function's timeout.
+   * @example
+   * await step.sleep("let it cool down", "2m");
    */
   sleep(name: string, duration: Duration, options?: { readonly since?: string; readonly paused?: boolean }): Promise<void>;
-  /** Waits for an event with this run's key, after the trigger, the last act and the last match. Returns `undefined` on timeout. */
+  /**
+   * Waits for an event with this run's key, after the trigger, the last act and the last match. Returns `undefined` on timeout.
+   * @example
+   * const booted = await step.waitFor("it has booted", machineBooted, { within: "10m" });
+   */
   waitFor<Data>(
     name: string,
     event: EventDefinition<string, Data>,
@@ -183,9 +202,15 @@ export interface Step {
   /**
    * Asks a person to approve exactly this plan. Throws `DeniedError` on refusal or timeout, and `RefusedError` if the function's
    * `overtakenBy` event arrives first.
+   * @example
+   * await step.approve("go on", { ask: `Restart ${machine}?`, plan: { machine }, within: "4h" });
    */
   approve(name: string, options: Approval): Promise<{ readonly by: string }>;
-  /** Publishes an event once per run and step name. */
+  /**
+   * Publishes an event once per run and step name.
+   * @example
+   * await step.emit("check its configuration", driftCheckRequested, { machine });
+   */
   emit<Data>(name: string, event: EventDefinition<string, Data>, data: Data): Promise<void>;
 }
 
@@ -245,7 +270,8 @@ export interface FunctionSpec {
   readonly question?: ((machine: string) => string) | undefined;
   /** The limit of a run's working time. Waiting for people, guards and claims does not count. */
   readonly timeout: Duration;
-  readonly limit: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate } | undefined;
+  /** `siteFleet` is the configured budget of the fleet, where it holds beside the function's own. */
+  readonly limit: { readonly perMachine?: readonly Rate[]; readonly fleet?: Rate; readonly siteFleet?: Rate } | undefined;
   /**
    * Data that must be read when the run is ordered, so it is read before the run waits for its machine. The step with this name returns it.
    */

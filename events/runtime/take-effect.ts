@@ -35,7 +35,7 @@ export async function takeEffect(
     const reason = (data as { reason?: string }).reason;
     const why = reason ?? definition.type;
     const want = definition.intends;
-    const acting = runtime.specs.some((spec) => spec.on.type === definition.type && spec.acts.length > 0);
+    const acting = runtime.specs.some((spec) => spec.on === definition && spec.acts.length > 0);
     const { id: event, ...orderedBy } = about;
     await ledger.change(key, (now) => setDesired(now, { want, why, since, event, ...orderedBy }, acting));
     if (want === "on") await incidents.resume(key);

@@ -49,6 +49,9 @@ export interface HitOptions {
  * Runs a function once to list every point at which a process can be killed or stopped. Then runs it again for each point: the worker is
  * killed or stopped there, and a successor takes over. After each history, `check` looks at the world and throws if something is wrong. Returns the
  * histories.
+ * @example
+ * const scenario = { world: faulty, ports: ({ ports }: FakeWorld) => ({ ...ports }), data: { machine: "worker-01" } };
+ * await crashEverywhere(linkDown, scenario, ({ world }) => assert.equal(world.machine("worker-01").did.off, 1));
  */
 export async function crashEverywhere<World>(
   spec: FunctionSpec,

@@ -12,6 +12,11 @@ export interface FakeTime {
   passed(): number;
 }
 
+/**
+ * The clock of one worker or world in fake time.
+ * @example
+ * const rack = (clock: FakeClock) => createFakeWorld(clock, { machines: ["worker-01"] });
+ */
 export interface FakeClock extends Clock {
   /** Sets how far this wall clock is ahead of the fake time. */
   set(wallOffsetMs: number): void;
@@ -60,6 +65,9 @@ function afterTurns(turns: number, callback: () => void): void {
 /**
  * @param options.turns how many turns of the event loop to wait before time jumps. Default 2; a store that answers in a later turn needs
  * more. With 0, time waits only for microtasks, which makes days pass ten times as fast
+ * @example
+ * const time = createFakeTime();
+ * await time.clock().sleep(3_600_000);
  */
 export function createFakeTime({ turns = 2 }: { turns?: number } = {}): FakeTime {
   let now = 0;

@@ -14,7 +14,7 @@ export interface TestRunOptions {
   readonly ports: Readonly<Record<string, unknown>> | ((clock: FakeClock) => Readonly<Record<string, unknown>>);
   /** Default none: every act is allowed. */
   readonly guards?: readonly Guard[] | ((runtime: GuardSources["runtime"]) => readonly Guard[]);
-  readonly precedence?: Precedence;
+  readonly precedence?: Precedence | Readonly<Record<string, readonly string[]>>;
   readonly time?: FakeTime;
   readonly store?: EventStore;
   readonly eventId?: string;
@@ -39,7 +39,12 @@ export interface TestRun {
   readonly time: FakeTime;
 }
 
-/** Runs one function for one event on the production runtime, with a store in memory and time that jumps. */
+/**
+ * Runs one function for one event on the production runtime, with a store in memory and time that jumps.
+ * @example
+ * const { status, lines } = await testRun(linkDown, { data: { machine: "worker-01" }, ports: { ...world.ports }, time });
+ * assert.equal(status, "ok", lines.join("\n"));
+ */
 export async function testRun(spec: FunctionSpec, options: TestRunOptions): Promise<TestRun> {
   const time = options.time ?? createFakeTime();
   const clock = time.clock();

@@ -27,6 +27,9 @@ const bmcPatience: Duration = "3m";
 /** How long a machine stays off after its power was cut while the cluster does not answer. */
 const patience: Duration = "5m";
 
+/** The ports that only a machine with outlets needs. Every function that may taint gets them. */
+type ForOutlets = "mains" | "drills" | "restrictions";
+
 /**
  * Fences a lost machine so that its storage may move to other nodes: cordon it, switch it off, read Off twice with a pause between, read
  * Off once more in the step that sets the out-of-service taint, then wait, for a limited time, until its pods and volumes are gone. The
@@ -42,9 +45,10 @@ const patience: Duration = "5m";
 export async function fence(
   machine: string,
   step: Step,
-  ports: Cutting,
+  given: Omit<Cutting, ForOutlets> & Partial<Pick<Cutting, ForOutlets>>,
   foundOff: () => Promise<void>,
 ): Promise<{ readonly isRevival: boolean }> {
+  const ports = given as Cutting;
   await cordon(machine, step, ports);
   const others = await step.read("note which other nodes serve", (signal) => servingNodes(machine, ports, signal), {
     attempts: untilItAnswers,

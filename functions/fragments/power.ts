@@ -27,6 +27,8 @@ function judged({ raw, state, seems, suspended }: PowerStatus, want: "on" | "off
  * Switches a machine on. A machine that still seems off afterwards may be starting with a loose wire on its power LED, and a second press
  * of its button would switch it off. An attestation from before the press shows nothing either. So both are `cannot-tell`, except with
  * Wake-on-LAN: a machine that runs ignores the packets.
+ * @example
+ * await step.act("power on", powerOn(machine, ports));
  */
 export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inventory">>): Act {
   const { inventory } = ports;
@@ -48,7 +50,12 @@ export function powerOn(machine: string, ports: Power & Partial<Pick<Ports, "inv
   };
 }
 
-/** Waits until a machine has been off for long enough, counted from the outcome of the act that switched it off. */
+/**
+ * Waits until a machine has been off for long enough, counted from the outcome of the act that switched it off.
+ * @example
+ * await step.act("power off", forceOff(machine, ports));
+ * await stayOff(machine, step, ports);
+ */
 export const stayOff = (machine: string, step: Step, { inventory }: Pick<Ports, "inventory">, act = "power off"): Promise<void> =>
   step.sleep("let it be off long enough", inventory.machine(machine).offFor, { since: act });
 
@@ -61,7 +68,11 @@ export async function stayOffSince(machine: string, step: Step, ports: Pick<Port
   if (left > 0) await step.sleep("let it be off long enough", `${left}ms`);
 }
 
-/** Cuts the power. */
+/**
+ * Cuts the power.
+ * @example
+ * await step.act("power off", forceOff(machine, ports));
+ */
 export const forceOff = (machine: string, ports: Power): Act => ({
   machine,
   verb: "force-off",

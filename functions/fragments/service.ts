@@ -66,7 +66,11 @@ export function cordoning(machine: string, step: Step, ports: Serving, options: 
   };
 }
 
-/** Allows new pods again, if the cordon is ours. */
+/**
+ * Allows new pods again, if the cordon is ours.
+ * @example
+ * await uncordon(machine, step, ports);
+ */
 export async function uncordon(machine: string, step: Step, ports: Serving): Promise<void> {
   await step.run("uncordon", (signal) => ports.cluster.uncordon(machine, step.self, signal), {
     clears: "cordon",
@@ -78,6 +82,8 @@ export async function uncordon(machine: string, step: Step, ports: Serving): Pro
  * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With
  * `hard` the power will be cut, so nothing is drained. With `hard`, or if the machine is already off, the run does not wait for a cluster
  * that does not answer: `undone` says what was skipped. `left` has the pods that the person agreed to leave on the machine.
+ * @example
+ * const { power } = await takeOutOfService(machine, step, ports, false);
  */
 export async function takeOutOfService(
   machine: string,
@@ -208,6 +214,10 @@ export async function untilTheClusterAnswers(step: Step, ports: Pick<Ports, "clu
  * Checks that a machine has returned: it has a new boot id, the out-of-service taint is removed (GPU device plugins may not tolerate it),
  * the Node is Ready, all expected GPUs are allocatable, and it runs the same version as before, if that was noted. If the machine does not
  * return in time, it is never power-cycled again: the run fails, and a person has to look.
+ * @example
+ * const before = await step.read("note its boot id", async (signal) => (await ports.cluster.node(machine, signal))?.bootID ?? null);
+ * // Switch it off and on, then:
+ * await proveReturned(machine, step, ports, before);
  */
 export async function proveReturned(
   machine: string,

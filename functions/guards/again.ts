@@ -50,7 +50,7 @@ export function againGuard(options: {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
         if (at === undefined || !(workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))) continue;
-        if (intent.function.on.type === recoveryRequested.type) {
+        if (intent.function.on === recoveryRequested) {
           // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
           // decision.
           const until = at + milliseconds(bootTimeout(machine, options));

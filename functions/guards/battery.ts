@@ -6,7 +6,7 @@ import { supplyOf } from "../rules/ups-status.ts";
 import { type Answer, allow, held, refuse, wait } from "../rules/verdict.ts";
 import { onBattery, type Supply, upsSeen } from "../ups/supplies.ts";
 
-const isReturn = ({ function: { on } }: ActIntent): boolean => on.type === batteryBackRequested.type;
+const isReturn = ({ function: { on } }: ActIntent): boolean => on === batteryBackRequested;
 /**
  * Whether the act cuts the outlets of a machine that is already shut down. It is allowed even if mains is back, because without a BMC the
  * machine starts only when its outlets go off and on.

@@ -111,7 +111,7 @@ export function burstGuard(options: {
     preview: async (intent) => (begins(intent) ? (await judge(intent)).answer : allow("no new recovery")),
     giveBack: ({ run }) => reservations.giveBack(begun, run),
     async check(intent) {
-      if (intent.function.on.type === recoveryRequested.type && !options.cannotBeCut(intent.machine)) {
+      if (intent.function.on === recoveryRequested && !options.cannotBeCut(intent.machine)) {
         await reservations.reserve(begun, intent.run, clock.now(), () => true, intent.machine);
       }
       if (!begins(intent)) return allow("no new recovery");

@@ -9,7 +9,7 @@ import { allow, ask, refuse, wait } from "../rules/verdict.ts";
  * again at any time.
  */
 const endedBy = (loss: Incident | undefined, { function: spec, machine }: Pick<ActIntent, "function" | "machine">): string | undefined =>
-  loss?.ended && spec.on.type !== recoveryRequested.type
+  loss?.ended && spec.on !== recoveryRequested
     ? `a person has ended its recovery (${loss.ended.why}). To recover it: lightsout recover ${machine}`
     : undefined;
 
@@ -42,7 +42,7 @@ export function lostGuard(
       // A cut through the BMC waits until the BMC answers, unless the outlets show that the machine is off.
       if (is === "alive" || (is === "silent" && intent.verb === "force-off" && !hasNoMains(intent, ports))) return wait(why);
       // A person requested the recovery, so nobody needs to be asked whether the machine was powered off on purpose.
-      if (intent.function.on.type === recoveryRequested.type) return allow(why);
+      if (intent.function.on === recoveryRequested) return allow(why);
       if (open && loss.doubt !== undefined) return { ...ask(`${why}, but ${loss.doubt}. Recover it?`), about: [loss.doubt] };
       if (open) return allow(why);
       return wait(`${why}, but Lightsout itself has not seen it disappear yet: it fences only machines that it saw healthy before`);

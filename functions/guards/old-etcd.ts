@@ -4,6 +4,7 @@ import {
   filterAsync,
   type Guard,
   installRequested,
+  isEventOf,
   type Ledger,
   oldEtcdText,
   powerOnRequested,
@@ -36,9 +37,9 @@ export function oldEtcdGuard(
     const { oldEtcd } = await ledger.of(machine);
     if (!oldEtcd) return allow("it was not off during a restore of etcd");
     // A rebuild also waits before its first act. If it waited only later, it would hold the control-plane slot and block the other rebuild.
-    if (event.type === rebuildRequested.type || event.type === installRequested.type)
+    if (isEventOf(rebuildRequested, event) || isEventOf(installRequested, event))
       return intent.first || verb === "power-on" ? undefined : allow("it is being rebuilt");
-    if (event.type === powerOnRequested.type && isNameConfirmed(intent)) return allow("a person has confirmed that it may start");
+    if (isEventOf(powerOnRequested, event) && isNameConfirmed(intent)) return allow("a person has confirmed that it may start");
     if (!spec.acts.includes("power-on") || wakesFirst(intent)) return allow("it is not switched on");
     // `--confirm` lets only `power on` pass, and that does nothing for a machine that is on and hangs.
     const first = spec.acts.some(switchesOff) ? `switch it off if it is on (${cutCommand(machine)}), then ` : "";

@@ -6,6 +6,7 @@ import {
   type Entry,
   etcdSnapshotTaken,
   explain,
+  isEventOf,
   journalSubject,
   type LogRecord,
   machineQuarantined,
@@ -87,11 +88,11 @@ function doorOf(site: string, { lsdoor, source }: StoredCloudEvent): string | un
 async function toldBy(runtime: Runtime, event: StoredCloudEvent): Promise<Told | undefined> {
   const { lsactor, lsdoor, source, type } = event;
   const data = fieldsOf(event);
-  if (type === runFinished.type || type === runParked.type) return ofRun(runtime, data);
+  if (isEventOf(runFinished, event) || isEventOf(runParked, event)) return ofRun(runtime, data);
   if ((lsactor ?? lsdoor) === undefined)
     return type === machineQuarantined.type || type === etcdSnapshotTaken.type ? { ...itself, what: type, data } : undefined;
   const sender = { who: lsactor ?? source, door: doorOf(runtime.site, event) };
-  if (type !== auditNoted.type) return { kind: "request", ...sender, what: type, data };
+  if (!isEventOf(auditNoted, event)) return { kind: "request", ...sender, what: type, data };
   const { what, ...rest } = data;
   return {
     kind: what === "refused" ? "refusal" : what === "disarm" || what === "console" ? "request" : "access",

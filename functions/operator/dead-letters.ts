@@ -5,7 +5,7 @@ interface StoredDeadLetter {
   readonly reason: string;
   readonly function?: string;
   readonly run?: string;
-  readonly event: { readonly type?: string; readonly id?: string; readonly data?: unknown };
+  readonly event: { readonly type?: string; readonly id?: string; readonly lsowner?: string; readonly data?: unknown };
 }
 
 /** Reads the dead letters: events that could not be used or whose run failed, with the reason. */
@@ -34,7 +34,8 @@ export function createDeadLetters({ store: { log } }: Pick<RuntimeContext, "stor
       if (typeof event?.type !== "string") {
         throw new LightsoutError("LO_DEAD_UNUSABLE", `dead letter ${seq} holds no event envelope: it cannot be replayed`);
       }
-      return { type: event.type, data: event.data, ...(event.id === undefined ? {} : { cause: event.id }) };
+      const meant = event.lsowner === "lightsout" ? { isByName: false } : {};
+      return { type: event.type, data: event.data, ...meant, ...(event.id === undefined ? {} : { cause: event.id }) };
     },
   };
 }

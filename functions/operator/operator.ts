@@ -4,9 +4,11 @@ import type { Health, OperatorApi, PlannedRun } from "#adapters/operator/port.ts
 import {
   type AttentionEntry,
   type Bucket,
+  definitionOf,
   type Entry,
   encodeToken,
   explain,
+  finishedRunNames,
   type Guard,
   invalidEvent,
   LightsoutError,
@@ -87,6 +89,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
     now: () => runtime.clock.now(),
     accept: (incoming) => worker.accept({ ingress, ...incoming }),
     runs: runs.newest,
+    finishedRuns: (machine) => finishedRunNames(store, machine),
     async run(id) {
       const summary = await find(id);
       return summary && { summary, journal: await journalOf(summary) };
@@ -136,7 +139,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
   };
 
   async function planned(incoming: Parameters<OperatorApi["plan"]>[0]): Promise<PlannedRun[]> {
-    const definition = runtime.bus.known.get(incoming.type);
+    const definition = definitionOf(runtime.bus.known, incoming);
     if (!definition) throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${incoming.type}"`);
     const parsed = definition.schema.safeParse(incoming.data);
     if (!parsed.success) throw invalidEvent(incoming.type, parsed.error.issues);

@@ -3,6 +3,7 @@ import {
   batteryOffRequested,
   componentUpgradeRequested,
   drillRequested,
+  isBuiltinThat,
   isRecovery,
   reviveRequested,
   sleepRequested,
@@ -16,24 +17,24 @@ export const byOperator = (intent: Pick<ActIntent, "event" | "function">): strin
   intent.function.recovery ? undefined : intent.event.lsactor;
 
 /** Whether the function recovers a lost machine, started by Lightsout itself or by a person. */
-export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isRecovery(on.type);
+export const recovers = ({ function: { on } }: Pick<ActIntent, "function">): boolean => isBuiltinThat(isRecovery, on);
 
 /** Whether the function revives a silent BMC on a person's order. */
-export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === reviveRequested.type;
+export const revives = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === reviveRequested;
 
 /** Whether the function puts a machine to sleep, or wakes one. */
-export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === sleepRequested.type;
-export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === wakeRequested.type;
+export const sleeps = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === sleepRequested;
+export const wakes = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === wakeRequested;
 
 /** Whether the function switches a machine on only if it sleeps, in order to upgrade it. */
 export const wakesFirst = ({ function: { on } }: Pick<ActIntent, "function">): boolean =>
-  on.type === upgradeRequested.type || on.type === componentUpgradeRequested.type;
+  on === upgradeRequested || on === componentUpgradeRequested;
 
 /** Whether Lightsout has decided on this wake or sleep by itself. */
 export const isPlanned = ({ event }: Pick<ActIntent, "event">): boolean => (event.data as { planned?: true }).planned === true;
 
 /** Whether the function shuts a machine down because its UPS is on battery. */
-export const isShedding = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on.type === batteryOffRequested.type;
+export const isShedding = ({ function: { on } }: Pick<ActIntent, "function">): boolean => on === batteryOffRequested;
 
 /**
  * Whether a person requested a hard power cut (`--hard`), or a battery demands a shutdown. Guards still ask the cluster's API, but do not

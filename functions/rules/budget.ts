@@ -23,7 +23,7 @@ export const budgetKeysOf = (machine: string): string[] => [ownBudgetKey(machine
 /** The two budgets that an act counts against: its machine's and the fleet's. */
 export const budgetsOf = ({ machine, function: { limit = {}, on } }: ActIntent) => [
   { key: ownBudgetKey(machine), whose: `${machine}'s budget`, rates: limit.perMachine ?? [] },
-  { ...(isGpuRepair(on.type) ? ofGpus : ofRecoveries), rates: limit.fleet === undefined ? [] : [limit.fleet] },
+  { ...(isGpuRepair(on.type) ? ofGpus : ofRecoveries), rates: [limit.fleet ?? [], limit.siteFleet ?? []].flat() },
 ];
 
 /**

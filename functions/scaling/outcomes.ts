@@ -1,4 +1,14 @@
-import { type Entry, endAsleep, lastDisruption, listed, type RunStatus, type RuntimeContext, sleepRequested, wakeRequested } from "#events";
+import {
+  type Entry,
+  endAsleep,
+  isEventOf,
+  lastDisruption,
+  listed,
+  type RunStatus,
+  type RuntimeContext,
+  sleepRequested,
+  wakeRequested,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { isPlanned } from "../rules/acts.ts";
 import { type Backoff, createScaleRecords, dayMs, isRecent } from "./records.ts";
@@ -64,7 +74,7 @@ export function createOutcomeRecorder(
   return async (machine: string, run: string, entries: readonly Entry[]): Promise<Kind | undefined> => {
     const [started, finished] = [entries[0], entries.at(-1)];
     if (started?.is !== "started" || finished?.is !== "finished") return undefined;
-    const kind = started.event.type === wakeRequested.type ? "wake" : started.event.type === sleepRequested.type ? "sleep" : undefined;
+    const kind = isEventOf(wakeRequested, started.event) ? "wake" : isEventOf(sleepRequested, started.event) ? "sleep" : undefined;
     if (!kind) return undefined;
     const isRefusedOrder = finished.status === "refused" && !isPlanned(started);
     // On battery, the planner itself waits until mains is back.

@@ -98,6 +98,7 @@ export function start(machine: FakeMachine, how: "firmware" | "kexec", around: S
         starting.later(loadMs, () => {
           const address = around.netboot.started(name);
           if (address === undefined) return;
+          machine.armsUsed.add(offer.arm);
           starting.answers(loadMs, slot, "maintenance");
           system.passingAddress = address;
         });

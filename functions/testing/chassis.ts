@@ -142,6 +142,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     writes,
     did,
     violations,
+    armsUsed: new Set(),
     serves,
     power() {
       advance();

@@ -12,7 +12,7 @@ export interface FakeConfigs extends MachineConfigs {
   /** The differences that `diff` reports instead of the real ones, by machine. */
   readonly differs: Map<string, readonly string[]>;
   /** The configuration as `render` returns it. */
-  text(machine: string): string;
+  text(machine: string, version?: string): string;
 }
 
 const fakeVersion = "v1.13.9";
@@ -77,7 +77,7 @@ export function createFakeConfigs(machines: readonly { readonly name: string; re
     wrong: new Map(),
     mistaken: new Set(),
     differs: new Map(),
-    text,
+    text: (machine, version) => text(machine, version === undefined ? {} : { version }),
     declare(machine, change) {
       if (change) declarations.set(machine, { ...of(machine), ...change } as Declaration);
       else declarations.delete(machine);

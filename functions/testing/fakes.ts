@@ -2,7 +2,8 @@ import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import type { Os } from "#adapters/os/port.ts";
 import { type Clock, createMemoryStore, type Duration, LightsoutError, UnsupportedError } from "#events";
-import type { Ports } from "../define.ts";
+import type { GivenPorts, Ports } from "../define.ts";
+import { type OldFakeWorld, oldFakesOf, withOldRoom } from "../deprecated.ts";
 import { isDisk } from "../fragments/disks.ts";
 import { createGpus } from "../gpus/gpus.ts";
 import { createGpuRepairs } from "../gpus/repairs.ts";
@@ -41,8 +42,8 @@ import { createTimeline } from "./timeline.ts";
 import type { FakeWorkloads } from "./workloads.ts";
 
 /** A simulated rack: machines, and the ports that reach them. */
-export interface FakeWorld {
-  readonly ports: Ports;
+export interface FakeWorld extends OldFakeWorld {
+  readonly ports: GivenPorts;
   readonly api: FakeApi;
   readonly etcd: FakeEtcd;
   readonly configs: FakeConfigs;
@@ -102,6 +103,9 @@ export interface FakeWorldOptions {
 /**
  * Creates one small simulated world behind all ports: the power drives the operating systems, and these drive the Nodes and etcd. It uses
  * only microtasks and `clock`, so that it runs under `testRun` and `crashEverywhere`. Everything that happens is counted.
+ * @example
+ * const world = createFakeWorld(time.clock(), { machines: ["worker-01", { name: "gpu-01", gpus: 4 }] });
+ * world.machine("gpu-01").bmc.silent = true;
  */
 export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWorld {
   const { site = "test", patience = "30s" } = options;
@@ -123,10 +127,11 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     runs: (name) => find(name).serves(),
     controlPlanes: () => all.filter(({ role }) => role === "control-plane").map(({ name }) => name),
   });
-  const api = createFakeApi(() => {
+  const presentApi = createFakeApi(() => {
     timeline.catchUp();
     return options.etcd !== true || etcd.quorate();
   });
+  const api = withOldRoom(presentApi, (name) => find(name).facts.node);
   const reached = options.onReached ?? (() => undefined);
   const mustBeDeclared = ({ machine, serial, what }: Written) => {
     const { disk: declared } = configs.declared(machine);
@@ -190,7 +195,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
   const snapshots = createFakeSnapshots(clock);
   const storage = createFakeStorage();
   const policy = { ...createFakePolicy(), ...options.policy };
-  const drills = createFakeDrills();
+  const drills = createFakeDrills(clock);
   const kubeconfig = createFakeKubeconfig();
   const cni = createFakeCni(() => {
     api.hasCni = true;
@@ -210,32 +215,33 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     credential: () => ({ expiresAt: clock.now() + 365 * 86_400_000, roles: ["os:admin"] }),
     close: async () => undefined,
   };
+  const ports: Ports = {
+    inventory,
+    power,
+    mains: createFakeMains(machines, reached),
+    cluster,
+    scheduling,
+    os,
+    talos,
+    gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, power } }),
+    gpuRepairs: createGpuRepairs(createMemoryStore({ clock })),
+    configs,
+    netboot,
+    snapshots,
+    storage,
+    supplies: [],
+    shed: createShed(createMemoryStore({ clock }), () => clock.now()),
+    childRuns: noChildRuns,
+    capacity: noCapacity(clock),
+    drills,
+    restrictions,
+    history,
+    policy,
+    kubeconfig,
+    cni,
+  };
   return {
-    ports: {
-      inventory,
-      power,
-      mains: createFakeMains(machines, reached),
-      cluster,
-      scheduling,
-      os,
-      talos,
-      gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, power } }),
-      gpuRepairs: createGpuRepairs(createMemoryStore({ clock })),
-      configs,
-      netboot,
-      snapshots,
-      storage,
-      supplies: [],
-      shed: createShed(createMemoryStore({ clock }), () => clock.now()),
-      childRuns: noChildRuns,
-      capacity: noCapacity(clock),
-      drills,
-      restrictions,
-      history,
-      policy,
-      kubeconfig,
-      cni,
-    },
+    ...oldFakesOf({ api, ports, reasons: restrictions.reasons }, clock),
     ...{ api, etcd, configs, netboot, snapshots, storage, policy, drills, restrictions, history, kubeconfig, cni, workloads },
     machine: find,
     machines: () => machines,

@@ -2,9 +2,10 @@ import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Activity, BmcIdentity, LogEntry, PowerStatus } from "#adapters/power/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
+import type { OldFakeApi } from "../deprecated.ts";
 
 /** The API of the fake cluster. Everything may be changed at any time. */
-export interface FakeApi {
+export interface FakeApi extends OldFakeApi {
   /** If false, every call fails, and watchers are notified. */
   reachable: boolean;
   /** How often watchers are notified of changes. Default 1 s. */
@@ -179,7 +180,7 @@ export const healthyHost = (): HostFaults => ({
  *
  * @param able whether there is a cluster that can answer
  */
-export function createFakeApi(able: () => boolean): FakeApi {
+export function createFakeApi(able: () => boolean): Omit<FakeApi, keyof OldFakeApi> {
   let reachable = true;
   return {
     get reachable() {

@@ -29,6 +29,8 @@ export interface FakeMachine {
   readonly did: Did;
   /** Things that happened but must never happen, as messages. */
   readonly violations: string[];
+  /** The arms under which its Talos has started from the network. */
+  readonly armsUsed: Set<string>;
   /** The real state of the power. */
   power(): "on" | "off";
   /** Whether its operating system runs, has a configuration and reaches the cluster. */

@@ -3,6 +3,7 @@ import type { SnapshotRecord, Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type Clock, createMemoryStore, DeviceError, type Drill, LightsoutError } from "#events";
 import type { ChildRuns } from "../child-runs.ts";
+import type { OldDrills } from "../deprecated.ts";
 import { type Drills, withoutOutlets } from "../drills.ts";
 import type { Drift, History } from "../history.ts";
 import type { Policy } from "../policy.ts";
@@ -132,14 +133,15 @@ export const createFakePolicy = (): FakePolicy => ({
 });
 
 /** The passed drills, kept in memory. */
-export interface FakeDrills extends Drills {
+export interface FakeDrills extends Drills, OldDrills {
   readonly passed: Map<string, Omit<Drill, "at">>;
 }
 
-export function createFakeDrills(): FakeDrills {
+export function createFakeDrills(clock: Clock): FakeDrills {
   const passed: FakeDrills["passed"] = new Map();
   return {
     passed,
+    now: () => clock.now(),
     async pass(machine, drill) {
       passed.set(machine, drill);
     },

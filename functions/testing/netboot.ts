@@ -9,11 +9,12 @@ import {
   wipesAfterReading,
 } from "#adapters/netboot/port.ts";
 import { isSameJson, LightsoutError, milliseconds, RefusedError } from "#events";
+import type { OldFakeNetboot } from "../deprecated.ts";
 import type { FakeConfigs } from "./configs.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** Netboot in the fake world, and the boot server as the machines see it. Everything may be changed at any time. */
-export interface FakeNetboot extends Netboot {
+export interface FakeNetboot extends Netboot, OldFakeNetboot {
   /** How each machine is made to boot from the network; default `pxe`. */
   readonly ways: Map<string, BootWay>;
   /** If false, the boot server does not answer, so machines boot from their disks. */
@@ -23,9 +24,9 @@ export interface FakeNetboot extends Netboot {
   /** Machines whose boot assets are not available, each with the reason. */
   readonly missing: Map<string, string>;
   /**
-   * Called when a machine asks what to boot. Returns its profile and whether its disk is wiped first, or `undefined` to boot from its disk.
+   * Called when a machine asks what to boot. Returns its profile, whether its disk is wiped first, and the arm's name; or `undefined` to boot from its disk.
    */
-  ask(machine: string): { readonly profile: BootProfile; readonly wiping: boolean } | undefined;
+  ask(machine: string): { readonly profile: BootProfile; readonly wiping: boolean; readonly arm: string } | undefined;
   /** Called when a machine has loaded what it was offered. */
   loaded(machine: string): void;
   /**
@@ -56,6 +57,12 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
     ways: new Map(),
     serves: true,
     answersTalos: true,
+    get servesConfigs() {
+      return netboot.answersTalos;
+    },
+    set servesConfigs(serves) {
+      netboot.answersTalos = serves;
+    },
     missing: new Map(),
     arms: {
       async arm(machine, { run, restarts, profile, within }) {
@@ -75,7 +82,7 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
       of: async (machine) => read(machine),
       async consume(machine, run, proof) {
         const now = read(machine);
-        if (now?.run !== run || now.state !== "armed") return false;
+        if (now?.run !== run || (now.state !== "armed" && now.state !== "taken")) return false;
         note(now, "consumed", proof, { state: "consumed" });
         return true;
       },
@@ -97,7 +104,7 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
       const now = arms.get(machine);
       if (!netboot.serves || !isOpen(now)) return undefined;
       note(now, "script-fetched", now.wiping ? "to wipe" : "to install");
-      return { profile: now.profile, wiping: now.wiping };
+      return { profile: now.profile, wiping: now.wiping, arm: `${now.run}/${now.expires}` };
     },
     loaded(machine) {
       const now = arms.get(machine);
@@ -111,6 +118,11 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
       const talos = `${machine}.boot`;
       note(now, "talos-started", `at ${talos}`, { talos });
       return talos;
+    },
+    take(machine) {
+      const now = netboot.started(machine) && arms.get(machine);
+      if (now) note(now, "config-sent", `to ${machine}`, { state: "taken" });
+      return Boolean(now);
     },
     isArmed: (machine) => isOpen(read(machine)),
   };

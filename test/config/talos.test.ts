@@ -88,6 +88,7 @@ machines:
       "schematic: {customization: {systemExtensions: {officialExtensions: [siderolabs/gvisor]}}}",
       { id: gvisor, extensions: ["siderolabs/gvisor"], kernelArgs: [] },
     ],
+    ["schematic: {customization: {bootloader: auto}}", { id: empty, extensions: [], kernelArgs: [] }],
     ["extensions: [siderolabs/gvisor]", { id: gvisor, extensions: ["siderolabs/gvisor"], kernelArgs: [] }],
     [`schematic: ${empty}, extensions: [siderolabs/known]`, { id: empty, extensions: ["siderolabs/known"] }],
     [

@@ -6,6 +6,7 @@ import { promisify } from "node:util";
 import { Agent, type Dispatcher, ProxyAgent } from "undici";
 import { z } from "zod";
 import { jsonOf, LightsoutError } from "#events";
+import { createAuthProvider } from "./auth-provider.ts";
 import { type KubeContext, readNamedFile, readPems } from "./kubeconfig.ts";
 
 /** What a request needs to be authenticated. */
@@ -93,16 +94,17 @@ type Exec = NonNullable<KubeContext["user"]["exec"]>;
 /** A plugin that waits for a person would never end. */
 const pluginMs = 60_000;
 
-/** Runs the exec plugin of a context once for all requests that wait, and keeps its answer until it expires. */
+/** Asks the exec plugin or the auth-provider of a context once for all requests that wait, and keeps its answer until it expires. */
 function createPlugin(context: KubeContext, signal: AbortSignal): { answer(): Promise<Issued | undefined>; forget(): void } {
-  const { exec } = context.user;
+  const { exec, "auth-provider": provider } = context.user;
+  const issue = exec ? () => runPlugin(exec, context, signal) : provider && createAuthProvider(context, signal);
   let kept: Issued | undefined;
   let running: Promise<Issued> | undefined;
   return {
     async answer() {
       const expired = Date.parse(kept?.expirationTimestamp ?? "") <= Date.now();
-      if (!exec || (kept && !expired)) return kept;
-      running ??= runPlugin(exec, context, signal).finally(() => {
+      if (!issue || (kept && !expired)) return kept;
+      running ??= issue().finally(() => {
         running = undefined;
       });
       kept = await running;

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { parse } from "yaml";
 import { z } from "zod";
-import { LightsoutError } from "#events";
+import { isObject, jsonOf, LightsoutError } from "#events";
 
 /** Where the kubeconfig is: a file, or its text. `context` picks one of its contexts; default is its current one. */
 export interface KubeconfigSource {
@@ -51,7 +51,7 @@ const userKeys = z.object({
       interactiveMode: text,
     })
     .nullish(),
-  "auth-provider": z.unknown().optional(),
+  "auth-provider": z.object({ config: z.record(z.string(), z.coerce.string().nullable()).nullish() }).nullish(),
 });
 
 /** A kubeconfig may hold many clusters and users. Only those of one context have to be valid. */
@@ -103,6 +103,8 @@ type User = KubeContext["user"];
 
 const hasCertificate = (user: User) => Boolean(user["client-certificate"] || user["client-certificate-data"]);
 
+const hasOwnCredential = (user: User): boolean => Boolean(user.token || user.tokenFile || user.username || hasCertificate(user));
+
 /** Finds settings that cannot work, or that would silently give less protection than their author meant. */
 function mistakeIn(cluster: KubeContext["cluster"], user: User): readonly [why: string, hint: string] | undefined {
   const useAccount = "Use the account in deploy/kubernetes/rbac.yaml";
@@ -112,14 +114,16 @@ function mistakeIn(cluster: KubeContext["cluster"], user: User): readonly [why: 
     return ["has no client key for its client certificate", "Write client-key or client-key-data"];
   if (!user.as && (user["as-uid"] || user["as-groups"]?.length || Object.keys(user["as-user-extra"] ?? {}).length > 0))
     return ["its impersonation needs `as`", "Write the name of the user to act as"];
-  if (user["auth-provider"]) return ["logs in with an auth-provider", `${useAccount}, or an exec plugin such as kubelogin`];
+  const provider = user["auth-provider"];
+  if (provider && !["id-token", "access-token", "refresh-token"].some((key) => provider.config?.[key]) && !hasOwnCredential(user))
+    return ["its auth-provider has no id-token", `${useAccount}, or an exec plugin such as kubelogin`];
   return user.exec?.interactiveMode === "Always" ? ["its exec plugin needs a terminal", useAccount] : undefined;
 }
 
 /** Like kubectl, sends no credential without TLS, and runs the exec plugin only if there is no other credential. */
 function usedOf({ exec, ...user }: User, hasTls: boolean): User {
   if (!hasTls) return Object.fromEntries(Object.entries(user).filter(([key]) => key.startsWith("as")));
-  return user.token || user.tokenFile || user.username || hasCertificate(user) ? user : { ...user, exec };
+  return hasOwnCredential(user) ? user : { ...user, exec };
 }
 
 const unusable = ({ file = "the kubeconfig" }: KubeconfigSource, why: string, hint = "Check it with: kubectl config view") =>
@@ -184,10 +188,12 @@ export interface KubeCredential {
 /** The credential of a kubeconfig. Runs no program and sends no request. Throws `LO_CONFIG`. */
 export function credentialOf(source: KubeconfigSource): KubeCredential {
   const context = loadKubeconfig(source);
-  const { exec, token, tokenFile, username } = context.user;
+  const { exec, tokenFile, username } = context.user;
+  const provided = context.user["auth-provider"]?.config ?? {};
+  const token = context.user.token || provided["id-token"] || provided["access-token"];
   const { cert } = readPems(context);
   if (cert) return { kind: "certificate", ...expiry(() => new X509Certificate(cert).validToDate.getTime()) };
-  if (exec || tokenFile) return { kind: "program" };
+  if (exec || tokenFile || provided["refresh-token"]) return { kind: "program" };
   if (token) return { kind: "token", ...expiry(() => expiryOfToken(token)) };
   return { kind: username ? "password" : "none" };
 }
@@ -201,6 +207,8 @@ function expiry(read: () => number): { expiresAt?: number } {
   }
 }
 
-/** Service account tokens are JWTs. Their middle part contains the expiry time (RFC 7519 §4.1.4). */
-const expiryOfToken = (token: string) =>
-  Number((JSON.parse(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8")) as { exp?: unknown }).exp) * 1000;
+/** Tokens of service accounts and of OpenID Connect are JWTs, with the expiry in their middle part (RFC 7519 §4.1.4). `NaN` for others. */
+export function expiryOfToken(token: string): number {
+  const claims = jsonOf(Buffer.from(token.split(".")[1] ?? "", "base64url").toString("utf8"));
+  return isObject(claims) ? Number(claims.exp) * 1000 : Number.NaN;
+}

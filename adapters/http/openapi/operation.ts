@@ -25,7 +25,7 @@ export function operationOf(spec: RouteSpec, events: readonly EventDefinition[],
   const good = Object.entries(responses).map(([status, schema]) => {
     const shape = schemas.output(schema, `${name}Answer${several ? status : ""}`);
     const content = stream
-      ? { "text/event-stream": { schema: eventOf(shape) } }
+      ? { "text/event-stream": { schema: eventOf(shape, "Last-Event-ID" in (spec.headers?.shape ?? {})) } }
       : { [spec.media ?? "application/json"]: { schema: shape } };
     return [status, { description: meaning(status), content }] as const;
   });
@@ -49,14 +49,14 @@ export function operationOf(spec: RouteSpec, events: readonly EventDefinition[],
  * The schema of one server-sent event. OpenAPI 3.1 cannot describe a sequence, and tools that support streams apply this schema to each
  * event.
  */
-const eventOf = (data: object) => ({
+const eventOf = (data: object, isResumable: boolean) => ({
   type: "object",
   properties: {
     id: { type: "string", description: "Only in a stream that can be resumed." },
     event: { type: "string" },
     data: { type: "string", contentMediaType: "application/json", contentSchema: data },
   },
-  required: ["event", "data"],
+  required: [...(isResumable ? ["id"] : []), "event", "data"],
 });
 
 const meaning = (status: string): string => STATUS_CODES[status] ?? status;

@@ -17,7 +17,7 @@ export const eventRoutes: readonly Route[] = [
       "`ce-id`, `ce-source`, `ce-type` and `ce-time` as headers and only the data as the body.",
     ...plannable(z.unknown()),
     bodies: eventBodies,
-    handle: async (request) => submitOrPlan(request, readMessage(request.headers, request.body)),
+    handle: async (request) => submitOrPlan(request, { ...readMessage(request.headers, request.body), isByName: true }),
   }),
 ];
 
@@ -51,7 +51,9 @@ export const deadRoutes: readonly Route[] = [
     async handle(request) {
       const given = seq.safeParse(request.param("seq"));
       if (given.success)
-        return accepted(await submit(request, { ...(await request.operator.deadEvent(Number(given.data))), source: "lightsout/replay" }));
+        return accepted(
+          await submit(request, { isByName: true, ...(await request.operator.deadEvent(Number(given.data))), source: "lightsout/replay" }),
+        );
       throw new ProblemError(404, "LO_DEAD_UNKNOWN", `"${request.param("seq")}" is not the number of a dead letter`, {
         hint: "GET /v1/dead lists them",
       });

@@ -39,7 +39,13 @@ export const runRoutes: readonly Route[] = [
     needs: "viewer",
     summary: "runs, the newest first",
     query: filters,
-    responses: { 200: z.strictObject({ runs: z.array(runSummary), more: z.boolean().describe("whether there are others") }) },
+    responses: {
+      200: z.strictObject({
+        runs: z.array(runSummary),
+        total: z.int().describe("how many runs match"),
+        more: z.boolean().describe("whether there are others"),
+      }),
+    },
     errors: ["machine"],
     handle: list,
   }),
@@ -117,26 +123,39 @@ const fewMachines = 64;
 /** Lists runs, newest first; `prefix` finds runs by the beginning of their id. */
 async function list({ operator, query: want }: RouteRequest<z.output<typeof filters>>): Promise<Response> {
   const machines = machinesOf(operator, want);
-  const newest = async (machine?: string) => {
+  const isNamed = ({ key, run }: Pick<RunSummary, "key" | "run">): boolean =>
+    (machines?.has(key) ?? true) && run.startsWith(want.prefix ?? "");
+  const newest = async (machine?: string): Promise<{ found: RunSummary[]; total: number }> => {
     const found: RunSummary[] = [];
+    const counted = new Set<string>();
     let known = false;
     for await (const run of operator.runs(machine)) {
       known = true;
-      if (machines && !machines.has(run.key)) continue;
+      if (!isNamed(run)) continue;
       if (want.status !== undefined && run.status !== want.status) continue;
       if (want.function !== undefined && run.function !== want.function) continue;
-      if (want.prefix !== undefined && !run.run.startsWith(want.prefix)) continue;
-      if (found.push(run) > want.limit) break;
+      counted.add(run.run);
+      if (found.length < want.limit) found.push(run);
+      else if (run.status === "finished" && want.function === undefined && operator.finishedRuns) {
+        // Only finished runs follow, and these can be counted without reading them.
+        for (const other of await operator.finishedRuns(machine)) if (isNamed(other)) counted.add(other.run);
+        break;
+      }
     }
     // A machine that was removed from the inventory keeps its runs. A name with neither runs nor a machine is a mistake, and `held` throws
     // the error for it.
     if (machine !== undefined && !known) await operator.held(machine);
-    return found;
+    return { found, total: counted.size };
   };
   const oneByOne = machines && (want.machine !== undefined || machines.size <= fewMachines);
   const lists = await Promise.all(oneByOne ? [...machines].map((machine) => newest(machine)) : [newest()]);
-  const runs = lists.length === 1 ? lists.flat() : lists.flat().toSorted(inOrderOfIndex);
-  return json({ runs: runs.slice(0, want.limit), more: runs.length > want.limit });
+  const found = lists.flatMap((one) => one.found);
+  const total = lists.reduce((sum, one) => sum + one.total, 0);
+  return json({
+    runs: (lists.length === 1 ? found : found.toSorted(inOrderOfIndex)).slice(0, want.limit),
+    total,
+    more: total > want.limit,
+  });
 }
 
 /** The machines whose runs are wanted; `undefined` for all runs. */

@@ -192,7 +192,7 @@ export const armRow = component<ArmRow>()(
     .strictObject({
       machine: z.string(),
       run: z.string(),
-      state: z.enum(["armed", "consumed", "disarmed"]),
+      state: z.enum(["armed", "taken", "consumed", "disarmed"]),
       boots: z.string().describe("the kernel that it lets the machine load"),
       expires: timestamp,
       evidence: z.array(z.strictObject({ stage: z.string(), at: timestamp, detail: z.string() })).describe("what was seen, oldest first"),

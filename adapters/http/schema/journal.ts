@@ -26,6 +26,7 @@ const storedEvent = component<CloudEvent>()(
       lsactor: z.string().exactOptional().describe("who sent it, as the entry point identified them"),
       lsdoor: door.describe("the entry point that accepted it, and its host"),
       lscause: z.string().exactOptional().describe("the event that this one repeats"),
+      lsowner: z.enum(["site", "lightsout"]).exactOptional().describe("whose event it is, if both have one of this type"),
       data: json,
     })
     .describe("a CloudEvent as it is stored"),
@@ -46,7 +47,7 @@ export const entry = component<Entry>()(
       entryOf("restarted", { revision, position }),
       entryOf("fenced", { victim: z.string() }),
       entryOf("released", {}),
-      entryOf("inherited", { from: z.string(), obligations: z.array(obligation) }),
+      entryOf("inherited", { from: z.string(), obligations: z.array(obligation), before: z.array(z.string()).exactOptional() }),
       entryOf("done", {
         step,
         result: json.exactOptional(),

@@ -140,7 +140,7 @@ const ledgerEntry = component<LedgerEntry>()(
         .describe("the run that cut its mains while its BMC was silent"),
       turn: text,
       left: z
-        .strictObject({ run: z.string(), obligations: z.array(obligation) })
+        .strictObject({ run: z.string(), obligations: z.array(obligation), before: z.array(z.string()).exactOptional() })
         .exactOptional()
         .describe("what a run left set, for the next run on the machine"),
       anew: z

@@ -2,6 +2,7 @@ import { runSuperseded } from "../../catalogue/run.ts";
 import type { Claim } from "../../claims.ts";
 import { stableId } from "../../define-event.ts";
 import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../journal.ts";
+import { definitionOf } from "../../shadowing.ts";
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import type { Contender } from "../function.ts";
 import { recordLeftovers } from "./finish.ts";
@@ -66,7 +67,7 @@ function isOverruled(context: RunContext, holder: Claim, entries: readonly Entry
   const { position, runtime, spec } = context;
   const [started] = entries;
   if (started?.is !== "started" || started.position < position) return false;
-  const wanted = [spec.on.intends, runtime.bus.known.get(started.event.type)?.intends];
+  const wanted = [spec.on.intends, definitionOf(runtime.bus.known, started.event)?.intends];
   const later = { function: holder.function, event: started.event, entries };
   return wanted.includes("on") && wanted.includes("off") && runtime.precedence(later, contenderOf(context));
 }

@@ -5,6 +5,7 @@ import { stableId } from "../../define-event.ts";
 import { type Entry, readJournal, runOfSource, sourceOfRun } from "../../journal.ts";
 import { lastDisruption, openObligations } from "../../journal-queries.ts";
 import { createRuns, type RunSummary } from "../../runs.ts";
+import { isEventOf } from "../../shadowing.ts";
 import { encodeToken } from "../../store.ts";
 import type { RunContext, RunName, RuntimeContext } from "../context.ts";
 import type { End } from "../control.ts";
@@ -64,14 +65,14 @@ export async function cancelChildren(
  * Returns how this event ends a run, if it does. Without `spec` (the function no longer exists), only events about the run itself count.
  */
 export function endOf({ event }: StoredEvent, spec: FunctionSpec | undefined, name: RunName): Extract<End, { kind: "finish" }> | undefined {
-  if (event.subject === name.run && event.type === runCancelRequested.type) {
+  if (event.subject === name.run && isEventOf(runCancelRequested, event)) {
     const { reason } = event.data as { reason?: string };
     return { kind: "finish", status: "cancelled", reason: `by ${event.lsactor ?? event.source}${reason ? `: ${reason}` : ""}` };
   }
-  if (event.subject === name.run && event.type === runSuperseded.type) {
+  if (event.subject === name.run && isEventOf(runSuperseded, event)) {
     const { by, function: who } = event.data as { by: string; function: string };
     return { kind: "finish", status: "superseded", reason: `${who} (run ${by}) takes over ${name.key}` };
   }
-  const cancels = spec?.cancelOn?.type === event.type && event.subject === name.key;
+  const cancels = spec?.cancelOn !== undefined && isEventOf(spec.cancelOn, event) && event.subject === name.key;
   return cancels ? { kind: "finish", status: "cancelled", reason: `${event.type} arrived` } : undefined;
 }

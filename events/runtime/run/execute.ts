@@ -6,6 +6,7 @@ import { isRecovery } from "../../incidents.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
+import { isBuiltinThat } from "../../shadowing.ts";
 import { portsOf, type RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
@@ -34,7 +35,7 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
     if (end.kind !== "finish") return "let-go";
     if (!isFinished(journal.entries)) {
       // The position separates what people ordered before the machine was back from what they ordered after it.
-      const switches = isRecovery(context.spec.on.type) || hasActed(journal.entries, "power-on");
+      const switches = isBuiltinThat(isRecovery, context.spec.on) || hasActed(journal.entries, "power-on");
       const position = switches && { position: await persist(context, unwritten, () => runtime.bus.position()) };
       await journal.append({ is: "finished", status: end.status, ...(end.reason ? { reason: end.reason } : {}), ...position });
     }

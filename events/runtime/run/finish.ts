@@ -2,9 +2,10 @@ import { machineQuarantined, runFinished } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { isRecovery } from "../../incidents.ts";
 import { type Entry, sourceOfRun } from "../../journal.ts";
-import { openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
+import { inheritedRuns, openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import { endRound } from "../../rounds.ts";
+import { isBuiltinThat } from "../../shadowing.ts";
 import { encodeToken } from "../../store.ts";
 import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
@@ -30,7 +31,7 @@ export async function epilogue(
     await recordLeftovers(runtime, name, machine, entries);
     await settleOrder(runtime, name, machine, entries);
     for (const guard of runtime.guards) await guard.ended?.({ machine, run: name.run }, entries);
-    if (spec && isRecovery(spec.on.type)) await endRound(runtime, name, entries);
+    if (spec && isBuiltinThat(isRecovery, spec.on)) await endRound(runtime, name, entries);
     await runtime.claims.release(machine, name.run);
   }
   if (status === "cancelled") await cancelChildren(runtime, name, reason);
@@ -68,6 +69,7 @@ export async function recordLeftovers(
   const { status } = finished;
   const keeps = runtime.specs.find((spec) => spec.id === name.function)?.keeps ?? [];
   const obligations = openObligations(entries);
+  const before = obligations.some(({ run }) => run !== undefined) ? inheritedRuns(entries) : [];
   const intent = unresolvedIntent(entries);
   // If the outcome is `cannot-tell`, this run has already waited the full settle time, so the next run need not wait again.
   const mayShow = intent && !outcomeOf(entries, intent);
@@ -80,7 +82,7 @@ export async function recordLeftovers(
     const { turn: _, ...rest } = now;
     return {
       ...rest,
-      ...(obligations.length > 0 ? { left: { run: name.run, obligations } } : {}),
+      ...(obligations.length > 0 ? { left: { run: name.run, obligations, ...(before.length > 0 && { before }) } } : {}),
       ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs } } : {}),
       ...(quarantine ? { quarantine: now.quarantine ?? { reason, run: name.run, since } } : {}),
     };

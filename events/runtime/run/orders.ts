@@ -2,6 +2,7 @@ import type { Entry } from "../../journal.ts";
 import { hasActed, lastAct } from "../../journal-queries.ts";
 import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
 import { createRuns } from "../../runs.ts";
+import { builtinEvents, definitionOf } from "../../shadowing.ts";
 import type { RunName, RuntimeContext } from "../context.ts";
 import type { ActVerb } from "../permit.ts";
 
@@ -26,8 +27,8 @@ export async function settleOrder(
       return partly !== undefined && aim === now.want ? rest : now;
     });
   }
-  const { id, type } = started.event;
-  if (runtime.bus.known.get(type)?.intends === undefined) return;
+  const { id } = started.event;
+  if (definitionOf(runtime.bus.known, started.event)?.intends === undefined) return;
   // A person who ends the run before it has done more than cordon the machine withdraws the order.
   const withdrawn = ["cancelled", "denied"].includes(status) && !lastAct(entries, (verb) => verb !== "cordon");
   const untouched = status !== "ok" && (withdrawn || !hasActed(entries));
@@ -43,7 +44,7 @@ export async function settleOrder(
 
 /** Whether an order's event is in the store, or was there and has a run. */
 async function isStored({ bus, store }: Pick<RuntimeContext, "bus" | "store">, machine: string, event: string): Promise<boolean> {
-  const orders = [...bus.known.values()].filter(({ intends }) => intends !== undefined);
+  const orders = [...new Set([...builtinEvents, ...bus.known.values()])].filter(({ intends }) => intends !== undefined);
   const found = await Promise.all(orders.map((definition) => bus.since(definition, machine, 0)));
   return (
     found.flat().some((item) => item.event.id === event) ||

@@ -28,15 +28,26 @@ export async function perform(
   const { intent, observed, timeoutMs } = about;
   const gate = createGate(context, intent, observed);
   let permit: Permit | undefined;
+  let answered: Promise<void> | undefined;
   let answer: Omit<Performed, "since"> | undefined;
   try {
-    const seen = await withinTime(context, timeoutMs, (signal) => {
+    const seen = await withinTime(context, timeoutMs, async (signal) => {
       const { machine, verb } = act;
       permit = mintPermit({
         ...{ run: name.run, step: `${spec.id}/${verb}`, attempt: intent.attempt, machine, verb, signal },
-        gate: gate.pass,
+        gate() {
+          const passing = gate.pass();
+          answered = passing.catch(() => undefined);
+          return passing;
+        },
       });
-      return act.perform(permit);
+      // A function's own act may call the gate without awaiting it. Its request is out by now, so the intent must still be written.
+      const said = await Promise.resolve(act.perform(permit)).catch(async (error: unknown) => {
+        if (permit && !isAdmitted(permit)) await answered;
+        throw error;
+      });
+      await answered;
+      return said;
     });
     answer = { effect: "unknown", seen };
   } catch (error) {
@@ -44,7 +55,7 @@ export async function perform(
   }
   await gate.shut();
   if (!answer) throw new RunLostError(name.run);
-  if (answer.effect === "unknown" && !gate.asked && !(permit && isAdmitted(permit))) throw ungated(intent);
+  if (answer.effect === "unknown" && gate.since === undefined && !(permit && isAdmitted(permit))) throw ungated(intent);
   return { ...answer, since: gate.since };
 }
 

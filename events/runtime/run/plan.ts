@@ -1,6 +1,7 @@
 import type { Incoming } from "../../define-event.ts";
 import { explain } from "../../errors.ts";
 import type { Obligation, Verdict } from "../../journal.ts";
+import { definitionOf, ownerOf } from "../../shadowing.ts";
 import { portsOf, type RuntimeContext } from "../context.ts";
 import type { Act, ActIntent, FunctionSpec, HandlerContext, Observation, Step } from "../function.ts";
 import { switchesOn } from "../permit.ts";
@@ -25,7 +26,8 @@ export interface Plan {
  * stored or sent. Waits are treated as over, and everything after the first act is assumed to succeed.
  */
 export async function planEvent(runtime: RuntimeContext, incoming: Incoming): Promise<Plan[]> {
-  const specs = runtime.specs.filter((spec) => spec.on.type === incoming.type);
+  const definition = definitionOf(runtime.bus.known, incoming);
+  const specs = runtime.specs.filter((spec) => spec.on === definition);
   return Promise.all(specs.map((spec) => planFunction(runtime, spec, incoming)));
 }
 
@@ -39,6 +41,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
     subject: spec.on.key(data),
     datacontenttype: "application/json",
     lsversion: spec.on.version,
+    ...ownerOf(runtime.bus.known, spec.on),
     ...(incoming.actor === undefined ? {} : { lsactor: incoming.actor }),
     data,
   } as const;
@@ -86,7 +89,8 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
       steps.push({ step: name, what: result === undefined ? "checked" : `reads ${JSON.stringify(brief ? Boolean(result) : result)}` });
       return result;
     },
-    async run(name, _, { clears, leaves, planned } = {}) {
+    async run(name, work, { clears, leaves, planned, reads } = {}) {
+      if (reads) return step.read(name, () => work(signal, async () => undefined));
       steps.push({ step: name, what: leaves ? `sets ${leaves.kind}` : clears ? `removes ${clears}` : "would be done" });
       if (clears) left.delete(clears);
       return planned as never;

@@ -6,6 +6,7 @@ import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
 import { unresolvedIntent, waitsFor } from "../../journal-queries.ts";
+import { definitionOf, shadowsBuiltin } from "../../shadowing.ts";
 import { type BaseContext, machineOf } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { givesWay } from "../run/claim.ts";
@@ -40,7 +41,7 @@ export async function accept(
     freshId(): string;
   },
 ): Promise<Accepted> {
-  const definition = runtime.bus.known.get(incoming.type);
+  const definition = definitionOf(runtime.bus.known, incoming);
   if (!definition) {
     throw new LightsoutError("LO_EVENT_UNKNOWN", `unknown event type "${incoming.type}"`, {
       hint: `Known: ${acceptedTypes(runtime, incoming.origin).join(", ")}`,
@@ -63,7 +64,7 @@ export async function accept(
 
   const { id = how.freshId(), source, ingress, cause, time } = incoming;
   const actor = outside ? undefined : incoming.actor;
-  const specs = runtime.specs.filter((spec) => spec.on.type === definition.type);
+  const specs = runtime.specs.filter((spec) => spec.on === definition);
   for (const spec of specs) if (machineOf(spec, key) !== undefined) how.prepare?.(spec, key);
   const runs = specs.map((spec) => runIdOf(runtime.site, spec.id, source, id));
   const begun = await Promise.all(
@@ -74,7 +75,8 @@ export async function accept(
 
   await refuseHalfInstalled(runtime, definition, parsed.data);
   // A release that is sent again because nobody answered must not release what was set in the meantime.
-  const release = incoming.id !== undefined && releases.includes(definition.type) ? stableId(source, id) : undefined;
+  const release =
+    incoming.id !== undefined && releases.includes(definition.type) && !shadowsBuiltin(definition) ? stableId(source, id) : undefined;
   const asOf = release && (await runtime.settings.releaseBegins(release, runtime.clock.now()));
   const data = asOf === undefined ? parsed.data : { asOf, ...(parsed.data as object) };
   await takeEffect(runtime, definition, key, data, { id, by: actor ?? source });

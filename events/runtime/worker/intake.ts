@@ -2,6 +2,7 @@ import type { StoredEvent } from "../../bus.ts";
 import type { Lane } from "../../define-event.ts";
 import { createJournal, type Entry, journalSubject, RunLostError, runIdOf } from "../../journal.ts";
 import type { Json } from "../../json.ts";
+import { isEventOf } from "../../shadowing.ts";
 import { encodeToken, type LogRecord, type Stop } from "../../store.ts";
 import type { FunctionSpec } from "../function.ts";
 import type { WorkerParts } from "./takeover.ts";
@@ -45,7 +46,7 @@ async function take(parts: WorkerParts, record: LogRecord): Promise<void> {
     return;
   }
   await leased();
-  await Promise.all(runtime.specs.filter((spec) => spec.on.type === item.event.type).map((spec) => begin(parts, spec, item)));
+  await Promise.all(runtime.specs.filter((spec) => isEventOf(spec.on, item.event)).map((spec) => begin(parts, spec, item)));
 }
 
 /**

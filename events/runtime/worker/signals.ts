@@ -2,6 +2,7 @@ import type { StoredEvent } from "../../bus.ts";
 import { clusterSeen } from "../../catalogue/node.ts";
 import { runCancelRequested, runResumeRequested, trustChanged } from "../../catalogue/operator.ts";
 import { runFinished, runSuperseded } from "../../catalogue/run.ts";
+import { isEventOf } from "../../shadowing.ts";
 import type { RunContext, RuntimeContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import { endOf } from "../run/endings.ts";
@@ -75,6 +76,5 @@ export function createRunSignals(
 function passOn({ context: { spec, name, position, control }, decisions }: ActiveRun, item: StoredEvent): void {
   const why = item.position > position ? endOf(item, spec, name) : undefined;
   if (why) control.end(why);
-  if (item.event.type === runResumeRequested.type && item.event.subject === name.run)
-    decisions.push(item as ActiveRun["decisions"][number]);
+  if (isEventOf(runResumeRequested, item.event) && item.event.subject === name.run) decisions.push(item as ActiveRun["decisions"][number]);
 }

@@ -5,6 +5,7 @@ import { isFinished, journalFormat, journalSubject, RunLostError, readJournal } 
 import { isReleased, ownerOf } from "../../journal-queries.ts";
 import { createLeaseWatch, type LeaseTimes } from "../../leases.ts";
 import type { Runs } from "../../runs.ts";
+import { isEventOf } from "../../shadowing.ts";
 import type { RuntimeContext } from "../context.ts";
 import type { ActiveRuns } from "./active-runs.ts";
 import type { OrphanScan } from "./orphan-scan.ts";
@@ -65,7 +66,7 @@ async function scanOnce(parts: WorkerParts, expired: Expired): Promise<void> {
 /** Takes a run that a stopping worker has just released. All workers try, and the first one to write to the run's journal owns it. */
 export async function takeReleased(parts: WorkerParts, { event }: StoredEvent): Promise<void> {
   const { halted, leased, orphans, runtime } = parts;
-  if (event.type !== runReleased.type || halted.aborted) return;
+  if (!isEventOf(runReleased, event) || halted.aborted) return;
   const { run, function: id } = event.data as { run: string; function: string };
   try {
     await leased();

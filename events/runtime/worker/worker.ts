@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { builtinEvents, createBus, type StoredEvent } from "../../bus.ts";
+import { createBus, type StoredEvent } from "../../bus.ts";
 import type { Clock } from "../../clock.ts";
 import { createSharedTimer } from "../../clock.ts";
 import type { EventDefinition, Incoming } from "../../define-event.ts";
@@ -8,6 +8,7 @@ import { type KnownMachines, type LeaseTimes, leaseTimes } from "../../leases.ts
 import { parseRate } from "../../reservations.ts";
 import { type Restored, readRestored } from "../../restored.ts";
 import { createRuns, type Runs } from "../../runs.ts";
+import { builtinEvents } from "../../shadowing.ts";
 import { decodeToken, type EventStore, type Stop } from "../../store.ts";
 import { type BaseContext, createSlots, type RuntimeContext, type RuntimeLog } from "../context.ts";
 import type { Approvals, FunctionSpec, Guard, Precedence } from "../function.ts";
@@ -27,8 +28,8 @@ export interface BaseOptions {
   readonly store: EventStore;
   readonly clock: Clock;
   readonly functions: readonly FunctionSpec[];
-  /** Default: no run takes a machine over from another. */
-  readonly precedence?: Precedence;
+  /** Default: no run takes a machine over from another. A table names, for each function, the functions that it takes over from. */
+  readonly precedence?: Precedence | Readonly<Record<string, readonly string[]>>;
   /** Event types in addition to the built-in catalogue. */
   readonly events?: readonly EventDefinition[];
   /** Throws if an event must be refused, for example because its machine is unknown. */
@@ -77,6 +78,8 @@ export interface WorkerBase {
 /** A worker starts runs for events, executes them, and takes over the runs of workers that died. */
 export interface Worker extends WorkerBase {
   readonly runtime: RuntimeContext;
+  /** @deprecated Use `runtime`. */
+  readonly office: RuntimeContext;
   readonly runs: Runs;
   start(): Promise<void>;
   /** Takes no new runs, waits for acts in progress, and releases all runs for other workers. */
@@ -89,13 +92,13 @@ const silent: RuntimeLog = { fact: () => undefined, note: () => undefined };
 
 /** How long uses of a budget are remembered: for the longest window, but at least a week, because the configuration may change. */
 const longestWindow = (functions: readonly FunctionSpec[]): number => {
-  const rates = functions.flatMap(({ limit = {} }) => [...(limit.perMachine ?? []), ...(limit.fleet === undefined ? [] : [limit.fleet])]);
+  const rates = functions.flatMap(({ limit = {} }) => Object.values(limit).flat());
   return Math.max(7 * 86_400_000, ...rates.map((rate) => parseRate(rate).windowMs));
 };
 
 /** Creates the first part of a worker. `createWorkerOn` adds the rest. */
 export function createWorkerBase(options: BaseOptions): WorkerBase {
-  const { store, clock, site, functions, check, prepare } = options;
+  const { store, clock, site, functions, check, precedence = {}, prepare } = options;
   const events = [...builtinEvents, ...(options.events ?? []), ...functions.map((spec) => spec.on)];
   const runtime: BaseContext = {
     site,
@@ -105,7 +108,7 @@ export function createWorkerBase(options: BaseOptions): WorkerBase {
     picture: createFleetPicture(store, clock),
     ...recordsIn(store, clock, longestWindow(functions)),
     specs: functions,
-    precedence: options.precedence ?? (() => false),
+    precedence: typeof precedence === "function" ? precedence : (by, holder) => precedence[by.function]?.includes(holder.function) ?? false,
   };
   return { runtime, check, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
 }
@@ -148,6 +151,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
 
   return {
     runtime,
+    office: runtime,
     runs,
     async start() {
       restored = await readRestored(store);

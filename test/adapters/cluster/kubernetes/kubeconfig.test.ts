@@ -7,10 +7,13 @@ import { createServer } from "node:https";
 import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createKubeClient } from "#adapters/cluster/kubernetes/client.ts";
+import { createCredentials } from "#adapters/cluster/kubernetes/credentials.ts";
+import { loadKubeconfig } from "#adapters/cluster/kubernetes/kubeconfig.ts";
 import { systemClock } from "#events";
 import { commonName, makeCertificate } from "#test/lab/certificate.ts";
 import { createLabAuthority, createLabCertificate } from "#test/lab/kube-cert.ts";
@@ -272,7 +275,7 @@ test.each([
   [{ token: ["s3cret"] }, {}, "user.token is missing or not valid"],
   [token, { server: "kube:6443" }, "cluster.server is missing or not valid"],
   [token, { server: "http://kube" }, "its server has no TLS"],
-  [{ "auth-provider": { name: "oidc" } }, {}, "logs in with an auth-provider"],
+  [{ "auth-provider": { name: "oidc" } }, {}, "its auth-provider has no id-token"],
 ])("a kubeconfig with %j and %j is refused", async (user, cluster, why) => {
   await expect(start(user, cluster)).rejects.toMatchObject({ code: "LO_CONFIG", message: expect.stringContaining(why) });
 });
@@ -282,4 +285,54 @@ test("a login that fails for a call that was already cancelled leaves no unhandl
   const client = createKubeClient({ kubeconfig: { file }, clock: systemClock });
   onTestFinished(() => client.close());
   await expect(client.now(AbortSignal.abort(new Error("stopped")))).rejects.toThrow("stopped");
+});
+
+describe("an auth-provider", () => {
+  const jwt = (inSeconds: number) =>
+    `e30.${Buffer.from(JSON.stringify({ exp: Math.round(Date.now() / 1000) + inSeconds })).toString("base64url")}.s3cret`;
+
+  async function credentialsOf(config: object) {
+    const { file } = await prepare({ "auth-provider": { name: "oidc", config } });
+    const credentials = createCredentials(loadKubeconfig({ file }));
+    onTestFinished(() => credentials.close());
+    return async () => (await credentials.now()).headers.authorization;
+  }
+
+  /** An issuer that hands out these tokens, and takes each refresh token once. */
+  async function startIssuer(tokens: string[]) {
+    const forms: Record<string, string>[] = [];
+    const issuer = createServer({ ...served }, async (request, response) => {
+      if (request.url === "/realm/.well-known/openid-configuration")
+        return response.end(JSON.stringify({ token_endpoint: `${url}/token` }));
+      forms.push(Object.fromEntries(new URLSearchParams(await text(request))));
+      response.statusCode = forms.at(-1)?.refresh_token === `refresh-${forms.length}` ? 200 : 400;
+      return response.end(JSON.stringify({ id_token: tokens.shift(), refresh_token: `refresh-${forms.length + 1}` }));
+    });
+    const url = `https://127.0.0.1:${await listen(issuer)}/realm`;
+    const config = { "idp-issuer-url": url, "idp-certificate-authority": "ca", "client-id": "kube", "id-token": jwt(-60) };
+    return { config: { ...config, "refresh-token": "refresh-1" }, forms };
+  }
+
+  test.each(["id-token", "access-token"])("logs in with its %s", async (key) => {
+    expect(await (await credentialsOf({ [key]: "opaque" }))()).toBe("Bearer opaque");
+  });
+
+  test("renews a token that has expired, once, and with the newest refresh token", async () => {
+    const [short, long] = [jwt(1), jwt(3600)];
+    const { config, forms } = await startIssuer([short, long]);
+    const header = await credentialsOf(config);
+    expect(await Promise.all([header(), header()])).toEqual([`Bearer ${short}`, `Bearer ${short}`]);
+    expect([await header(), await header()]).toEqual([`Bearer ${long}`, `Bearer ${long}`]);
+    expect(forms).toEqual([1, 2].map((count) => ({ grant_type: "refresh_token", refresh_token: `refresh-${count}`, client_id: "kube" })));
+  });
+
+  test.each([
+    [{ "refresh-token": "s3cret" }, "HTTP 400"],
+    [{ "idp-certificate-authority": null }, "no answer"],
+  ])("says why it cannot renew, without a secret (%j)", async (change, why) => {
+    const { config } = await startIssuer([jwt(3600)]);
+    const error = await (await credentialsOf({ ...config, ...change }))().catch(String);
+    expect(error).toContain(why);
+    expect(error).not.toContain("s3cret");
+  });
 });

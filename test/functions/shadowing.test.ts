@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import { addressed } from "#adapters/operator/submit.ts";
+import { shadowedBy, withoutNamesakes } from "#config/functions.ts";
+import { builtinEvents, createBus, createMemoryStore, defineEvent, type EventDefinition, powerCycle, sleepRequested } from "#events";
+import { defineFunction, z } from "#functions/mod.ts";
+import builtinCycle from "#functions/power-cycle.ts";
+import { sleeps } from "#functions/rules/acts.ts";
+import { createFakeTime } from "#functions/testing/mod.ts";
+import { startRig } from "./rig.ts";
+
+/** Its data also fits most built-in events, so only the owner tells them apart. */
+const namesakeOf = (type: string) =>
+  defineEvent(type, { origin: "external", schema: z.looseObject({ machine: z.string() }), key: (data) => data.machine });
+const listening = (id: string, on: EventDefinition<string, { machine: string }>) =>
+  defineFunction({ id, on, uses: [], timeout: "1m" }, async () => id);
+
+test("a site's event and the built-in one of its name each start only their own function", async () => {
+  const own = namesakeOf("power-cycle");
+  const rig = await startRig({ machines: ["a", "b"], functions: [builtinCycle, listening("mine", own)] });
+  expect(await rig.ended(await rig.say("power-cycle", { machine: "a" }, { origin: "external" }))).toBe("ok");
+  await rig.runtime.bus.publish(powerCycle, { machine: "b" }, { id: "watcher", source: "lightsout/test" });
+  await rig.until("b is back", async () => (await rig.runsOf("b"))[0]?.status === "finished");
+
+  const ran = async (machine: string) => (await rig.runsOf(machine)).map((run) => run.function);
+  expect([await ran("a"), await ran("b")]).toEqual([["mine"], ["power-cycle"]]);
+  expect(await rig.runtime.ledger.of("a")).not.toHaveProperty("want");
+  expect([await rig.runtime.bus.since(powerCycle, "a", 0), await rig.runtime.bus.since(own, "b", 0)]).toEqual([[], []]);
+
+  const operator = { events: [...rig.runtime.bus.known.values()] } as never;
+  const button = addressed(operator, { type: "power-cycle", data: { machine: "a" }, origin: "operator", source: "test", actor: "alice" });
+  const [run = ""] = (await rig.worker.accept(button)).runs;
+  expect([await rig.ended(run), (await rig.summary(run))?.function]).toEqual(["ok", "power-cycle"]);
+});
+
+test("a site may take every built-in name, and the built-in runbooks go on", async () => {
+  const own = builtinEvents.map(({ type }) => listening(`own-${type}`, namesakeOf(type)));
+  const rig = await startRig({ machines: ["a", "b"], functions: [builtinCycle, ...own] });
+  const order = {
+    type: "power-cycle",
+    lsowner: "lightsout",
+    data: { machine: "a" },
+    origin: "operator",
+    source: "test",
+    actor: "alice",
+  } as const;
+  const [run = ""] = (await rig.worker.accept(order)).runs;
+  // With the run's id as its key, the built-in event would cancel the run.
+  await rig.say("run-cancel-requested", { machine: run }, { origin: "external" });
+  await rig.say("freeze-requested", { machine: "b", reason: "the site's" }, { origin: "external" });
+  expect(await rig.ended(run)).toBe("ok");
+  const ran = (await rig.worker.runs.all()).map((one) => one.function);
+  expect(ran.sort()).toEqual(["own-freeze-requested", "own-run-cancel-requested", "power-cycle"]);
+});
+
+test("an event from before the name was built in is the site's, and the site's never becomes the built-in one", async () => {
+  const store = createMemoryStore({ clock: createFakeTime().clock() });
+  const own = { ...namesakeOf("sleep-requested"), lane: sleepRequested.lane };
+  const [plain, shadowing] = [createBus(store, builtinEvents), createBus(store, [...builtinEvents, own])];
+  await plain.publish(sleepRequested, { machine: "unmarked" }, { id: "1", source: "test" });
+  await shadowing.publish(own, { machine: "marked" }, { id: "2", source: "test" });
+  expect(await shadowing.since(own, "unmarked", 0)).toHaveLength(1);
+  const [, marked] = await store.log.read("events", ">", {});
+  expect(marked && plain.read(marked)).toEqual({ unusable: 'unknown event type "sleep-requested"' });
+  expect(() => createBus(store, [own, ...builtinEvents, namesakeOf("sleep-requested")])).toThrow("defined twice");
+});
+
+test("a namesake gets none of the rights of the built-in function", () => {
+  const spec = listening("battery-off", namesakeOf("sleep-requested"));
+  expect(sleeps({ function: spec })).toBe(false);
+  expect(shadowedBy([spec, builtinCycle])).toEqual(["the function battery-off", "the event sleep-requested"]);
+  const precedence = withoutNamesakes((by) => ["battery-off", "power-cycle"].includes(by.function), [spec, builtinCycle]);
+  const run = (id: string) => ({ function: id }) as never;
+  expect([precedence(run("battery-off"), run("x")), precedence(run("power-cycle"), run("x"))]).toEqual([false, true]);
+});
