@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, type TestContext, test } from "vitest";
+import { readOwnFunction } from "#test/releases/own-function.ts";
 import { createSite } from "./outside.ts";
 
 /** A folder outside of this project with the given files. */
@@ -59,6 +60,12 @@ const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
   [{ "broken.ts": "export enum Color { red }" }, /use no enums/],
   [{ "broken.ts": inventoryWalk, "package.json": '{ "type": "commonjs" }' }, /"type": "module"/],
   [{ "a.ts": inventoryWalk, "broken.ts": inventoryWalk }, /is used twice/],
+  [
+    { "a.ts": inventoryWalk, "broken.ts": inventoryWalk.replace('"inventory-walk"', '"other"') },
+    /walk-requested is defined twice.*subfolder/,
+  ],
+  [{ "broken.ts": inventoryWalk.replace('"power"]', '"powr"]') }, /uses lists "powr", which is no port Did you mean power/],
+  [{ "broken.ts": inventoryWalk.replace('["inventory", "power"]', '"power"') }, /uses is "power", not a list/],
 ];
 
 describe.concurrent("a user's functions in their own folder", { timeout: 300_000 }, () => {
@@ -79,6 +86,43 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
     context.expect(journal.find((entry) => entry.is === "done" && entry.step === "look")).toMatchObject({ result: "on, 3, none" });
     context.expect((await site.ended(worker, "power-on")).summary.reason).toContain("form in triplicate");
     await context.expect(worker.call("POST", "/v1/events", { type: "walk-requested", data: {} })).rejects.toThrow("LO_EVENT_INVALID");
+  });
+
+  test("may have an event that became built in, and use the old names of ports", async (context) => {
+    const oldPorts = inventoryWalk
+      .replace('"power"]', '"power", "standing", "errands", "cluster", "drills"]')
+      .replace(
+        "await step.sleep",
+        "return JSON.stringify([await ports.standing.against(machine), await ports.cluster.room(machine), ports.drills.now() > 0]);\n$&",
+      );
+    const functions = folderOf(context, { ...readOwnFunction("0.1.0"), "walk.ts": oldPorts });
+    const site = await createSite(context, { change: (config) => Object.assign(config, { functions }) });
+    const worker = await site.start();
+    const event = { type: "gpu-fault", data: { machine: "gpu", xid: 79 } };
+    const { plan } = await worker.call<{ plan: unknown[] }>("POST", "/v1/events?plan=true", event);
+    context
+      .expect(plan)
+      .toEqual([
+        {
+          ...(plan[0] as object),
+          function: "gpu-fault",
+          steps: [{ step: "count its GPUs", what: context.expect.stringMatching(/^reads /) }],
+        },
+      ]);
+    await worker.call("POST", "/v1/events", event);
+    await worker.call("POST", "/v1/events", { type: "walk-requested", data: { machine: "gpu" } });
+    const { journal, summary } = await site.ended(worker, "gpu-fault");
+    context.expect([summary.reason, journal.some((entry) => entry.is === "done" && entry.step === "count its GPUs")]).toEqual(["ok", true]);
+    context.expect((await site.ended(worker, "inventory-walk")).summary.reason).toMatch(/\[null,\{"fits":(true|false),"why":".+"\},true\]/);
+    await worker.call("POST", "/v1/events", event);
+    await worker.call("POST", "/v1/events", event);
+    await site.until(
+      "all runs have finished",
+      async () =>
+        (await worker.call<{ total: number }>("GET", "/v1/runs?machine=gpu&status=finished&function=gpu-fault&limit=1")).total === 3,
+    );
+    const { runs } = await worker.call<{ runs: unknown[] }>("GET", "/v1/runs?machine=gpu");
+    context.expect(await worker.call("GET", "/v1/runs?machine=gpu&limit=1")).toMatchObject({ runs: [{}], total: runs.length, more: true });
   });
 
   test("are refused by name, and nothing starts, if one cannot be loaded", async (context) => {
