@@ -100,7 +100,7 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
 export const portNames: readonly string[] = Object.keys(everyPort);
 
 /** A run that cannot be replayed, with the ports that its function uses. */
-export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<GivenPorts, Use> };
+export type Unfinished<Use extends keyof GivenPorts> = Omit<InterruptedRun, "ports"> & { readonly ports: Pick<Ports, Use & keyof Ports> };
 
 /** How a function is declared. Ids are explicit and permanent: they are part of every run's identity. */
 export interface FunctionOptions<Data, Use extends keyof GivenPorts> {

@@ -29,7 +29,7 @@ export const exceptions: Readonly<Record<string, readonly Exception[]>> = {
       step: "`WorkerOptions`",
       seen: [
         "exports",
-        /^(WorkerOptions\.(site|store|clock|functions|guards|precedence|events|check|prepare|keepFinishedMs)|LeaseTimes\.beatMs)$/,
+        /^(WorkerOptions\.(site|store|clock|functions|guards|precedence|events|check|prepare|keepFinishedMs)|LeaseTimes\.(beatMs|heartbeatMs))$/,
       ],
     },
     { step: "of `worker.office`", seen: ["exports", /^Office\.(precedence\.\*|search|watch|telling|guards)$/] },
