@@ -104,7 +104,7 @@ export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
-export { createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
+export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
 export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
 export { createControl } from "./runtime/control.ts";
 export type {

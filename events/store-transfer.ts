@@ -10,6 +10,8 @@ export interface StoreReader {
   position(stream: Stream): Promise<number>;
   /** The next few records after a position. Empty at the end of the stream. */
   page(stream: Stream, after: number): Promise<readonly LogRecord[]>;
+  /** The whole journal of one run. */
+  journal(subject: Subject): Promise<readonly LogRecord[]>;
   /** The position up to which a consumer of the events has settled every record. */
   settled(consumer: string): Promise<number>;
   /** Each key at most once. A key that exists all the while is not missed. */

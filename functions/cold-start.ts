@@ -1,5 +1,6 @@
 import { coldStartRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { beginningAnew } from "./fragments/bring-back.ts";
 import { agreement, allBack, etcdServes, planColdStart, startStage, waitForStage, wakeSleepers } from "./fragments/cold-start.ts";
 
 /** After a blackout, bring everything back in order, one machine after another, without needing the cluster's API. */
@@ -7,6 +8,7 @@ export default defineFunction(
   {
     id: "cold-start",
     revision: 1,
+    ifInterrupted: beginningAnew,
     on: coldStartRequested,
     uses: ["inventory", "power", "os", "talos", "etcd", "restrictions", "childRuns", "policy", "cluster", "capacity"],
     timeout: "24h",

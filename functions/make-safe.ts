@@ -2,12 +2,16 @@ import {
   type Entry,
   type FunctionSpec,
   type Interrupted,
+  interruptionOf,
   isCommitted,
   listed,
   type MakeSafe,
   type PastAct,
+  pastActs,
   type Sequel,
   switchesOff,
+  waitsFor,
+  whyNotReplayed,
 } from "#events";
 import type { Ports } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
@@ -34,6 +38,21 @@ export function createMakeSafe(ports: Ports): MakeSafe {
 
 /** Whether the function works on many machines, and starts a run for each. */
 export const startsRuns = ({ acts, uses }: FunctionSpec): boolean => acts.length === 0 && uses.includes("childRuns");
+
+/** What a worker would do with an open run, as far as its journal shows. */
+export type Outlook = "goes-on" | "anew" | "follows-children" | "finishes" | "parks" | "stays-parked";
+
+/** What a worker with this function would do if it took the run over now. */
+export function outlookOf(spec: FunctionSpec, entries: readonly Entry[]): Outlook {
+  const { ifInterrupted } = spec;
+  if (interruptionOf(entries) || whyNotReplayed(spec, entries) === undefined) return "goes-on";
+  if (waitsFor(entries)?.is === "parked") return "stays-parked";
+  if (startsRuns(spec)) return beginsAtOnce(spec) ? "anew" : "follows-children";
+  if (!isCommitted(spec, pastActs(entries))) return "anew";
+  return ifInterrupted?.finish ? "finishes" : "parks";
+}
+
+const beginsAtOnce = ({ ifInterrupted }: FunctionSpec): boolean => ifInterrupted !== undefined && !ifInterrupted.finish;
 
 const finish = (run: Run): Promise<Sequel> | undefined => run.spec.ifInterrupted?.finish?.({ ...run, ports: run.ports as never });
 
@@ -97,9 +116,13 @@ function isInRestart({ acts: verbs, aim }: FunctionSpec, acts: readonly PastAct[
   return !since.some((entry) => entry.is === "asked" || (entry.is === "waiting" && (entry.until ?? 0) - entry.at > offForRestartMs));
 }
 
-/** Child runs make themselves safe. Their parent plans anew when they have ended, and goes past a failure only on a person's word. */
+/**
+ * Child runs make themselves safe. Their parent plans anew when they have ended, and goes past a failure only on a person's word.
+ * A parent that declares that it begins anew does so at once: its children may be waiting for those that it has yet to start.
+ */
 async function concludeParent(run: Run): Promise<Sequel> {
-  const { children, step } = run;
+  const { children, spec, step } = run;
+  if (beginsAtOnce(spec)) return { is: "anew" };
   await step.sleep("let the last run that it ordered start", "15s");
   const haveEnded = async () => (await children("open")).length === 0;
   if (!(await step.until("the runs that it ordered have ended", haveEnded, { every: "15s", within: "20h" })))

@@ -21,6 +21,7 @@ export function createReader(db: DatabaseSync, path: string): StoreReader {
     format: schemaOf(db, path),
     position: async (stream) => tableOf(stream)?.position() ?? 0,
     page: async (stream, after) => tableOf(stream)?.scan(">", after, BATCH).found ?? [],
+    journal: async (subject) => tableOf("journal")?.of(subject, 0, Number.MAX_SAFE_INTEGER) ?? [],
     async settled(name) {
       const unsettled = db.prepare("SELECT min(seq) - 1 AS seq FROM unsettled WHERE stream = 'events' AND name = ?").get(name);
       const delivered = db.prepare("SELECT position FROM consumers WHERE stream = 'events' AND name = ?").get(name);

@@ -20,6 +20,7 @@ export function createReader(link: Link, site: string, store: { log: Log; format
     ...(signer && { signer }),
     position: async (stream) => ((await isMissing(streamName(site, stream))) ? 0 : log.position(stream)),
     page: (stream, after) => log.read(stream, ">", { after, limit: PAGE }),
+    journal: (subject) => log.read("journal", subject),
     async settled(name) {
       const look = () => consumerInfo(link, streamName(site, "events"), encodeToken(name));
       const info = await link.request(`look at ${name}`, look, { repeatable: true });

@@ -24,6 +24,7 @@ import { checkMqtt } from "./mqtt.ts";
 import type { StoreSeen } from "./nats.ts";
 import { checkNetboot } from "./netboot.ts";
 import { checkNode } from "./node.ts";
+import { checkOpenRuns } from "./open-runs.ts";
 import { checkNotifications } from "./people.ts";
 import { checkNightwatch, checkScale, findSleepers } from "./scale.ts";
 import { checkServer, findRunning, listenOf, type Running, readPins, readSleepers, servesSite } from "./server.ts";
@@ -99,6 +100,7 @@ export async function doctor(options: DoctorOptions): Promise<readonly Check[]> 
       ...of("this host", host),
       ...of("server", server),
       ...of("store", store.findings),
+      ...of("store", await findings("open runs", withinMs, () => checkOpenRuns(config, running, env.LIGHTSOUT_TOKEN))),
       ...of("cluster", cluster.findings),
       ...of("storage", storage),
       ...of("autoscaler", await checkAutoscaler(config, now())),

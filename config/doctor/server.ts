@@ -87,11 +87,17 @@ export async function readSleepers(running: Running, token: string | undefined):
   return machines?.flatMap(({ name, state }) => (state === "asleep" || state === "waking" ? name : []));
 }
 
-async function readMachines<Row>(path: string, { fetch: ask, url }: Running, token: string | undefined): Promise<Row[] | undefined> {
+async function readMachines<Row>(path: string, running: Running, token: string | undefined): Promise<Row[] | undefined> {
+  const machines = (await readJson<{ machines?: Row[] }>(path, running, token))?.machines;
+  return Array.isArray(machines) ? machines : undefined;
+}
+
+/** Reads a route of a running Lightsout. Returns `undefined` if it refuses or does not answer. Never rejects. */
+export async function readJson<Body>(path: string, { fetch: ask, url }: Running, token: string | undefined): Promise<Body | undefined> {
   try {
     const answer = await ask(url + path, { headers: bearer(token), signal: AbortSignal.timeout(20_000), redirect: "error" });
-    const { machines } = (await answer.json()) as { machines?: Row[] };
-    return answer.ok && Array.isArray(machines) ? machines : undefined;
+    const body = (await answer.json()) as Body;
+    return answer.ok ? body : undefined;
   } catch {
     return undefined;
   }

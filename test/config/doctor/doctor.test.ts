@@ -1,4 +1,4 @@
-import { chmodSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createKey } from "#adapters/http/certificate.ts";
@@ -7,6 +7,7 @@ import { signOwn } from "#adapters/http/self-signed.ts";
 import { compose } from "#config/compose.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { loadConfig } from "#config/load.ts";
+import { eventually } from "#test/eventually.ts";
 import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";
 import { complaints, examine, one } from "./examined.ts";
 
@@ -83,6 +84,35 @@ test("reports whether another process or a running Lightsout has the store open"
   });
   expect(one(alone, "cp-01", "certificate")).toMatchObject({ result: "warning", seen: expect.stringContaining("no password was sent") });
   expect(logins()).toBe(before);
+});
+
+test("says which open runs another revision would restart, whether a Lightsout has the store open or not", async () => {
+  const { ask, file, folder, rack, write } = await examine();
+  const own = (revision: number) => `import { defineFunction, drillRequested } from "lightsout";
+    export default defineFunction({ id: "drill", revision: ${revision}, on: drillRequested, uses: [], timeout: "1h" }, async ({ step }) => {
+      await step.approve("agree", { ask: "Now?", plan: {}, within: "1h" });
+    });`;
+  mkdirSync(join(folder, "own"), { mode: 0o700 });
+  const declare = (revision: number) => writeFileSync(join(folder, "own", "drill.mjs"), own(revision), { mode: 0o600 });
+  declare(7);
+  write({ edit: (yaml) => `${yaml}\nfunctions: ./own\n` });
+  const { config } = loadConfig(file, { env: rack.env });
+  const lightsout = await compose(config, { log: { fact: () => undefined, note: () => undefined }, osAddress: rack.osAddress });
+  onTestFinished(() => lightsout.close());
+  const { runs } = await lightsout.worker.accept({
+    type: "drill-requested",
+    data: { machine: "gpu-01" },
+    origin: "operator",
+    source: "test",
+  });
+  await eventually(async () => expect((await lightsout.worker.runs.get(runs[0] ?? ""))?.status).toBe("asking"));
+  const listen = new URL(lightsout.url).host;
+  expect(one(await ask({ listen }), "store", "open runs")).toMatchObject({ result: "ok", seen: expect.stringContaining("undisturbed") });
+  declare(8);
+  const restarts = { result: "warning", seen: `drill of gpu-01 (run ${runs[0]}) would begin anew, and ask its questions again` };
+  expect(one(await ask({ listen }), "store", "open runs")).toMatchObject(restarts);
+  await lightsout.close();
+  expect(one(await ask(), "store", "open runs")).toMatchObject(restarts);
 });
 
 test("with a token the doctor reads site and store from a running Lightsout that requires tokens", async () => {
