@@ -19,6 +19,7 @@ const needsRestart = ({ next }: State) => restartLevels.some((level) => level ==
 export default defineFunction(
   {
     id: "gpu-repair",
+    revision: 1,
     ifInterrupted: anewWhenBack,
     on: gpuRepairDue,
     uses: repairPorts,

@@ -18,6 +18,7 @@ import { seriousFaults } from "./rules/gpu-storms.ts";
 export default defineFunction(
   {
     id: "reboot-request",
+    revision: 1,
     ifInterrupted: anewWhenBack,
     on: rebootLabelled,
     uses: repairPorts,

@@ -1,7 +1,7 @@
 import { RefusedError, reviveRequested, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
-import { finishRestart } from "./fragments/bring-back.ts";
+import { finishRestart, noteRevival } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { agreeToCut, cutMains, type HowToCut } from "./fragments/mains.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./fragments/revival.ts";
@@ -26,13 +26,13 @@ import { revivalFailed } from "./mains.ts";
 export default defineFunction(
   {
     id: "revive",
+    revision: 1,
     ifInterrupted: {
       after: ["mains-off"],
       async finish(run) {
         const { machine, ports, step } = run;
-        await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
         const staysOff = await step.read("see whether it is meant to be off", () => ports.restrictions.isMeantToBeOff(machine));
-        if (!staysOff) await finishRestart(run);
+        await (staysOff ? noteRevival(run) : finishRestart({ ...run, isRevival: true }));
         const answers = await (staysOff ? restoreMainsAndLeaveOff : untilBmcAnswers)(machine, step, ports);
         if (answers) return { is: "done", reason: "its BMC answers again" };
         const { hint, message } = revivalFailed(machine, step.self.run);

@@ -1,14 +1,16 @@
 import { sleepRequested } from "#events";
-import { defineFunction } from "./define.ts";
-import { beginningAnew } from "./fragments/bring-back.ts";
+import { defineFunction, type Ports } from "./define.ts";
 import { untilDetached } from "./fragments/detached.ts";
 import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./fragments/falling-asleep.ts";
 import { cutMains } from "./fragments/mains.ts";
-import { cordon } from "./fragments/service.ts";
+import { cordon, uncordon } from "./fragments/service.ts";
 import { untilItAnswers } from "./fragments/steps.ts";
 import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
 import { staysAwake } from "./scaling/fleet.ts";
+
+const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">): Promise<boolean> =>
+  (await capacity.of(machine)).entry.asleep === true;
 
 /**
  * Put an unneeded machine to sleep: cordon it, wait until its storage is detached, shut it down, and delete its Node. If a pod or a request
@@ -17,7 +19,22 @@ import { staysAwake } from "./scaling/fleet.ts";
 export default defineFunction(
   {
     id: "sleep",
-    ifInterrupted: beginningAnew,
+    revision: 1,
+    ifInterrupted: {
+      after: ["cordon"],
+      async finish({ acts, machine, ports, step }) {
+        if (acts.every(({ verb }) => verb === "cordon")) {
+          await uncordon(machine, step, ports);
+          // The scaler calls off the sleep of a run that has ended before its shutdown.
+          if (await step.read("see whether it is noted as asleep", () => isAsleep(machine, ports)))
+            throw staysAwake(machine, "its run was interrupted");
+        } else if (hasOnlyOutlets(ports.inventory.machine(machine))) {
+          await step.sleep("let it finish its shutdown", shutdownTime);
+          await cutMains(machine, step, ports, { isDown: true });
+        }
+        return { is: "anew" };
+      },
+    },
     on: sleepRequested,
     uses: [
       "inventory",

@@ -1,19 +1,24 @@
 import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type PastAct, switchesOff, switchesOn } from "#events";
 import type { Unfinished } from "../define.ts";
 import { bootTimeout } from "../lost.ts";
-import { bmcAnswers } from "../mains.ts";
-import { bootIdIn, systemIn } from "../rules/journals.ts";
-import { isCutByOutlets } from "../rules/mains.ts";
+import { askBmc, bmcAnswers, hasNoMains, whatAnswersOn } from "../mains.ts";
+import { bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";
+import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
 import { finishFence } from "./fence.ts";
+import { cutMains } from "./mains.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
+import { shutdownTime } from "./switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./switch-on.ts";
 
 // What an interrupted run does with a machine that it has taken down in order to restart it. It never takes the machine down again.
 
 /** An interrupted run with the ports that bring its machine back. */
-export type Restarting = Unfinished<"inventory" | "power" | "cluster" | "os" | "netboot" | "mains" | "drills" | "restrictions">;
+export type Restarting = Unfinished<"inventory" | "power" | "cluster" | "os" | "netboot" | "mains" | "drills" | "restrictions"> & {
+  /** It has cut the mains because the BMC was silent. */
+  readonly isRevival?: boolean;
+};
 
 /** The acts with which a restart begins. */
 export const takingDown: readonly ActVerb[] = ["force-off", "mains-off", "power-off", "os-shutdown", "os-reboot", "reset"];
@@ -28,11 +33,18 @@ export const lastSwitch = (acts: readonly PastAct[]): PastAct | undefined => act
 const leastOffMs = 30_000;
 const bmcStart: Duration = "10m";
 
+/** Records that the mains were cut for a silent BMC, so that no other run cuts them until the BMC has answered. */
+export const noteRevival = ({ machine, ports, step }: Restarting): Promise<void> =>
+  step.run("note that its mains were cut for its BMC", () => ports.restrictions.setRevival(machine, step.self.run));
+
 /** Switches the machine on if the run has left it off. Returns what its sign of life showed while it was off. */
-export async function switchBackOn({ acts, machine, ports, step }: Restarting): Promise<WhileOff> {
+async function switchBackOn(run: Restarting): Promise<WhileOff> {
+  const { acts, machine, ports, step } = run;
   const last = lastSwitch(acts);
-  if (!last || !(switchesOff(last.verb) || last.verb === "mains-on")) return null;
   const facts = ports.inventory.machine(machine);
+  if (last && switchesOff(last.verb) && facts.mains) await completeCut(last, run);
+  if (run.isRevival) await noteRevival(run);
+  if (!last || !(switchesOff(last.verb) || last.verb === "mains-on")) return null;
   let whileOff: WhileOff = null;
   if (!switchesOn(last.verb)) {
     await clearNextStart(machine, step, ports);
@@ -41,6 +53,20 @@ export async function switchBackOn({ acts, machine, ports, step }: Restarting): 
   } else if (facts.bmc)
     await step.until("its BMC has started", (signal) => bmcAnswers(machine, ports, signal), { every: "15s", within: bmcStart });
   return (await switchOn(machine, step, ports)) === "already" ? null : whileOff;
+}
+
+/** A machine that no BMC can start starts only if all its outlets were off. So a cut that has begun is completed: it is the same restart. */
+async function completeCut(last: PastAct, { acts, machine, ports, step }: Restarting): Promise<void> {
+  const facts = ports.inventory.machine(machine);
+  if (last.verb !== "mains-off" && !hasOnlyOutlets(facts)) return;
+  const isDown = acts.some(({ verb }) => verb === "os-shutdown" || verb === "power-off");
+  if (isDown) await step.sleep("let it finish its shutdown", shutdownTime, { since: last.step });
+  const isNeeded = async (signal: AbortSignal) => {
+    if ((await hasNoMains(machine, ports, signal)) || (isDown && (await whatAnswersOn(machine, ports, signal)))) return false;
+    const status = facts.bmc && (await askBmc(machine, ports, signal));
+    return typeof status !== "object" || status.state !== "off";
+  };
+  if (await step.read("see whether it still has mains", isNeeded)) await cutMains(machine, step, ports, { isDown });
 }
 
 /** Switches the machine on if need be, and checks that it has returned. It stays cordoned. Returns what is proven without a cluster. */
@@ -72,12 +98,11 @@ export const finishingRestart: IfInterrupted<Restarting> = {
 export const finishingRecovery: IfInterrupted<Restarting> = {
   after: switching,
   async finish(run) {
-    const { acts, machine, ports, step } = run;
+    const { acts, entries, machine, ports, step } = run;
     const last = lastSwitch(acts);
     const isRevival = acts.some(({ verb }) => verb === "mains-off") && !isCutByOutlets(ports.inventory.machine(machine));
-    if (isRevival) await step.run("note the revival", () => ports.restrictions.setRevival(machine, step.self.run));
-    if (last && switchesOff(last.verb)) await finishFence(last, step, ports);
-    await finishRestart(run);
+    if (last && switchesOff(last.verb)) await finishFence(last, witnessesIn(entries), step, ports);
+    await finishRestart({ ...run, isRevival });
     if (isRevival) await untilBmcAnswers(machine, step, ports);
     return { is: "done" };
   },

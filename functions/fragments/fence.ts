@@ -66,15 +66,19 @@ export async function fence(
 }
 
 /**
- * Completes the fence of a machine whose power an interrupted run has cut. The run's witnesses are lost, so any other node that has gone
- * since the cut counts as a sign that it hit the wrong machine. Then, and after a cut at outlets, no new taint is set.
+ * Completes the fence of a machine whose power an interrupted run has cut. Another node that has gone since may show that the cut hit
+ * the wrong machine. Then, and after a cut at outlets, no new taint is set.
+ *
+ * @param served the nodes that served before the cut, as far as they are known
  */
-export async function finishFence(cut: PastAct, step: Step, ports: Cutting): Promise<void> {
+export async function finishFence(cut: PastAct, served: ReadonlySet<unknown>, step: Step, ports: Cutting): Promise<void> {
   const { machine } = cut;
   const look = async (signal: AbortSignal) => {
     const [{ state }, nodes] = await Promise.all([ports.power.of(machine).state(signal), ports.cluster.nodes(signal)]);
     const others = nodes.filter((node) => node.machine !== machine);
-    const isAlone = !others.some(({ ready, readySince = "" }) => ready !== "true" && Date.parse(readySince) >= cut.at);
+    const isAlone = !others.some(
+      ({ name, ready, readySince = "" }) => ready !== "true" && (served.has(name) || Date.parse(readySince) >= cut.at),
+    );
     const isTainted = nodes.some((node) => node.machine === machine && node.outOfService);
     return { isOn: state === "on", isTainted, witnesses: isAlone ? await servingNodes(machine, ports, signal) : null };
   };

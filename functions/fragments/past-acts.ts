@@ -76,8 +76,12 @@ const observers: Partial<Record<ActVerb, Observer>> = {
     return { is: target === "none" ? "cannot-tell" : "done", seen: `boot override ${raw}` };
   },
   async configure({ machine, ports, signal }) {
-    const { is, seen } = await ports.talos.of(machine).presence(signal);
-    return { is: is === "ours" ? "done" : is === "maintenance" ? "not-done" : "cannot-tell", seen };
+    const usual = await ports.talos.of(machine).presence(signal);
+    if (usual.is === "ours") return { is: "done", seen: usual.seen };
+    // A Talos that runs in memory may wait at another address.
+    const at = (await ports.netboot.arms.of(machine))?.talos;
+    const { is, seen } = at === undefined ? usual : await ports.talos.of(machine, at).presence(signal);
+    return { is: is === "maintenance" ? "not-done" : "cannot-tell", seen };
   },
   async bootstrap({ ports, signal }) {
     const { is, why } = await etcdAnywhere(ports, signal);

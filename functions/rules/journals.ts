@@ -35,3 +35,7 @@ export const bootIdIn = (entries: readonly Entry[]): string | null =>
 /** The system that the machine ran before its restart, as its Node reported it. */
 export const systemIn = (entries: readonly Entry[]): string | null =>
   noted(entries, (step, result) => step === "note what it runs" && result);
+
+/** The nodes that a recovery has seen serve before it cut the power. */
+export const witnessesIn = (entries: readonly Entry[]): ReadonlySet<unknown> =>
+  new Set(entries.flatMap((entry) => (entry.is === "done" && entry.step === "note which other nodes serve" ? [entry.result].flat() : [])));

@@ -2,17 +2,11 @@ import { onTestFinished } from "vitest";
 import { findInCluster } from "#adapters/cluster/attention.ts";
 import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
-import { withOutlets } from "#adapters/power/mains/powers.ts";
 import {
   type Approvals,
   createMemoryStore,
-  createWorkerBase,
-  createWorkerOn,
   type Entry,
-  type EventDefinition,
   type FunctionSpec,
-  type Guard,
-  type GuardSources,
   keepAttention,
   type RunSummary,
   type RuntimeContext,
@@ -20,26 +14,14 @@ import {
   startRounds,
   type Worker,
 } from "#events";
-import { createRuns } from "#events/runs.ts";
-import { createSettings } from "#events/settings.ts";
-import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
-import { createDrills } from "#functions/drills.ts";
-import { createGpus } from "#functions/gpus/gpus.ts";
 import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts";
-import { createGpuRepairs } from "#functions/gpus/repairs.ts";
-import { createGuards } from "#functions/guards/mod.ts";
-import { createHistory } from "#functions/history.ts";
-import { createMakeSafe } from "#functions/make-safe.ts";
 import nodeLost from "#functions/node-lost.ts";
 import type { Policy } from "#functions/policy.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { precedence } from "#functions/precedence.ts";
-import { createRestrictions } from "#functions/restrictions.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
-import { createCapacity } from "#functions/scaling/capacity.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { createStormKeeper } from "#functions/storms.ts";
 import {
@@ -51,25 +33,9 @@ import {
   line,
   nothingDone,
 } from "#functions/testing/mod.ts";
-import { createShed } from "#functions/ups/shed.ts";
+import { assemble, guardsOf, storm } from "./assemble.ts";
 
-const storm = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
-
-/** All guards over a fake world, as the composition root makes them. */
-export const guardsOf = (
-  runtime: GuardSources["runtime"],
-  world: { readonly ports: Ports },
-  stopFile: () => string | undefined = () => undefined,
-  drills = false,
-): Guard[] =>
-  createGuards({
-    drills,
-    runtime,
-    runs: createRuns(runtime.store),
-    ports: world.ports,
-    stopFile,
-    storm,
-  });
+export { guardsOf };
 
 const builtin: readonly FunctionSpec[] = [nodeLost, powerOn, powerOff, powerCycle];
 
@@ -114,35 +80,7 @@ export async function startRig(
   const world = createFakeWorld(clock, options);
   Object.assign(world.policy, options.policy);
   const { functions = builtin } = options;
-  const functionOf = ({ type }: EventDefinition): string => {
-    const found = functions.find((spec) => spec.on.type === type);
-    if (found) return found.id;
-    throw new Error(`no function of this rig works on ${type}`);
-  };
-  const settings = createSettings(store);
-  const drills = createDrills(settings, clock);
-  const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
-  const base = createWorkerBase({ site: "test", store, clock, functions, precedence });
-  const others = {
-    ...world.ports,
-    power: withOutlets(world.ports.power, { ...world.ports, clock }),
-    drills,
-    restrictions,
-    supplies: options.supplies ?? [],
-    shed: createShed(store, () => clock.now()),
-    history: createHistory(store, () => clock.now()),
-    gpus: createGpus({ store, clock, ports: world.ports }),
-    gpuRepairs: createGpuRepairs(store),
-    childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
-  };
-  const sources = { runtime: base.runtime, ports: others, stopFile: () => rig.stopFile };
-  const ports: Ports = { ...others, capacity: createCapacity(sources, { needsDrills: options.drills ?? false }) };
-  const worker = createWorkerOn(base, {
-    ports: { ...ports },
-    makeSafe: createMakeSafe(ports),
-    guards: ({ runtime }) => guardsOf(runtime, { ports }, () => rig.stopFile, options.drills),
-    ...(options.approvals && { approvals: options.approvals }),
-  });
+  const { ports, worker } = assemble({ ...options, functions, store, clock, world, stopFile: () => rig.stopFile });
   const { runtime, runs } = worker;
   await worker.start();
   const stops: (() => void | Promise<void>)[] = [await startRounds(runtime, runs)];

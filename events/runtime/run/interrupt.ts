@@ -81,6 +81,8 @@ export async function settleIntents(context: RunContext): Promise<void> {
   if (last?.outcome?.result !== "cannot-tell" || !isWhole(context) || !isPast(journal.entries, last)) return;
   const seen = await observe(context, last);
   if (seen.is !== "cannot-tell") return outcome(context, last, seen);
+  // The run parks anyway, and a person looks at the machine.
+  if (spec.ifInterrupted && !spec.ifInterrupted.finish && isCommitted(spec, pastActs(journal.entries))) return;
   // A second press of a button may switch a starting machine off. Other acts look at the machine before they are sent again.
   if (switchesOn(last.verb) || isCommitted(spec, [last]))
     await park(context, last.step, `it is unknown whether ${last.verb} happened (${seen.seen})`, switchOnCommands(context));

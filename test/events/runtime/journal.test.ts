@@ -24,7 +24,7 @@ const changes: Record<string, { after: string[]; did: string[] }> = {
   reordering: { after: ["b", "a", "c", "pause"], did: ["a", "b", "c"] },
 };
 for (const [name, { after, did: expected }] of Object.entries(changes)) {
-  test(`promise 5: a function may be changed during a run: completed steps are not repeated (${name} steps)`, async () => {
+  test(`promise 5: a function that keeps its revision may be changed during a run: completed steps are not repeated (${name} steps)`, async () => {
     const rig = createRig();
     const did: string[] = [];
     const before = steps(did, "a", "b", "pause", "c");

@@ -1,0 +1,90 @@
+import { withOutlets } from "#adapters/power/mains/powers.ts";
+import {
+  type Approvals,
+  type Clock,
+  createWorkerBase,
+  createWorkerOn,
+  type EventDefinition,
+  type EventStore,
+  type FunctionSpec,
+  type Guard,
+  type GuardSources,
+  type Worker,
+} from "#events";
+import { createRuns } from "#events/runs.ts";
+import { createSettings } from "#events/settings.ts";
+import { createChildRuns } from "#functions/child-runs.ts";
+import type { Ports } from "#functions/define.ts";
+import { createDrills } from "#functions/drills.ts";
+import { createGpus } from "#functions/gpus/gpus.ts";
+import { createGpuRepairs } from "#functions/gpus/repairs.ts";
+import { createGuards } from "#functions/guards/mod.ts";
+import { createHistory } from "#functions/history.ts";
+import { createMakeSafe } from "#functions/make-safe.ts";
+import { precedence } from "#functions/precedence.ts";
+import { createRestrictions } from "#functions/restrictions.ts";
+import { createCapacity } from "#functions/scaling/capacity.ts";
+import type { FakeWorld } from "#functions/testing/mod.ts";
+import { createShed } from "#functions/ups/shed.ts";
+
+export const storm = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
+
+/** All guards over a fake world, as the composition root makes them. */
+export const guardsOf = (
+  runtime: GuardSources["runtime"],
+  world: { readonly ports: Ports },
+  stopFile: () => string | undefined = () => undefined,
+  drills = false,
+): Guard[] =>
+  createGuards({
+    drills,
+    runtime,
+    runs: createRuns(runtime.store),
+    ports: world.ports,
+    stopFile,
+    storm,
+  });
+
+/** A worker with every guard, whose ports are those of a fake world and those that read the store. It is not started. */
+export function assemble(options: {
+  store: EventStore;
+  clock: Clock;
+  world: Pick<FakeWorld, "ports">;
+  functions: readonly FunctionSpec[];
+  stopFile?: () => string | undefined;
+  drills?: boolean;
+  approvals?: Approvals;
+  supplies?: Ports["supplies"];
+}): { worker: Worker; ports: Ports } {
+  const { clock, functions, stopFile = () => undefined, store, world } = options;
+  const functionOf = ({ type }: EventDefinition): string => {
+    const found = functions.find((spec) => spec.on.type === type);
+    if (found) return found.id;
+    throw new Error(`no function of this rig works on ${type}`);
+  };
+  const settings = createSettings(store);
+  const drills = createDrills(settings, clock);
+  const restrictions = createRestrictions({ store, inventory: world.ports.inventory, now: () => clock.now() });
+  const base = createWorkerBase({ site: "test", store, clock, functions, precedence });
+  const others = {
+    ...world.ports,
+    power: withOutlets(world.ports.power, { ...world.ports, clock }),
+    drills,
+    restrictions,
+    supplies: options.supplies ?? [],
+    shed: createShed(store, () => clock.now()),
+    history: createHistory(store, () => clock.now()),
+    gpus: createGpus({ store, clock, ports: world.ports }),
+    gpuRepairs: createGpuRepairs(store),
+    childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
+  };
+  const sources = { runtime: base.runtime, ports: others, stopFile };
+  const ports: Ports = { ...others, capacity: createCapacity(sources, { needsDrills: options.drills ?? false }) };
+  const worker = createWorkerOn(base, {
+    ports: { ...ports },
+    makeSafe: createMakeSafe(ports),
+    guards: ({ runtime }) => guardsOf(runtime, { ports }, stopFile, options.drills),
+    ...(options.approvals && { approvals: options.approvals }),
+  });
+  return { worker, ports };
+}
