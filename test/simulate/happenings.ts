@@ -13,6 +13,7 @@ import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import type { History } from "./simulation.ts";
+import { ofLightsout } from "./upgrades.ts";
 
 /** One fault, or one action of a person. Happenings do not depend on each other, so the shrinker may remove any of them. */
 export interface Happening {
@@ -38,7 +39,17 @@ export interface Kind {
 }
 
 const everyDay = { ...byTheWorld, ...byPeople };
-const kinds = { ...everyDay, ...inMaintenance, ...onDemand, ...onPhones, ...byMonitoring, ...atOutlets, ...inGpus, ...atTheConsole };
+const kinds = {
+  ...everyDay,
+  ...ofLightsout,
+  ...inMaintenance,
+  ...onDemand,
+  ...onPhones,
+  ...byMonitoring,
+  ...atOutlets,
+  ...inGpus,
+  ...atTheConsole,
+};
 export type What = keyof typeof kinds;
 
 export const kindOf = (what: What): Kind => kinds[what];

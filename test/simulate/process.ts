@@ -165,6 +165,8 @@ export async function startProcess(options: {
   readonly log: RuntimeLog;
   readonly sabotage: Sabotage;
   readonly chats?: readonly Chat[];
+  /** Is added to the revision of every function. */
+  readonly upgrades?: number;
 }): Promise<Process> {
   const { chats = [], log, name, pace, ports: world, sabotage, time } = options;
   const store = sabotage.store?.(options.store) ?? options.store;
@@ -188,7 +190,10 @@ export async function startProcess(options: {
   const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "triggers" | "whyPod"> & { close: Stop }> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
-    const functions = withBudgets(await loadFunctions(undefined), config);
+    const functions = withBudgets(await loadFunctions(undefined), config).map((spec) => ({
+      ...spec,
+      revision: (spec.revision ?? 0) + (options.upgrades ?? 0),
+    }));
     const { worker, ports, guardsOver, stopped } = createSiteWorker(config, {
       ...{
         store: life.store,

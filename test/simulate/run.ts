@@ -23,6 +23,7 @@ const say = (line: string) => process.stdout.write(`${line}\n`);
 // Loaded late, so that a wrong argument is refused at once.
 const { withAlerts } = await import("./alerts.ts");
 const { historyOf, withMistakes, withOddSigns, withPoweroffs, withSickGpus } = await import("./happenings.ts");
+const { withUpgrades } = await import("./upgrades.ts");
 
 /** The queue of histories to simulate. */
 const waiting: { readonly asked: Asked; readonly answer: (answered: Answered) => void; readonly fail: (error: Error) => void }[] = [];
@@ -72,7 +73,7 @@ let acts = 0;
 let violations = 0;
 const told = new Set<string>();
 const answers = Array.from({ length: seeds }, (_, index) =>
-  ask({ history: withMistakes(withAlerts(withOddSigns(withSickGpus(withPoweroffs(historyOf(seed + index, days)))))) }),
+  ask({ history: withMistakes(withAlerts(withOddSigns(withSickGpus(withUpgrades(withPoweroffs(historyOf(seed + index, days))))))) }),
 );
 // Avoid unhandled rejections. The loop below throws the errors in order.
 for (const answer of answers) answer.catch(() => undefined);

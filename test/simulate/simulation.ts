@@ -157,6 +157,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
   const start = async (name: string) => {
     const process = await startProcess({
       ...{ name, config: configNow(), store: tapped(name), time, pace, sabotage },
+      upgrades: scene.upgrades,
       ports: { ...world.ports, supplies, ...(sabotage.talos && { talos: sabotage.talos(world.ports.talos) }) },
       chats: onCall ? [onCall.phones.chat] : [],
       // Each process gets a slightly different wall clock.
@@ -206,6 +207,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     );
   };
   const scene: Scene = {
+    upgrades: 0,
     retriesRequests: false,
     isRepaired: false,
     ...{ world, store, clock, observed, onCall, processes },

@@ -23,6 +23,8 @@ const shownFacts = new Set<Fact["is"]>([
   "inherited",
   "finished",
   "judged",
+  "interrupted",
+  "restarted",
 ]);
 
 const maxRepeats = 3;
