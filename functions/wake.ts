@@ -13,6 +13,7 @@ import { unneeded } from "./rules/journals.ts";
 export default defineFunction(
   {
     id: "wake",
+    revision: 1,
     ifInterrupted: beginningAnew,
     on: wakeRequested,
     uses: [

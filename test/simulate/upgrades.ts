@@ -7,15 +7,15 @@ export const ofLightsout = {
   "Lightsout is upgraded": {
     weight: 1,
     happen(scene, { nth }) {
-      const old = scene.processes.filter(({ state }) => state === "up");
-      for (const process of old) process.killAfter(1 + nth);
+      const up = () => scene.processes.filter(({ state }) => state === "up");
+      for (const process of up()) process.killAfter(1 + nth);
       scene.later(30, () => {
         scene.upgrades += 1;
-        for (const process of old) process.kill();
-        for (const _ of old) scene.start();
+        for (const process of up()) process.kill();
+        for (let count = 1 + (nth % 2); count > 0; count -= 1) scene.start();
       });
     },
-    tell: ({ nth }) => `every process of Lightsout dies ${1 + nth} calls later, and is started with a new revision of every function`,
+    tell: ({ nth }) => `every process of Lightsout dies ${1 + nth} calls later, and ${1 + (nth % 2)} start with a new revision of every function`,
   },
 } satisfies Record<string, Kind>;
 
