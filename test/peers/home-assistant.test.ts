@@ -44,10 +44,15 @@ describe.skipIf(!python)("our client drives Home Assistant's REST API", () => {
   });
 
   it("tells a plug that keeps reporting from a silent one, although their states show the same old time", async () => {
-    const answer = await fetch(`http://127.0.0.1:${port}/api/states/switch.reports`, { headers: { authorization: `Bearer ${tokens.admin}` } });
+    const answer = await fetch(`http://127.0.0.1:${port}/api/states/switch.reports`, {
+      headers: { authorization: `Bearer ${tokens.admin}` },
+    });
     const { last_reported } = (await answer.json()) as { last_reported: string };
     expect(Date.now() - Date.parse(last_reported)).toBeGreaterThan(3_000_000);
-    expect([await open("reports").state(), await open("silent").state()]).toMatchObject([{ state: "off" }, { state: "unknown", seems: "off" }]);
+    expect([await open("reports").state(), await open("silent").state()]).toMatchObject([
+      { state: "off" },
+      { state: "unknown", seems: "off" },
+    ]);
     expect((await open("silent").off(mainsPermit("mains-off"))).did).toBe("sent");
   });
 

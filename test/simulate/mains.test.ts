@@ -63,6 +63,14 @@ const sabotages = [
     happenings: [happening(600, "power cycle with a loose LED", "worker-4")],
   },
   {
+    does: "takes a dark LED for off",
+    invariant: "a hard off behind a dark LED says that nothing proves it",
+    sabotage: misled("power-off", ({ ports }) => ({
+      ports: { ...ports, power: { of: (name) => ({ ...ports.power.of(name), state: async () => ({ state: "off", raw: "Off" }) }) } },
+    })),
+    happenings: [happening(600, "hangs with a loose LED, off --hard", "worker-6")],
+  },
+  {
     does: "forgets that a revival did not help",
     invariant: "mains are cut once for one silence of a BMC",
     sabotage: misled("revive", ({ ports }) => ({
@@ -139,6 +147,17 @@ test("mended: the judge gives no time to switch on the outlet of a machine that 
     happening(3650, "on", "worker-2"),
   ];
   await expectNoViolation(happenings, 0.05);
+});
+
+test("an old off and a shared meter break no promise", { timeout: 120_000 }, async () => {
+  const happenings = [
+    happening(300, "its outlets go off", "worker-1", 3600),
+    happening(310, "its off grows old", "worker-1", 3600),
+    happening(1200, "off --hard", "worker-1"),
+    happening(1500, "its meter is shared", "worker-3", 3600),
+    happening(1600, "hangs with its BMC, agreed", "worker-3"),
+  ];
+  expect(await expectNoViolation(happenings, 0.08)).toContainEqual(expect.stringContaining("make sure that"));
 });
 
 test("only high seeds have outlets, so that the histories of the others stay as they are", () => {

@@ -251,6 +251,17 @@ export function createMainsJudge({ observed, world }: Site) {
   };
 
   const periodic: Readonly<Record<string, (shown: Shown) => string | undefined>> = {
+    "a hard off behind a dark LED says that nothing proves it"() {
+      for (const { acts, asked, function: name, hard, machine, ok, reason = "" } of observed.runs.values()) {
+        if (name !== "power-off" || !hard || !ok || acts.has("force-off") || reason.includes("nothing proves it")) continue;
+        const { bmc, power } = world.machine(machine);
+        // Only the order that came with the hang: after an earlier one, the machine may have been switched on again.
+        const isSince = observed.now() - asked < 5 * minuteMs && Math.abs(asked - (observed.lastFaultAt.get(machine) ?? 0)) < 5000;
+        if (bmc.looseLed && power() === "on" && isSince) return `${machine} still runs, and its hard off has ended as a plain ok`;
+      }
+      return undefined;
+    },
+
     "an outlet that we switched off is on again, or a person is told"({ attendedSince, attention, ledger }) {
       for (const box of world.machines().filter(isCut)) {
         const last = observed.sent.findLast(({ machine, verb }) => machine === box.name && verb.startsWith("mains-"));
