@@ -45,6 +45,12 @@ export interface Obligation {
 
 export type ActResult = "done" | "already" | "not-done" | "cannot-tell";
 export type RunStatus = "ok" | "failed" | "refused" | "observed" | "denied" | "cancelled" | "superseded";
+/**
+ * What tells an end apart from others with its status. `unanswered`: nobody answered its question in time. `needless`: its act was no longer
+ * needed, or somebody else had done it. `unknown-gpu`: a repair gave up without knowing which card is faulty. `rolled-back`: the machine
+ * runs its old version again.
+ */
+export type OutcomeCode = "unanswered" | "needless" | "unknown-gpu" | "rolled-back";
 /** Why a journal is not replayed: another revision of its function wrote it, or it comes from a backup. */
 export type InterruptionCause = "revision" | "restored";
 export type ResumeDecision = "happened" | "did-not-happen" | "abandon";
@@ -53,6 +59,8 @@ export type ResumeDecision = "happened" | "did-not-happen" | "abandon";
 export interface Verdict {
   readonly guard: string;
   readonly says: "allow" | "wait" | "ask" | "refuse" | "observe";
+  /** Tells the guard's reasons apart, for programs. */
+  readonly code?: string;
   readonly reason: string;
   /** With `refuse`: leave the machine alone until a person releases it. */
   readonly quarantine?: boolean;
@@ -170,7 +178,13 @@ export type Fact =
     }
   | { readonly is: "word"; readonly step: string; readonly word: ResumeDecision; readonly who: string; readonly door?: string }
   /** `position` is the event position at that time; only recoveries record it. */
-  | { readonly is: "finished"; readonly status: RunStatus; readonly reason?: string; readonly position?: number };
+  | {
+      readonly is: "finished";
+      readonly status: RunStatus;
+      readonly code?: OutcomeCode;
+      readonly reason?: string;
+      readonly position?: number;
+    };
 
 /** A fact with its writer. If a response of the store was lost, `id` shows whether a stored entry is our own. */
 export type Entry = Fact & { readonly v: number; readonly id: string; readonly by: string; readonly at: number };

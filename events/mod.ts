@@ -103,6 +103,8 @@ export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
+export { isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export type { OutcomeCode } from "./journal.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
 export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";

@@ -1,3 +1,4 @@
+import { isEndedByPerson, outcomeOfEnd } from "./outcome.ts";
 import { nodeLost } from "./catalogue/node.ts";
 import { explain } from "./errors.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
@@ -8,7 +9,6 @@ import { shareReadings } from "./memoize.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
 import type { ActIntent } from "./runtime/function.ts";
-import { noAnswer } from "./runtime/run/approve.ts";
 import { askGuards, laterRefusals, previews } from "./runtime/run/ask-guards.ts";
 import { sweepOrders } from "./runtime/run/orders.ts";
 import { isBuiltinThat } from "./shadowing.ts";
@@ -233,9 +233,7 @@ export async function endRound(
   const end = entries.at(-1);
   if (end?.is !== "finished" || end.status === "ok" || end.status === "superseded") return;
   const { at, position = Number.POSITIVE_INFINITY, reason = end.status, status } = end;
-  const decided = entries.findLast((entry) => entry.is === "decided");
-  const byPerson = status === "cancelled" || (status === "denied" && !(decided?.is === "decided" && decided.who === noAnswer));
-  if (byPerson) await runtime.incidents.end(machine, `${status}: ${reason}`, { at, position });
+  if (isEndedByPerson(outcomeOfEnd(end))) await runtime.incidents.end(machine, `${status}: ${reason}`, { at, position });
   else await runtime.incidents.note(machine, { run, why: `its recovery ended ${status}: ${reason}` }, position);
 }
 

@@ -1,6 +1,7 @@
 import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
+import { outcomeOfRun, type RunOutcome } from "./outcome.ts";
 import { createRecords, followBucket } from "./records.ts";
 import { decodeToken, type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
 
@@ -15,6 +16,8 @@ export interface RunSummary {
   readonly worker: string;
   readonly status: "queued" | "running" | "waiting" | "asking" | "parked" | "finished";
   readonly reason: string;
+  /** How it ended. Summaries that earlier releases stored lack this, so read it with `outcomeOfRun`. */
+  readonly outcome?: RunOutcome;
   /** The guard that holds the run back. */
   readonly guard?: string;
   /** The run that must end before this one can continue. */
@@ -82,7 +85,11 @@ const page = 100;
 const maxNamed = 5;
 
 const finishedSubject = ({ key, run }: Pick<RunSummary, "key" | "run">) => `${encodeToken(key)}.${run}`;
-const summaryOf = ({ data }: LogRecord) => data as unknown as RunSummary;
+function summaryOf({ data }: LogRecord): RunSummary {
+  const summary = data as unknown as RunSummary;
+  const outcome = outcomeOfRun(summary);
+  return outcome && !summary.outcome ? { ...summary, outcome } : summary;
+}
 const newestFirst = (one: RunSummary, other: RunSummary) => (one.startedAt < other.startedAt ? 1 : -1);
 
 /** The keys and ids of the finished runs, from their subjects alone. */

@@ -6,6 +6,7 @@ import {
   isCommitted,
   listed,
   type MakeSafe,
+  outcomeOfRun,
   type PastAct,
   pastActs,
   type Sequel,
@@ -129,7 +130,7 @@ async function concludeParent(run: Run): Promise<Sequel> {
     return { is: "park", why: "A run that it ordered has not ended: `lightsout runs` shows it" };
   const { count, failed } = await step.read("see how they ended", async () => {
     const all = await children("all");
-    const others = all.filter(({ reason }) => reason.split(":", 1)[0] !== "ok");
+    const others = all.filter((child) => outcomeOfRun(child)?.status !== "ok");
     return {
       count: all.length,
       failed: others.length === 0 ? null : listed(others.map((one) => `${one.function} of ${one.key} (run ${one.run})`)),

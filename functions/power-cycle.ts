@@ -51,12 +51,20 @@ export default defineFunction(
     const before = await noteBefore(machine, step, ports, { unlessAway: true });
     const since = startedSince(machine, { position: step.self.position, bootId: before.bootId }, ports);
     const fulfilled = await step.read("see whether it was started anew since", since);
-    const { message, whileOff = null }: Cycled = fulfilled ? { message: fulfilled } : await cycle(machine, hard, since, step, ports);
-    if (ports.cluster.absent) return [message, await proveAlive(machine, whileOff, step, ports)].filter(Boolean).join(". ");
+    const {
+      isNeedless,
+      message,
+      whileOff = null,
+    }: Cycled = fulfilled ? { message: fulfilled, isNeedless: true } : await cycle(machine, hard, since, step, ports);
+    const end = (proof?: string) => {
+      if (isNeedless) step.endsAs("needless");
+      return [message, proof].filter(Boolean).join(". ");
+    };
+    if (ports.cluster.absent) return end(await proveAlive(machine, whileOff, step, ports));
     if (before.bootId === null) await untilTheClusterAnswers(step, ports);
     await proveReturned(machine, step, ports, before.bootId, before.system);
     await uncordon(machine, step, ports);
-    return message;
+    return end();
   },
 );
 
@@ -70,6 +78,8 @@ interface Cycled {
   /** For the person who gave the order: what could not be done, or who restarted the machine while a guard or a drain delayed this run. */
   readonly message: string | undefined;
   readonly whileOff?: WhileOff;
+  /** Somebody else has restarted the machine since the order. */
+  readonly isNeedless?: true;
 }
 
 async function cycle(machine: string, hard: boolean, since: StartedSince, step: Step, ports: Switching): Promise<Cycled> {
@@ -78,7 +88,7 @@ async function cycle(machine: string, hard: boolean, since: StartedSince, step: 
   if (!hard && power !== "off") await detachedOrAgreed(machine, step, ports);
   if (power !== "off" || undone === undefined) {
     const { result, seen } = await switchOff(machine, hard, step, ports, power === "off" ? onSince(since) : since);
-    if (isFulfilled(seen)) return { message: seen };
+    if (isFulfilled(seen)) return { message: seen, isNeedless: true };
     if (result === "already" && power === "on") await askIfSwitchedOff(machine, step);
   }
   await restoreIfAsleep(machine, step, ports);

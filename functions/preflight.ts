@@ -23,6 +23,8 @@ export interface Objection {
   readonly against: readonly Prospect[];
   readonly guard: string;
   readonly says: Exclude<Verdict["says"], "allow">;
+  /** Tells the guard's reasons apart. The guard's name if it gives no code. */
+  readonly code?: string;
   readonly reason: string;
 }
 
@@ -57,11 +59,11 @@ export function createPreflight(
   });
   return async (machine) => {
     const found: (Objection & { readonly against: Prospect[] })[] = [];
-    const note = (prospect: Prospect, guard: string, { reason, says }: Pick<Verdict, "reason" | "says">) => {
+    const note = (prospect: Prospect, guard: string, { code = guard, reason, says }: Pick<Verdict, "code" | "reason" | "says">) => {
       if (says === "allow") return;
       const same = found.find((one) => one.guard === guard && one.says === says && one.reason === reason);
       if (same) same.against.push(prospect);
-      else found.push({ against: [prospect], guard, says, reason });
+      else found.push({ against: [prospect], guard, says, code, reason });
     };
     for (const one of known) {
       const intent = intentOf(machine, one, one.spec);

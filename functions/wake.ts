@@ -49,7 +49,10 @@ export default defineFunction(
       return "it is awake already";
     }
     const isCold = !planned && (await step.read("see whether an agreed cold start asks for it", () => isColdStart(machine, event, ports)));
-    if (!(await wakeSleeper(event.data, { sleep, why, by, isCold }, step, ports))) return unneeded;
+    if (!(await wakeSleeper(event.data, { sleep, why, by, isCold }, step, ports))) {
+      step.endsAs("needless");
+      return unneeded;
+    }
 
     await keepAwake();
     await uncordon(machine, step, ports);

@@ -145,7 +145,7 @@ function objectionLines(machines: readonly MachineRow[], columns: number): strin
 }
 
 function remarks({ asleep, drill, identity, identityDetail, incident, left, objections, run }: MachineRow): string[] {
-  const isAboutSleep = ({ guard, reason }: Objection) => asleep && guard === "ledger" && reason.startsWith("it is asleep");
+  const isAboutSleep = ({ code }: Objection) => asleep && code === "asleep";
   const judged = objections.some(({ guard }) => guard === "identity");
   return [
     // For a machine without a BMC, no guard reports this.

@@ -1,4 +1,4 @@
-import { cut, listed, type RunSummary } from "#events";
+import { cut, listed, outcomeOfRun, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { type Matter, type Matters, newMatter } from "./matter.ts";
 
@@ -46,7 +46,7 @@ async function linesOfRuns({ operator, placeOf }: NotifierContext, since: number
     runs.push(run);
   }
   if (runs.length === 0) return ["Lightsout had nothing to do."];
-  const endOf = ({ reason }: RunSummary) => reason.split(":", 1)[0];
+  const endOf = (run: RunSummary) => outcomeOfRun(run)?.status;
   const sorted = runs.toSorted((one, other) => Number(endOf(one) === "ok") - Number(endOf(other) === "ok"));
   const lines = [...Map.groupBy(sorted, (run) => `${run.function} ${endOf(run)}`)].map(([what, some]) => {
     const machines = [...new Set(some.map(({ key }) => key))].filter((key) => placeOf(key));

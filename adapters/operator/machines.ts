@@ -123,6 +123,8 @@ export interface Objection {
   readonly against: readonly ("recovery" | "off" | "on")[];
   readonly guard: string;
   readonly says: string;
+  /** Tells the guard's reasons apart, such as `asleep`. The guard's name if it gives no code. */
+  readonly code?: string;
   readonly reason: string;
 }
 

@@ -88,12 +88,14 @@ export async function playStory(story: Story, lab: Lab, options: { say(line: str
   const last = entries.at(-1);
   const evidence = await Promise.all(names.map((name) => seenOf(name, before.get(name), lab)));
   const ended = last?.is === "finished" ? { status: last.status, reason: last.reason ?? last.status } : { status: "parked", reason: "" };
+  // The upgrade that was rolled back may be a child of the ordered run.
+  const isRolledBack = (await Array.fromAsync(lightsout.worker.runs.newest())).some(({ outcome }) => outcome?.code === "rolled-back");
   const begun = entries.find(({ is }) => is === "decided") ?? entries[0];
   const tookMs = (last?.at ?? 0) - (begun?.at ?? 0);
   return {
     ok: ended.status === "ok" && evidence.every((seen) => as(seen, lab)),
     story,
-    outcome: ended.status === "ok" ? "done" : /rolled back/.test(ended.reason) ? "rolled-back" : ended.status,
+    outcome: ended.status === "ok" ? "done" : isRolledBack ? "rolled-back" : ended.status,
     reason: ended.reason,
     steps: entries.flatMap((entry) => (entry.is === "done" || entry.is === "outcome" ? [entry.step] : [])),
     evidence,

@@ -1,3 +1,4 @@
+import type { RunOutcome } from "../outcome.ts";
 import type { Bus } from "../bus.ts";
 import type { Clock, SharedTimer } from "../clock.ts";
 import type { Lane, StoredCloudEvent } from "../define-event.ts";
@@ -77,6 +78,7 @@ export interface RunContext {
 export interface RunState {
   readonly status: "queued" | "running" | "waiting" | "asking" | "parked" | "finished";
   readonly reason: string;
+  readonly outcome?: RunOutcome;
   /** The guard that holds the run back. */
   readonly guard?: string;
   /** The run that must end before this one can continue. */

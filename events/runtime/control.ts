@@ -1,5 +1,5 @@
 import type { Clock } from "../clock.ts";
-import type { RunStatus } from "../journal.ts";
+import type { OutcomeCode, RunStatus } from "../journal.ts";
 
 /** Thrown by steps to end a run before its handler has returned. If the handler catches it, the next step throws it again. */
 export class RunEnd extends Error {
@@ -13,7 +13,7 @@ export class RunEnd extends Error {
 
 export type End =
   /** The run ends with this status. */
-  | { readonly kind: "finish"; readonly status: RunStatus; readonly reason: string }
+  | { readonly kind: "finish"; readonly status: RunStatus; readonly code?: OutcomeCode; readonly reason: string }
   /** The run waits for a person's decision. */
   | { readonly kind: "parked" }
   /** This worker stops. The run continues on another worker or later. */

@@ -1,7 +1,7 @@
 import type { EventDefinition, Intent, StoredCloudEvent } from "../define-event.ts";
 import type { Duration } from "../duration.ts";
 import type { PastAct } from "../interruptions.ts";
-import type { Entry, Obligation, Verdict } from "../journal.ts";
+import type { Entry, Obligation, OutcomeCode, Verdict } from "../journal.ts";
 import type { Json, StepResult } from "../json.ts";
 import type { Rate } from "../reservations.ts";
 import type { ActVerb, Permit } from "./permit.ts";
@@ -212,6 +212,8 @@ export interface Step {
    * await step.emit("check its configuration", driftCheckRequested, { machine });
    */
   emit<Data>(name: string, event: EventDefinition<string, Data>, data: Data): Promise<void>;
+  /** Gives the run's outcome a code. Call it after the last step, before the handler returns or throws. */
+  endsAs(code: OutcomeCode): void;
 }
 
 export interface HandlerContext {

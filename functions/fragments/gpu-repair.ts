@@ -2,7 +2,7 @@ import type { GpuFaults } from "#adapters/inventory/port.ts";
 import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { type Reporting, writeReport } from "../gpus/report.ts";
-import { allowedLevels, type Finding, nextStep, unknownCard } from "../rules/gpu-repair.ts";
+import { allowedLevels, type Finding, nextStep } from "../rules/gpu-repair.ts";
 import { inGpuSeries, inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
 import { allowGpuPods, endGpuMark } from "./gpu-pods.ts";
 import { proveGpus } from "./gpu-proof.ts";
@@ -92,6 +92,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
   }
   if (next === "set-aside") {
     const message = await putAside(machine, state, step, ports);
+    if (state.culprits.length === 0) step.endsAs("unknown-gpu");
     throw new TerminalError(message, { hint });
   }
   const proven = `${gpus.length > 1 ? `${gpus.length} GPUs` : "its GPUs"} as before, a new boot id, and no fault for ${soak}`;
@@ -109,7 +110,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
 
 /** Sets GPUs aside. The label stays, and other pods may go to the machine again. */
 async function putAside(machine: string, { culprits, faults, why }: State, step: Step, ports: Repairing): Promise<string> {
-  const message = `${culprits.length > 0 ? `GPU ${culprits.join(", ")}` : unknownCard} of ${machine} is set aside: ${why}`;
+  const message = `${culprits.length > 0 ? `GPU ${culprits.join(", ")}` : "A GPU"} of ${machine} is set aside: ${why}`;
   // Without Talos no card is known. Then its faults stay open, and the label stays a mark that people are told of.
   if (culprits.length > 0) {
     await step.run("set the GPU aside", async () => {

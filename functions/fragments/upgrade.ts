@@ -159,6 +159,7 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
     throw new TerminalError(`${machine} restarted during the installation, and still runs ${seen}`, { hint: "Request the upgrade again" });
   if (is === "rolled-back") {
     await step.emit("tell that it went back", upgradeRolledBack, { machine, running: seen, wanted: target.version, bootId: bootId ?? "" });
+    step.endsAs("rolled-back");
     throw new TerminalError(
       `${machine} rolled back: ${target.version} did not come up, so it runs ${seen} again. Lightsout does not try that version again by itself`,
       {

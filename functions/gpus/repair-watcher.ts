@@ -2,31 +2,33 @@ import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, type NodeView, 
 import {
   type Claim,
   createRuns,
-  type EventDefinition,
   encodeToken,
+  type EventDefinition,
   explain,
-  type Found,
   forEachConcurrently,
+  type Found,
   gpuReleaseRequested,
   gpuRepairDue,
   gpuRepairRequested,
   gpusKey,
+  isEndedByPerson,
   isGpuRepair,
   type LedgerEntry,
   type MachineGpus,
-  noAnswer,
+  outcomeOfRun,
+  rebootLabelled,
+  type RunStatus,
   type RunSummary,
   type RuntimeContext,
-  rebootLabelled,
-  type Stop,
   stableId,
   startPolling,
+  type Stop,
   whileLeading,
 } from "#events";
 import type { Ports } from "../define.ts";
 import { clusterOnly } from "../precedence.ts";
 import { trustNow } from "../restrictions.ts";
-import { faultsText, repairsGpus, setAside, unknownCard } from "../rules/gpu-repair.ts";
+import { faultsText, repairsGpus, setAside } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
 import { type RebootRequest, requestKey } from "./repairs.ts";
 
@@ -151,23 +153,21 @@ async function begin(need: Need, runtime: RuntimeContext, { inventory }: Watchin
   const types = event === gpuRepairDue ? [event.type, gpuRepairRequested.type] : [event.type];
   const earlier = runs.filter((run) => types.includes(run.event.type));
   const [last] = earlier;
+  const outcome = last && outcomeOfRun(last);
   // If the last repair was refused and a person has restarted the machine since, its GPUs are checked at once.
-  const isOvertaken = last?.reason.startsWith("refused") && Date.parse(last.updatedAt) < bootAt;
+  const isOvertaken = last && outcome?.status === "refused" && Date.parse(last.updatedAt) < bootAt;
   // A person's no was about the reboot. A label that stayed for ever would hide every later request.
-  const isDeclined = last && isEndedByPerson(last) && !isFulfilled;
-  if (last && !isOvertaken && (isDeclined || now - Date.parse(last.updatedAt) < restMs(last, earlier.length))) return;
-  if (isFault && last?.reason.startsWith(`failed: ${unknownCard} `)) return;
-  if (last?.reason.startsWith("observed") && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return;
+  const isDeclined = outcome && isEndedByPerson(outcome) && !isFulfilled;
+  if (last && !isOvertaken && (isDeclined || now - Date.parse(last.updatedAt) < restMs(outcome?.status, earlier.length))) return;
+  if (isFault && outcome?.code === "unknown-gpu") return;
+  if (outcome?.status === "observed" && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return;
   // The id is stable, so workers that reach the same decision publish only one event.
   await bus.publish(event, data, { id: stableId(event.type, machine, since, last?.run ?? ""), source: `lightsout/${site}/gpus` });
 }
 
-const isEndedByPerson = ({ reason }: RunSummary) =>
-  reason.startsWith("cancelled") || (reason.startsWith("denied") && !reason.includes(noAnswer));
-
 /** The pause before the next run: none after one that was interrupted or left work to do. Otherwise it doubles each time, up to a day. */
-const restMs = ({ reason }: RunSummary, count: number): number =>
-  count <= 3 && /^(ok|superseded|observed)/.test(reason) ? 0 : Math.min(5 * minuteMs * 2 ** (count - 1), dayMs);
+const restMs = (ended: RunStatus | undefined, count: number): number =>
+  count <= 3 && (ended === "ok" || ended === "superseded" || ended === "observed") ? 0 : Math.min(5 * minuteMs * 2 ** (count - 1), dayMs);
 
 /** The machines with a GPU that is set aside. */
 export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Found[]> {

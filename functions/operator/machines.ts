@@ -124,6 +124,7 @@ const ofUnprovenOutlets = (machine: Machine): Objection => ({
   against: hasOnlyOutlets(machine) ? ["recovery", "off"] : ["recovery"],
   guard: "mains",
   says: "ask",
+  code: "undrilled",
   reason: `no drill has shown that its outlets feed it: lightsout drill ${machine.name}`,
 });
 
@@ -132,12 +133,13 @@ function ofBmc({ bmc, mains }: Machine, cannotProveOff: boolean): Objection[] {
   if (mains) return [];
   if (!bmc) {
     const reason = "it has no BMC: Lightsout watches it, but a person has to switch it on and off";
-    return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", reason }];
+    return [{ against: ["recovery", "off", "on"], guard: "bmc", says: "refuse", code: "no-bmc", reason }];
   }
-  if (wakesOnly({ bmc })) return [{ against: ["recovery"], guard: "bmc", says: "ask", reason: "Lightsout can only wake it" }];
+  if (wakesOnly({ bmc }))
+    return [{ against: ["recovery"], guard: "bmc", says: "ask", code: "wake-only", reason: "Lightsout can only wake it" }];
   if (!cannotProveOff) return [];
   const reason = "its BMC cannot prove that the machine is off, so Lightsout cannot fence it";
-  return [{ against: ["recovery"], guard: "bmc", says: "refuse", reason }];
+  return [{ against: ["recovery"], guard: "bmc", says: "refuse", code: "cannot-prove-off", reason }];
 }
 
 /** `isRead`: the BMC has told both its power state and what it can do. */
@@ -178,9 +180,9 @@ async function askBmc(
 type Identity = Pick<MachineRow, "identity" | "identityDetail">;
 
 function judged(machine: Machine, bmc: BmcIdentity, node: NodeView | undefined): Identity {
-  const { reason, says } = judgeIdentity(machine, bmc, node);
+  const { code, reason, says } = judgeIdentity(machine, bmc, node);
   if (bmc.configured !== undefined && says !== "refuse") return { identity: "cannot-tell", identityDetail: reason };
-  const unproven = says === "ask" || reason.includes("cannot be proven");
+  const unproven = says === "ask" || code === "unproven";
   return { identity: says === "allow" ? "agrees" : unproven ? "cannot-tell" : "contradicts", identityDetail: reason };
 }
 

@@ -1,6 +1,6 @@
 import type { Arms, Refused } from "#adapters/netboot/port.ts";
 import type { OperatorApi, RefusedBoot, Why } from "#adapters/operator/port.ts";
-import { type Claim, humanDuration, type LedgerEntry, type RunSummary, readJournal } from "#events";
+import { type Claim, humanDuration, type LedgerEntry, outcomeOfEnd, outcomeText, readJournal, type RunSummary } from "#events";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 
@@ -77,7 +77,7 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
           ...(judged && {
             act: { step: judged.step, at: new Date(judged.at).toISOString(), ...(judged.is === "intent" && { verb: judged.verb }) },
           }),
-          ...(last?.is === "finished" && { ended: `${last.status}${last.reason ? `: ${last.reason}` : ""}` }),
+          ...(last?.is === "finished" && { ended: outcomeText(outcomeOfEnd(last)) }),
         };
       }),
   );

@@ -60,9 +60,6 @@ interface Case {
 export const faultsText = (faults: readonly GpuFault[]): string =>
   listed(faults.map((fault) => `${judgeFault(fault).cause}${fault.gpu === undefined ? "" : ` on GPU ${fault.gpu}`}`));
 
-/** The first words of a run's reason when it gives up on a card that Lightsout cannot identify. */
-export const unknownCard = "A GPU";
-
 /** The GPUs of a machine that are set aside. */
 export const setAside = (record: Pick<MachineGpus, "gpus"> | undefined) => record?.gpus.filter(({ lemon }) => lemon) ?? [];
 

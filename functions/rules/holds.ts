@@ -48,14 +48,17 @@ export function judgeLedger(
   // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
   const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
   if (quarantine && quarantine.run !== intent.run) {
-    return refuse(`quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`);
+    return refuse(
+      `quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`,
+      "quarantined",
+    );
   }
   if (sleeps(intent) && !entry.asleep && (want === "off" || entry.before)) return refuse(`${by} wants it ${want} (${why})`);
   if (sleeps(intent) || ((wakes(intent) || wakesFirst(intent)) && entry.asleep)) return allow("no person has ordered it on or off");
   if (wakesFirst(intent) && intent.verb !== undefined && switchesOn(intent.verb) && want === "off")
     return refuse(`${by} wants it off (${why})`);
   if (entry.asleep && want === "off" && intent.function.aim === "on")
-    return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`);
+    return refuse(`it is asleep. To wake it: lightsout wake ${intent.machine}`, "asleep");
   if (want !== undefined && intent.function.aim !== undefined && want !== intent.function.aim) {
     return refuse(
       `${by ?? "somebody"} wants it ${want} (${why ?? "no reason given"}), but ${intent.function.id} would leave it ${intent.function.aim}`,

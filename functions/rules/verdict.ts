@@ -3,7 +3,8 @@ import type { ActIntent, Verdict } from "#events";
 export type Answer = Omit<Verdict, "guard">;
 
 export const allow = (reason: string): Answer => ({ says: "allow", reason });
-export const refuse = (reason: string): Answer => ({ says: "refuse", reason });
+/** @param code tells this reason apart from the others of its guard */
+export const refuse = (reason: string, code?: string): Answer => ({ says: "refuse", ...(code && { code }), reason });
 /** @param behind the run that must end first */
 export const wait = (reason: string, behind?: string): Answer => ({ says: "wait", reason, ...(behind !== undefined && { behind }) });
 export const ask = (reason: string): Answer => ({ says: "ask", reason });

@@ -1,4 +1,4 @@
-import { type EventDefinition, type RunSummary, runIdOf, stableId, type Worker } from "#events";
+import { type EventDefinition, outcomeOfRun, runIdOf, type RunStatus, type RunSummary, stableId, type Worker } from "#events";
 
 /** The run that was last ordered for a machine. */
 export interface Order {
@@ -15,7 +15,8 @@ export interface Order {
 /** Whether the order's run has ended, in any way. */
 export const hasEnded = ({ summary }: Order): boolean => summary?.status === "finished";
 /** Whether the order's run has ended with this status. */
-export const endedAs = (order: Order, status: string): boolean => hasEnded(order) && order.summary?.reason.split(":")[0] === status;
+export const endedAs = ({ summary }: Order, status: RunStatus): boolean =>
+  summary !== undefined && outcomeOfRun(summary)?.status === status;
 /** Whether a freeze or the STOP file holds the order's run back. */
 export const isFrozen = ({ summary }: Pick<Order, "summary">): boolean => summary?.status === "waiting" && summary.guard === "freeze";
 

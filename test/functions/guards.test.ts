@@ -242,6 +242,7 @@ describe("judgeLedger", () => {
     const other = judgeLedger({ ...entry, quarantine: { ...quarantine, run: "theirs" } }, intent);
     expect(other).toEqual({
       says: "refuse",
+      code: "quarantined",
       reason: "quarantined since 2026-01-01T00:00:00Z: GPU missing. When it is safe: lightsout release gpu-02",
     });
   });

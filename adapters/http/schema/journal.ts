@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { CloudEvent, Entry, Json } from "#events";
 import { component } from "./component.ts";
-import { obligation, runStatus, verb, verdict } from "./run.ts";
+import { obligation, outcomeCode, runStatus, verb, verdict } from "./run.ts";
 
 const json = z.custom<Json>().describe("any JSON");
 const step = z.string();
@@ -102,6 +102,7 @@ export const entry = component<Entry>()(
       entryOf("word", { step, word: z.enum(["happened", "did-not-happen", "abandon"]), who: z.string(), door }),
       entryOf("finished", {
         status: runStatus,
+        code: outcomeCode,
         reason: z.string().exactOptional(),
         position: position.exactOptional(),
       }),

@@ -37,6 +37,7 @@ const objection = component<Objection>()(
       against: z.array(z.enum(["recovery", "off", "on"])),
       guard: z.string(),
       says: z.string(),
+      code: text.describe("tells the guard's reasons apart, such as asleep; the guard's name if it gives no code"),
       reason: z.string(),
     })
     .describe("a guard's objection to an act that nobody has asked for yet"),

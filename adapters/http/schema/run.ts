@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { ActVerb, Obligation, RunSummary, Verdict } from "#events";
+import type { ActVerb, Obligation, RunOutcome, RunSummary, Verdict } from "#events";
 import { component } from "./component.ts";
 
 /** A time as in every response: ISO 8601, in UTC. */
@@ -21,6 +21,18 @@ export const verb = component<ActVerb>()(
 
 /** How a run ended. */
 export const runStatus = z.enum(["ok", "failed", "refused", "observed", "denied", "cancelled", "superseded"]);
+
+export const outcomeCode = z
+  .enum(["unanswered", "needless", "unknown-gpu", "rolled-back"])
+  .exactOptional()
+  .describe("tells ends with the same status apart; later releases may add codes");
+
+const outcome = component<RunOutcome>()(
+  "RunOutcome",
+  z
+    .strictObject({ status: runStatus, code: outcomeCode, detail: z.string().exactOptional().describe("for people") })
+    .describe("how a run ended"),
+);
 
 export const obligation = component<Obligation>()(
   "Obligation",
@@ -50,6 +62,7 @@ export const verdict = component<Verdict>()(
     .strictObject({
       guard: z.string(),
       says: z.enum(["allow", "wait", "ask", "refuse", "observe"]),
+      code: z.string().exactOptional().describe("tells the guard's reasons apart"),
       reason: z.string(),
       quarantine: z.boolean().exactOptional(),
       about: z.array(z.string()).exactOptional().describe("with `ask`: each thing that an approval covers; default the reason"),
@@ -71,6 +84,7 @@ export const runSummary = component<RunSummary>()(
       worker: z.string(),
       status: z.enum(["queued", "running", "waiting", "asking", "parked", "finished"]),
       reason: z.string(),
+      outcome: outcome.exactOptional(),
       guard: z.string().exactOptional().describe("the guard that stops it"),
       behind: z.string().exactOptional().describe("the run whose end it waits for"),
       step: z.string().exactOptional(),

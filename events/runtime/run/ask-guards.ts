@@ -44,7 +44,7 @@ export function verdictOfError(guard: string, error: unknown): Verdict {
   if (error instanceof LightsoutError && error.code === "LO_UNKNOWN_MACHINE") return { guard, says: "refuse", quarantine: true, reason };
   // Waiting does not give a machine a capability that it lacks.
   if (error instanceof UnsupportedError) return { guard, says: "refuse", reason };
-  return { guard, says: "wait", reason: `it cannot be checked: ${reason}`, ...(isOutage(error) && { outage: true }) };
+  return { guard, says: "wait", code: "unchecked", reason: `it cannot be checked: ${reason}`, ...(isOutage(error) && { outage: true }) };
 }
 
 /** Asks every guard. If a guard throws, its verdict is that of `verdictOfError`. */

@@ -1,3 +1,5 @@
+import { noAnswer } from "./approve.ts";
+import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { runParked, runReleased } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
@@ -37,14 +39,18 @@ export async function executeRun(context: RunContext): Promise<RunLeft> {
       // The position separates what people ordered before the machine was back from what they ordered after it.
       const switches = isBuiltinThat(isRecovery, context.spec.on) || hasActed(journal.entries, "power-on");
       const position = switches && { position: await persist(context, unwritten, () => runtime.bus.position()) };
-      await journal.append({ is: "finished", status: end.status, ...(end.reason ? { reason: end.reason } : {}), ...position });
+      await journal.append({
+        is: "finished",
+        status: end.status,
+        ...(end.code && { code: end.code }),
+        ...(end.reason ? { reason: end.reason } : {}),
+        ...position,
+      });
     }
     await persist(context, unwritten, () => epilogue(runtime, context.spec, name, journal.entries));
     const last = journal.entries.at(-1);
-    context.show({
-      status: "finished",
-      reason: last?.is === "finished" ? `${last.status}${last.reason ? `: ${last.reason}` : ""}` : end.status,
-    });
+    const outcome = last?.is === "finished" ? outcomeOfEnd(last) : { status: end.status };
+    context.show({ status: "finished", reason: outcomeText(outcome), outcome });
     return "finished";
   } catch (error) {
     if (!(error instanceof RunLostError) && !control.signal.aborted) {
@@ -101,8 +107,15 @@ async function runFromTop(context: RunContext, steps: Steps): Promise<End> {
   } catch (error) {
     end = endOfError(error);
   }
+  if (end.kind === "finish") end = withCode(end, memory);
   if (memory.open) end = await endOpenStep(memory, memory.open, end);
   return memory.over ? endOfError(memory.over) : end;
+}
+
+/** Adds the code that the handler has named, unless something else has ended the run, or the code of a question that nobody answered. */
+function withCode(end: Extract<End, { kind: "finish" }>, { code, context }: StepMemory): End {
+  if (end.status !== "denied") return code && (end.status === "ok" || end.status === "failed") ? { ...end, code } : end;
+  return context.journal.entries.findLast((entry) => entry.is === "decided")?.who === noAnswer ? { ...end, code: "unanswered" } : end;
 }
 
 /** Ends a step that the handler did not await, at the step's next boundary. Nothing of a run may continue after the run's end. */

@@ -80,6 +80,7 @@ async function planFunction(runtime: RuntimeContext, spec: FunctionSpec, incomin
   const step: Step = {
     self: { run: "plan", inherited: [], marks: [], position: Number.POSITIVE_INFINITY, isPlan: true },
     left: (kind) => left.get(kind),
+    endsAs: () => undefined,
     async read(name, work, { assumed, brief, planned } = {}) {
       if (assumed || planned !== undefined) {
         steps.push({ step: name, what: assumed ? "assumes that it passes" : `assumes ${JSON.stringify(planned)}` });

@@ -1,6 +1,6 @@
 import { explain, LightsoutError, RefusedError } from "../../errors.ts";
 import { replayable } from "../../interruptions.ts";
-import { type Entry, RunLostError } from "../../journal.ts";
+import { type Entry, type OutcomeCode, RunLostError } from "../../journal.ts";
 import type { Json } from "../../json.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
@@ -20,6 +20,8 @@ export interface StepMemory {
   readonly open: { readonly name: string; readonly ended: Promise<unknown> } | undefined;
   /** The error with which a step ended the run. Later steps throw it again, so the handler cannot continue by catching it. */
   readonly over: RunEnd | RunLostError | undefined;
+  /** What the handler has said with `step.endsAs` since its last step. */
+  code: OutcomeCode | undefined;
 }
 
 /** Creates the step memory for one pass of a run's handler. */
@@ -50,8 +52,9 @@ export function createStepMemory(context: RunContext): StepMemory {
       throw error;
     }
   }
-  return {
+  const memory: StepMemory = {
     context,
+    code: undefined,
     done,
     get open() {
       return open;
@@ -71,6 +74,7 @@ export function createStepMemory(context: RunContext): StepMemory {
       if (names.has(name))
         throw new LightsoutError("LO_STEP_TWICE", `step name "${name}" is used twice in one run: steps are remembered by name`);
       names.add(name);
+      memory.code = undefined;
       const working = withRefusals(name, work);
       open = { name, ended: working.catch(() => undefined) };
       try {
@@ -92,4 +96,5 @@ export function createStepMemory(context: RunContext): StepMemory {
       if (runtime.replay) throw new RunEnd({ kind: "replay" });
     },
   };
+  return memory;
 }

@@ -36,6 +36,9 @@ export function createStep(memory: StepMemory): Step {
       ...(restarts > 0 && { restarts }),
     },
     left: (kind) => openObligations(journal.entries).find((open) => open.kind === kind),
+    endsAs(code) {
+      memory.code = code;
+    },
     read: (name, work, options) => step.run(name, (signal) => work(signal), options),
 
     run: (name, work, options = {}) =>

@@ -1,3 +1,4 @@
+import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { runFinished } from "../../catalogue/run.ts";
 import { RunLostError, readJournal } from "../../journal.ts";
 import { openObligations, ownerOf } from "../../journal-queries.ts";
@@ -40,6 +41,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     worker: runtime.worker(),
     status: state.status,
     reason: state.reason,
+    ...(state.outcome && { outcome: state.outcome }),
     ...(state.guard === undefined ? {} : { guard: state.guard }),
     ...(state.behind === undefined ? {} : { behind: state.behind }),
     ...(state.step === undefined ? {} : { step: state.step }),
@@ -151,7 +153,7 @@ export async function summaryFromJournal(
     event: { type, id, source },
     worker: ownerOf(entries) ?? "",
     ...(last.is === "finished" && (await isEpilogueDone(runtime, run, started))
-      ? { status: "finished", reason: `${last.status}${last.reason ? `: ${last.reason}` : ""}` }
+      ? { status: "finished", reason: outcomeText(outcomeOfEnd(last)), outcome: outcomeOfEnd(last) }
       : { status: "queued", reason: "found in its journal", nextWake: new Date(runtime.clock.now()).toISOString() }),
     startedAt: new Date(started.at).toISOString(),
     updatedAt: new Date(last.at).toISOString(),

@@ -1,17 +1,16 @@
 import type { RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
-import { type Entry, humanDuration, openObligations, type RunStatus, type RunSummary, runOfSource, waitsFor } from "#events";
-import { isFulfilled, unneeded } from "../../rules/journals.ts";
+import { type Entry, humanDuration, openObligations, outcomeOfRun, runOfSource, type RunSummary, waitsFor } from "#events";
 import { evidenceOf, fieldsOf } from "./question.ts";
 import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";
 
 /** A run as lists show it. */
-export function lineOf({ function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt }: RunSummary): RunLine {
+export function lineOf(summary: RunSummary): RunLine {
+  const { function: name, guard, key, nextWake, reason, run, startedAt, status, updatedAt } = summary;
   const about = { id: run, function: name, key, startedAt: Date.parse(startedAt), updatedAt: Date.parse(updatedAt) };
   if (status !== "finished") return { ...about, open: true, status, reason, nextWake: timeOf(nextWake), heldBack: guard !== undefined };
-  const [ended, ...why] = reason.split(": ");
-  const detail = why.join(": ");
-  return { ...about, open: false, status: ended as RunStatus, reason: detail, needless: detail === unneeded || isFulfilled(detail) };
+  const { code, detail = "", status: ended = "failed" } = outcomeOfRun(summary) ?? {};
+  return { ...about, open: false, status: ended, reason: detail, needless: code === "needless" };
 }
 
 /** A rollout has several steps for each machine. */
