@@ -88,7 +88,8 @@ export async function startWatchers(config: Config, options: WatcherOptions): Pr
   const isCovered = watchesCluster ? createIsCovered(ports, runtime) : undefined;
   // A stopping worker may wait minutes for its runs, and keeps its lease meanwhile. While that lease exists, other workers may rely on this
   // one to update the list. So it must continue until the worker has stopped.
-  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, own: () => refusedConfiguration(refused()) }));
+  const nodes = () => ports.cluster.seen()?.nodes;
+  stopAfterWorker(keepAttention({ runtime, placeOf, sources, isCovered, nodes, own: () => refusedConfiguration(refused()) }));
   if (ports.supplies.length > 0) stopAfterWorker((await import("#functions/ups/watcher.ts")).watchUps(worker, ports, intervalsMs?.ups));
   const { accept } = worker;
   const { clock, log, site } = runtime;

@@ -1,3 +1,4 @@
+import type { Switched } from "./power-latest.ts";
 import type { Obligation, RunStatus } from "./journal.ts";
 import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
@@ -25,6 +26,8 @@ export interface LedgerEntry extends DesiredPower {
    * the run ended.
    */
   readonly anew?: { readonly run: string; readonly function: string; readonly position: number; readonly ended?: number };
+  /** How the last run that switched it has left its power. */
+  readonly switched?: Switched;
   /** The run that last left the machine switched off: the event position and the time when that was observed, and how the run ended. */
   readonly cut?: {
     readonly run: string;

@@ -104,6 +104,7 @@ export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export { isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { latestPower, type Switched } from "./power-latest.ts";
 export type { OutcomeCode } from "./journal.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";

@@ -1,3 +1,4 @@
+import type { Switched } from "./power-latest.ts";
 import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
@@ -27,6 +28,8 @@ export interface RunSummary {
   readonly nextWake?: string;
   readonly startedAt: string;
   readonly updatedAt: string;
+  /** While it is open: how it has last switched its machine. */
+  readonly switched?: Switched;
   readonly obligations: readonly Obligation[];
   /** The number of journal entries from which this was made (default 0). A late write by an earlier owner has fewer and is ignored. */
   readonly entries?: number;

@@ -89,7 +89,8 @@ export function createRestrictions(options: { store: EventStore; inventory: Inve
     },
     async switchedOffBy(machine) {
       const [entry, off] = await Promise.all([ledger.of(machine), offSince(store, machine)]);
-      return off && switchedOffBy(entry, off.at);
+      // The caller has just found it off, and the watcher may not have read that yet.
+      return switchedOffBy(entry, off?.at ?? now());
     },
   };
 }

@@ -1,5 +1,6 @@
 import { type Way, wayText } from "#adapters/operator/machines.ts";
 import type { DrillRow, MachineRow, Objection } from "#adapters/operator/port.ts";
+import { type MachineStatus, wordFor } from "#adapters/operator/status.ts";
 import { humanDuration } from "#events";
 import { hardwareLines, healthText } from "./hardware.ts";
 import { paint, table, wrapped } from "./text.ts";
@@ -72,12 +73,20 @@ const wideCells = (machine: MachineRow) => [
   healthText(machine.hardware),
 ];
 
-const words: Readonly<Record<string, string>> = { true: "Ready", false: "NotReady", unknown: "Unknown", missing: "no status" };
-const readiness = ({ asleep, left, powerState, ready }: MachineRow): string => {
-  if (asleep && powerState !== "on") return "asleep";
-  const word = words[ready] ?? (ready.startsWith("unknown") ? "?" : ready);
-  return left.some((mark) => mark.startsWith("cordon")) ? `${word}, cordoned` : word;
+const nodeWords: Readonly<Record<MachineStatus["node"], string>> = {
+  ready: "Ready",
+  "not-ready": "NotReady",
+  silent: "Unknown",
+  unreported: "no status",
+  absent: "no Node",
+  unknown: "?",
 };
+
+function readiness({ ready, status }: MachineRow): string {
+  // A server of an earlier release sends no status.
+  if (status === undefined) return ready;
+  return wordFor(status, { asleep: "asleep" }) ?? `${nodeWords[status.node]}${status.left.includes("cordon") ? ", cordoned" : ""}`;
+}
 
 const powerText = ({ power, powerState }: MachineRow): string =>
   powerState === "unknown" ? power.replace(/^unknown \(.*/, "unknown") : powerState;

@@ -4,7 +4,7 @@ import type { NotifierContext } from "./context.ts";
 import type { Item } from "./grouping.ts";
 import type { AskedQuestion, Matter } from "./matter.ts";
 import type { PersonResponse } from "./transitions.ts";
-import { stateOf, statesOf, subjectOf } from "./wording.ts";
+import { isInService, statesOf, subjectOf } from "./wording.ts";
 
 /** The freeze and the holds in force. */
 export interface Restrictions {
@@ -77,7 +77,7 @@ export const workingText = (runs: readonly RunSummary[]): string =>
   `Lightsout is at work: ${listed(runs.map((run) => `${run.function} of ${run.key}`))}.`;
 
 /** The newest run that a matter has followed, and whether it has succeeded. */
-export async function readLastRun({ runs }: Matter, operator: NotifierContext["operator"]) {
+async function readLastRun({ runs }: Matter, operator: NotifierContext["operator"]) {
   const last = runs.at(-1);
   const { journal = [], summary } = (last === undefined ? undefined : await operator.run(last)) ?? {};
   const end = journal.at(-1);
@@ -85,7 +85,7 @@ export async function readLastRun({ runs }: Matter, operator: NotifierContext["o
 }
 
 interface Ending extends Pick<Matter, "text" | "lines"> {
-  /** The run has succeeded, but a machine is not shown as Ready and on. The fleet picture may be behind. */
+  /** The run has succeeded, but a machine is not shown in service. The watch of the cluster may be behind. */
   readonly isUnconfirmed: boolean;
 }
 
@@ -94,8 +94,8 @@ export async function readEnding(matter: Matter, { operator, placeOf }: Notifier
   const names = matter.machines.filter((name) => placeOf(name));
   const rows = names.length === 0 ? [] : (await operator.machines({ names })).machines;
   const { isOk, summary } = await readLastRun(matter, operator);
-  const isUnconfirmed = isOk && rows.some((row) => !row.asleep && (stateOf(row) !== "Ready" || row.powerState === "off"));
-  const isBack = isOk && rows.length > 0 && rows.every((row) => stateOf(row) === "Ready");
+  const isUnconfirmed = isOk && rows.some((row) => !row.asleep && !isInService(row));
+  const isBack = isOk && rows.length > 0 && rows.every(isInService);
   if (isBack) return { text: `${subjectOf(names)} back in service.`, lines: [], isUnconfirmed };
   const text = summary ? `${summary.function} of ${summary.key} has ended: ${summary.reason}` : `No longer needs you: ${matter.text}`;
   return { text: cut(text, 500), lines: statesOf(rows), isUnconfirmed };

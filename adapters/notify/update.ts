@@ -1,9 +1,9 @@
 import { activeSettings, type RunSummary } from "#events";
 import type { NotifierContext } from "./context.ts";
 import { digestId, writeDigest } from "./digest.ts";
-import { group, groupingMs, type Item, readItems } from "./grouping.ts";
+import { group, groupingMs, readItems } from "./grouping.ts";
 import { isWithin, type Matter, type Matters } from "./matter.ts";
-import { readEnding, readLastRun, readResponses, runsOf, workingText } from "./progress.ts";
+import { readEnding, readResponses, runsOf, workingText } from "./progress.ts";
 import { withItems, withoutItems, withResponses } from "./transitions.ts";
 
 /** A matter ends when nothing has happened for this long. The attention list needs some seconds to show what a run has left. */
@@ -24,16 +24,6 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
     idleSince.set(id, since);
     return clock.mono() - since;
   };
-
-  /**
-   * Whether the entries only say that machines are off, although the matter's run has just succeeded. A machine that boots quickly is back
-   * before its BMC is read again, so such entries are ignored for `confirmMs`.
-   */
-  async function isStaleOff(matter: Matter, items: readonly Item[]): Promise<boolean> {
-    const saysOnlyOff = items.length > 0 && items.every(({ kind }) => kind === "off");
-    if (!saysOnlyOff || matter.state !== "working") return false;
-    return idleMs(matter) < confirmMs && (await readLastRun(matter, context.operator)).isOk;
-  }
 
   /** Returns the change for a matter without entries: it follows its runs, waits a moment, and then ends. */
   async function follow(matter: Matter, runs: readonly RunSummary[], now: number): Promise<(matter: Matter) => Matter> {
@@ -67,7 +57,6 @@ export function createUpdate(context: NotifierContext, matters: Matters): () => 
     const restrictions = activeSettings(await picture.records("settings"), now);
     const problems = all.filter(({ id }) => id !== digestId);
     for (const [matter, items] of group(await readItems(context, runs), problems, now)) {
-      if (await isStaleOff(matter, items)) continue;
       const responses = await readResponses(matter, items, restrictions, context);
       if (items.length > 0) idleSince.delete(matter.id);
       const next =

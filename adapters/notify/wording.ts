@@ -1,6 +1,7 @@
 import { cut, harmless, listed } from "#events";
 import { type Button, longestText, type Message } from "../chat/port.ts";
 import type { MachineRow } from "../operator/port.ts";
+import { type Words, wordFor } from "../operator/status.ts";
 import type { NotifyPolicy } from "./context.ts";
 import type { Item } from "./grouping.ts";
 import type { Action, Matter } from "./matter.ts";
@@ -77,15 +78,24 @@ function labelOf(action: Action): string {
   return length > 1 ? `${labels[action.does]} all ${length}` : labels[action.does];
 }
 
+const words: Words<string> = {
+  quarantined: "quarantined",
+  held: "held",
+  lost: "lost",
+  waking: "waking",
+  asleep: "asleep",
+  "asleep-but-on": "asleep, but on",
+  off: "off",
+  "found-off": "off",
+  marked: "Ready, but not in service",
+  ready: "Ready",
+};
+
 /** The machine's state in a few words, to follow "is" in a sentence. */
-export function stateOf({ asleep, holds, incident, left, powerState, quarantine, ready }: MachineRow): string {
-  if (quarantine !== undefined) return "quarantined";
-  if (asleep) return "asleep";
-  if (holds.length > 0) return "held";
-  if (ready === "true" && incident === undefined) return left.length > 0 ? "Ready, but not in service" : "Ready";
-  if (powerState === "off") return "off";
-  return incident === undefined ? "not known to be Ready" : "lost";
-}
+export const stateOf = ({ status }: MachineRow): string => wordFor(status, words) ?? "not known to be Ready";
+
+/** Whether a message would call the machine Ready, and nothing else. */
+export const isInService = ({ status }: MachineRow): boolean => status.states.find((state) => state in words) === "ready";
 
 /** One line for each state, with its machines. */
 export const statesOf = (rows: readonly MachineRow[]): string[] =>

@@ -1,6 +1,7 @@
 import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdict } from "#events";
 import type { HardwareRow } from "./hardware.ts";
 import type { RefusedBoot } from "./netboot.ts";
+import type { MachineStatus } from "./status.ts";
 
 export interface InventoryEntry {
   readonly name: string;
@@ -36,6 +37,7 @@ export interface MachineRow extends Trusted {
   readonly pool: string;
   readonly rack?: string;
   readonly node: string;
+  readonly status: MachineStatus;
   /** The Node's Ready condition as last seen; `unknown` while the API cannot be read. */
   readonly ready: string;
   readonly bmc: string;

@@ -16,6 +16,7 @@ export type * from "./hardware.ts";
 export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";
+export * from "./status.ts";
 
 /** An event whose sender and conditions were checked. Only `submitEvent` creates one, so no interface can skip those checks. */
 export type CheckedEvent = Incoming & { readonly checked: never };

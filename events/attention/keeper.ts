@@ -1,3 +1,4 @@
+import { latestPower, type PowerEvidence } from "../power-latest.ts";
 import { type Clock, createAges } from "../clock.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
@@ -6,7 +7,7 @@ import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import { filterAsync } from "../loops.ts";
 import type { Mirrored } from "../mirror.ts";
-import { isAlertsKey, isPowerKey, type PowerSeen, powerKey } from "../power-seen.ts";
+import { isAlertsKey, isPowerKey, powerKey, powerReadSince, type PowerSeen } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/control.ts";
@@ -19,6 +20,8 @@ import { entriesOfWaits } from "./waits.ts";
 
 /** Returns what needs a person now. If a source rejects, its entries on the list stay as they are. */
 export type Source = () => Promise<readonly Found[]>;
+
+type NodeSeen = PowerEvidence["node"] & { readonly machine?: string | undefined };
 
 /** The list is updated at least this often, because some things need a person only after they have lasted for a while. */
 const everyMs = 120_000;
@@ -43,6 +46,8 @@ export function keepAttention(options: {
   readonly sources: Readonly<Record<string, Source>>;
   /** Whether other machines do the work of one that is down. Default: they do not. */
   readonly isCovered?: ((machine: string) => Promise<boolean>) | undefined;
+  /** The Nodes as the watch last reported them. */
+  readonly nodes?: () => readonly NodeSeen[] | undefined;
   readonly own: () => readonly NewEntry[];
 }): Stop {
   const { runtime, own, placeOf } = options;
@@ -57,7 +62,7 @@ export function keepAttention(options: {
   const listed = async () => [...(await picture.records<StoredEntry>("attention")).values()].map(({ value }) => value);
   const ofStore: Source = async () => {
     const raised = (await listed()).filter(({ source }) => source === undefined);
-    const site = await readSite(runtime, placeOf, raised);
+    const site = await readSite(runtime, placeOf, raised, options.nodes?.() ?? []);
     const found = entriesOf(site);
     const down = new Set(
       found.flatMap(({ machines, severity }) => (severity === "urgent" && machines.length <= maxCovered ? machines : [])),
@@ -140,25 +145,37 @@ async function readSite(
   { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
   placeOf: SiteRecords["placeOf"],
   raised: SiteRecords["raised"],
+  nodes: readonly NodeSeen[],
 ): Promise<SiteRecords> {
-  const [runs, ledger, incidents, seen, settings] = await Promise.all([
+  const [index, entries, incidents, seen, settings, readAt] = await Promise.all([
     picture.records<RunSummary>("runs"),
     picture.records<LedgerEntry>("ledger"),
     picture.records<Incident>("incidents"),
     picture.records<PowerSeen>("seen"),
     picture.records<unknown>("settings"),
+    picture.read().then(powerReadSince),
   ]);
   const now = clock.now();
-  const isOffOrSilent = ({ key, value }: Mirrored<PowerSeen>) => (value.state === "off" || value.silent !== undefined) && isPowerKey(key);
+  const runs = [...index.values()].flatMap(({ key, value }) => (key === completeKey ? [] : [value]));
+  const [ledger, runsOf, nodeOf] = [
+    byMachine(entries),
+    Map.groupBy(runs, ({ key }) => key),
+    new Map(nodes.map((one) => [one.machine, one])),
+  ];
+  const powerOf = (machine: string, last = seen.get(powerKey(machine))?.value) =>
+    latestPower(last, { readAt, entry: ledger.get(machine), runs: runsOf.get(machine), node: nodeOf.get(machine) });
+  const offOrSilent: PowerSeen[] = [];
+  for (const { key, value } of seen.values()) {
+    const power = isPowerKey(key) ? powerOf(value.machine, value) : undefined;
+    if (power?.state === "off" || power?.silent) offOrSilent.push(power);
+  }
   return {
     now,
-    runs: [...runs.values()]
-      .flatMap(({ key, value }) => (key === completeKey ? [] : [value]))
-      .toSorted((one, other) => (orderOf(one) < orderOf(other) ? -1 : 1)),
-    ledger: byMachine(ledger),
+    runs: runs.toSorted((one, other) => (orderOf(one) < orderOf(other) ? -1 : 1)),
+    ledger,
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
-    power: { get: (machine) => seen.get(powerKey(machine))?.value },
-    offOrSilent: [...byMachine(seen, isOffOrSilent).values()],
+    power: { get: powerOf },
+    offOrSilent,
     specs,
     placeOf,
     raised,

@@ -1,8 +1,19 @@
-import type { Figures, FleetFigures, Health, MachineFigures, OperatorApi, Summary } from "#adapters/operator/port.ts";
-import { activeSettings, cached, createAttention, createIncidents, createRuns, explain, powerReadSince } from "#events";
+import {
+  type Figures,
+  type FleetFigures,
+  type Health,
+  type MachineFigures,
+  type OperatorApi,
+  type Summary,
+  wordFor,
+  type Words,
+} from "#adapters/operator/port.ts";
+import { activeSettings, cached, createAttention, createRuns, explain, powerReadSince } from "#events";
+import { readFacts } from "../fleet/read-facts.ts";
+import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import type { Member } from "../scaling/fleet.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
-import type { FleetSources } from "./fleet-view.ts";
+import { type FleetSources, nodesSeen } from "./fleet-view.ts";
 import { listGpus } from "./gpus.ts";
 import { hardwareOf } from "./hardware.ts";
 import type { Tally } from "./tally.ts";
@@ -38,14 +49,10 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   const store = await picture.read();
   const { members, now } = await ports.capacity.fleet();
   const { freeze, holds } = activeSettings(await picture.records("settings"), now);
-  const lost = new Set((await createIncidents(store).all()).flatMap(({ machine, state }) => (state === "open" ? machine : [])));
-  const seen = ports.cluster.seen();
-  const ready = seen?.reachable ? new Set(seen.nodes.map((node) => node.ready === "true" && node.machine)) : undefined;
+  const factsOf = await readFacts({ ports, runtime }, { nodes: nodesSeen(ports.cluster) });
   const all = [...members.values()];
   const records = await picture.records("seen");
-  const machines = all.map((one) =>
-    figuresOf(one, stateOf(one, lost.has(one.name), ready?.has(one.name)), hardwareOf(one.machine, records, now)),
-  );
+  const machines = all.map((one) => figuresOf(one, factsOf(one.machine), hardwareOf(one.machine, records, now)));
   const { limit, price } = ports.policy.watts;
   return {
     machines,
@@ -61,16 +68,23 @@ async function measureFleet({ ports, runtime, stopFile }: Sources): Promise<Flee
   };
 }
 
-function stateOf({ entry, state }: Member, isLost: boolean, isReady: boolean | undefined): MachineFigures["state"] {
-  if (state === "asleep" || state === "waking") return state;
-  if (entry.want === "off") return "off";
-  if (isLost) return "lost";
-  if (isReady === undefined) return "unknown";
-  return isReady ? "ready" : "not-ready";
-}
+const words: Words<MachineFigures["state"]> = {
+  lost: "lost",
+  waking: "waking",
+  asleep: "asleep",
+  "asleep-but-on": "asleep",
+  off: "off",
+  "out-of-service": "off",
+  "not-ready": "not-ready",
+  ready: "ready",
+  "no-node": "not-ready",
+};
 
-function figuresOf(member: Member, state: MachineFigures["state"], hardware: MachineFigures["hardware"]): MachineFigures {
-  const { bootMs, entry, machine, power, run } = member;
+function figuresOf(member: Member, facts: MachineFacts, hardware: MachineFigures["hardware"]): MachineFigures {
+  const { bootMs, entry, machine, run } = member;
+  const { power } = facts;
+  const status = statusOf(facts);
+  const state = wordFor(status, words) ?? "unknown";
   const bmcUp = machine.bmc && power ? !power.silent : undefined;
   return {
     machine: machine.name,

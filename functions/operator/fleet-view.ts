@@ -124,8 +124,13 @@ export async function viewFleet(
   };
 }
 
-/** The Nodes by the name of their machine. */
-export function byMachine(nodes: readonly NodeView[]): ReadonlyMap<string, NodeView> {
+/** The Nodes by machine as the watch last reported them; `undefined` while the cluster does not answer. */
+export function nodesSeen(cluster: Ports["cluster"]): FleetView["nodes"] {
+  const seen = cluster.seen();
+  return seen?.reachable ? byMachine(seen.nodes) : undefined;
+}
+
+function byMachine(nodes: readonly NodeView[]): ReadonlyMap<string, NodeView> {
   const found = new Map<string, NodeView>();
   for (const node of nodes) if (node.machine !== undefined) found.set(node.machine, node);
   return found;

@@ -1,9 +1,9 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
-import { cordonedByUs, isForgotten } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
-import { type Claim, type Drill, holdsCovering, type LedgerEntry } from "#events";
+import { type Drill, holdsCovering } from "#events";
 import { drillLapsed } from "../drills.ts";
+import type { MachineFacts } from "../fleet/status.ts";
 import { trustNow } from "../restrictions.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 
@@ -72,17 +72,8 @@ export async function heldByStore(machine: Machine, { clock, incidents, ledger, 
   };
 }
 
-/**
- * What runs left on a machine that no run has claimed, each with the command that undoes it. Empty for a machine that is meant to be off,
- * because it may keep these marks.
- */
-export function leftOn(node: NodeView | undefined, entry: LedgerEntry, holder: Claim | undefined, site: string): string[] {
-  const { left, want } = entry;
-  if (holder || want === "off") return [];
-  const marks = (left?.obligations ?? []).map(({ kind, undo }) => `${kind} of run ${left?.run}: ${undo}`);
-  const run = node && isForgotten(entry, holder) ? cordonedByUs(node, site) : undefined;
-  return run === undefined ? marks : [`cordon of run ${run}: kubectl uncordon ${node?.name}`, ...marks];
-}
+/** What runs left on a machine, each with the command that undoes it. */
+export const leftOn = ({ left }: MachineFacts): string[] => left.map(({ kind, run, undo }) => `${kind} of run ${run}: ${undo}`);
 
 /**
  * @param drills whether trust `auto` requires a passed drill

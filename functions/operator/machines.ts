@@ -3,6 +3,8 @@ import { isIn, type Machine, machinesNamed } from "#adapters/inventory/port.ts";
 import type { MachineFilter, MachineList, MachineRow } from "#adapters/operator/port.ts";
 import type { BmcIdentity } from "#adapters/power/port.ts";
 import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, UnsupportedError } from "#events";
+import { readFacts } from "../fleet/read-facts.ts";
+import { type MachineFacts, statusOf } from "../fleet/status.ts";
 import { createPreflight, type Objection } from "../preflight.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
@@ -42,38 +44,42 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   const objections = createPreflight(options.guardsOver(look), look.runtime.specs);
   // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
+  const factsOf = await readFacts(options, look);
+  const listing = { look, objections, pinOf, live, drills: options.drills };
   const machines: MachineRow[] = [];
   for (let at = 0; at < page.length; at += atOnce) {
     // An act must not wait until thousands of machines are listed.
     if (at > 0) await pause();
-    machines.push(
-      ...(await Promise.all(page.slice(at, at + atOnce).map((machine) => rowOf(machine, look, objections, options.drills, pinOf)))),
-    );
+    machines.push(...(await Promise.all(page.slice(at, at + atOnce).map((machine) => rowOf(factsOf(machine), listing)))));
   }
   const now = new Date(look.runtime.clock.now()).toISOString();
   return { machines, more: limit < found.length, now, ...(look.readAt !== undefined && { readAt: look.readAt }) };
 }
 
-async function rowOf(
-  machine: Machine,
-  look: FleetView,
-  objections: ReturnType<typeof createPreflight>,
-  drills: boolean,
-  pinOf: (machine: string) => Promise<string | undefined>,
-): Promise<MachineRow> {
+/** What all rows of a list share. */
+interface Listing {
+  readonly look: FleetView;
+  readonly objections: ReturnType<typeof createPreflight>;
+  readonly pinOf: (machine: string) => Promise<string | undefined>;
+  readonly live: boolean;
+  readonly drills: boolean;
+}
+
+async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinOf }: Listing): Promise<MachineRow> {
+  const { entry: ledger, incident, machine, node } = facts;
   const { nodes, runtime } = look;
   const { bmc, name, node: nodeName, pool, role } = machine;
-  const node = nodes?.get(name);
-  const [ledger, holder, incident, trusted, { seen, can, isRead, isConfigured, seemsOff }, drill, holds, against] = await Promise.all([
-    runtime.ledger.of(name),
+  const [holder, trusted, { seen, can, isRead, isConfigured, seemsOff }, drill, holds, against] = await Promise.all([
     runtime.claims.holder(name),
-    runtime.incidents.of(name),
     trustedNow(machine, look, drills),
     askBmc(machine, node, look),
     drillOf(machine, look),
     holdsOn(machine, look, nodes ? node : "silent"),
     objections(name),
   ]);
+  // The picture has no reading of a machine that has no device, or whose device is silent. A person's word may stand for one.
+  const isAsked = live || !facts.power || facts.power.silent || facts.asked;
+  const status = statusOf(isAsked ? { ...facts, asked: seemsOff && ledger.want === "off" ? "off" : seen.powerState } : facts);
   const pinned = await pinOf(name);
   const hardware = look.hardware(machine);
   const ways = waysWith(machine, can, machine.mains && (await runtime.settings.drill(name)));
@@ -88,13 +94,14 @@ async function rowOf(
     pool,
     ...(machine.rack !== undefined && { rack: machine.rack }),
     node: nodeName,
+    status,
     ready: nodes === undefined ? "unknown (the API does not answer)" : (node?.ready ?? "no Node"),
     bmc: bmc ? `${bmc.kind} ${bmc.address}` : "none",
     ...seen,
+    powerState: status.power,
+    ...(!isAsked && facts.power?.raw && { power: facts.power.raw }),
     ...(isCutByOutlets(machine) && { canProveOff: isRead && !needsDrill }),
     ...(![...(can ?? bmc?.can ?? [])].includes("identify") && { noLight: true }),
-    // Silence is all that a machine can show for a shutdown that was asked of it.
-    ...(seemsOff && ledger.want === "off" && { powerState: "off" }),
     ways,
     ...trusted,
     ...(drill && { drill }),
@@ -104,10 +111,11 @@ async function rowOf(
     ...(ledger.asleep && { asleep: true }),
     holds,
     ...(ledger.quarantine && { quarantine: ledger.quarantine.reason }),
-    ...(incident?.state === "open" && {
-      incident: incident.ended ? `${incident.reason}; a person has ended its recovery` : incident.reason,
-    }),
-    left: leftOn(node, ledger, holder, runtime.site),
+    ...(incident &&
+      status.states.includes("lost") && {
+        incident: incident.ended ? `${incident.reason}; a person has ended its recovery` : incident.reason,
+      }),
+    left: leftOn(facts),
     ...(holder && { run: holder.run }),
     ...(pinned && { pinned }),
     objections: [

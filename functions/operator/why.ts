@@ -1,6 +1,8 @@
 import type { Arms, Refused } from "#adapters/netboot/port.ts";
-import type { OperatorApi, RefusedBoot, Why } from "#adapters/operator/port.ts";
-import { type Claim, humanDuration, type LedgerEntry, outcomeOfEnd, outcomeText, readJournal, type RunSummary } from "#events";
+import { type MachineStatus, type OperatorApi, type RefusedBoot, type Why, wordFor, type Words } from "#adapters/operator/port.ts";
+import { type Claim, humanDuration, outcomeOfEnd, outcomeText, readJournal, type RunSummary } from "#events";
+import { readFacts } from "../fleet/read-facts.ts";
+import { statusOf } from "../fleet/status.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
 
@@ -15,6 +17,7 @@ export async function explainMachine(
   const look = await viewFleet(options, [name]);
   const { nodes, runtime } = look;
   const node = nodes ? nodes.get(name) : "silent";
+  const facts = (await readFacts(options, look))(machine);
   const holder = await runtime.claims.holder(name);
   const [attention, ledger, incident, trusted, holds, freeze, attested, drill, arm, runs] = await Promise.all([
     runtime.attention.all(),
@@ -45,11 +48,11 @@ export async function explainMachine(
     ...(attested && { attested: `off, by ${attested.by} until ${attested.until}: ${attested.reason}` }),
     ...(drill && { drill }),
     refusedBoots: (arm?.refused ?? []).map(refusedBoot),
-    left: leftOn(node === "silent" ? undefined : node, ledger, holder, runtime.site),
+    left: leftOn(facts),
     silent: [...(node === "silent" ? ["the cluster's API"] : []), ...(look.silent.has(name) ? ["its BMC"] : [])],
     runs,
   };
-  return { ...found, answer: answerTo(found, ledger, runtime.clock.now()) };
+  return { ...found, answer: answerTo(found, statusOf(facts)) };
 }
 
 /**
@@ -83,7 +86,9 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
   );
 }
 
-function answerTo(found: Omit<Why, "answer">, ledger: LedgerEntry, now: number): string {
+type Found = Omit<Why, "answer">;
+
+function answerTo(found: Found, status: MachineStatus): string {
   const [waiting] = found.attention;
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
@@ -93,21 +98,34 @@ function answerTo(found: Omit<Why, "answer">, ledger: LedgerEntry, now: number):
   const [latest] = found.runs;
   if (latest && latest.summary.status !== "finished") return workOf(latest.summary);
   if (found.frozen !== undefined) return `Everything is frozen: ${found.frozen}`;
-  if (ledger.quarantine) return `It is quarantined: ${ledger.quarantine.reason}. When it is safe: lightsout release ${found.machine}`;
-  if (found.holds.length > 0) return `It is on hold: ${found.holds.join("; ")}`;
-  if (ledger.asleep) return `It sleeps (${ledger.by}: ${ledger.why}). To wake it now: lightsout wake ${found.machine}`;
-  if (ledger.want === "off") {
-    const { by = "somebody", why = "no reason given" } = ledger;
-    return `It is meant to be off (${by}: ${why}). It stays off until somebody runs: lightsout power on ${found.machine}`;
-  }
-  if (found.incident?.state === "open" && found.incident.ended) {
-    return `It is lost, and a person has ended its recovery (${found.incident.ended.why}). To begin it again: lightsout release ${found.machine}`;
-  }
-  if (found.left.length > 0) return `An earlier run left this on it: ${found.left.join("; ")}`;
-  if (found.trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
+  return wordFor(status, answers)?.(found) ?? lastNews(found);
+}
+
+const asleep = ({ ledger, machine }: Found): string => `It sleeps (${ledger.by}: ${ledger.why}). To wake it now: lightsout wake ${machine}`;
+
+const meantOff = ({ ledger: { by = "somebody", why = "no reason given" }, machine }: Found): string =>
+  `It is meant to be off (${by}: ${why}). It stays off until somebody runs: lightsout power on ${machine}`;
+
+/** The states that explain why Lightsout leaves a machine as it is. */
+const answers: Words<(found: Found) => string | undefined> = {
+  quarantined: ({ ledger, machine }) => `It is quarantined: ${ledger.quarantine?.reason}. When it is safe: lightsout release ${machine}`,
+  held: ({ holds }) => `It is on hold: ${holds.join("; ") || "its Node was last seen with the annotation lightsout.dev/hold"}`,
+  lost: ({ incident, machine }) =>
+    incident?.ended &&
+    `It is lost, and a person has ended its recovery (${incident.ended.why}). To begin it again: lightsout release ${machine}`,
+  asleep,
+  "asleep-but-on": asleep,
+  off: meantOff,
+  "out-of-service": meantOff,
+};
+
+function lastNews({ incident, left, now, runs: [latest], trust }: Found): string {
+  if (left.length > 0) return `An earlier run left this on it: ${left.join("; ")}`;
+  if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
+  // A run that ended before the loss says nothing about it.
+  if (incident?.state === "open" && (!latest || Date.parse(latest.summary.updatedAt) < incident.openedAt))
+    return `It has been lost for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
   if (latest?.ended !== undefined) return `The last run, ${latest.summary.function}, ended ${latest.ended}`;
-  if (found.incident?.state === "open")
-    return `It has been lost for ${humanDuration(now - found.incident.openedAt)}: ${found.incident.reason}`;
   return "Nothing has happened to it that Lightsout knows of";
 }
 

@@ -66,6 +66,15 @@ export async function readFleet(sources: ScalingSources, planned?: PlannedWakes)
   return { now, load, members, pools: poolsOf(members, policy, site), demands, wakes, open };
 }
 
+/** Returns a function that tells the state of a machine that a run switches or whose wake is planned, and `undefined` of any other. */
+export async function readPhases(sources: Omit<ScalingSources, "stopFile">): Promise<(machine: Machine) => MachineState | undefined> {
+  const site = await readSite({ ...sources, stopFile: () => undefined }, undefined);
+  return (machine) =>
+    site.switchingRuns.has(machine.name) || Object.hasOwn(site.wakes, machine.name)
+      ? memberOf(machine, sources.ports.policy.scale.get(machine.pool), site).state
+      : undefined;
+}
+
 type Site = Awaited<ReturnType<typeof readSite>>;
 
 /** Reads once what is needed for every machine. */

@@ -100,7 +100,7 @@ export async function startRig(
       ...(stopScaler && { capacity, cluster: inCluster.find }),
       ...(stopRepairs && { "gpus-aside": () => findSetAside(ports) }),
     };
-    stops.push(keepAttention({ runtime, placeOf, sources, own: () => [] }));
+    stops.push(keepAttention({ runtime, placeOf, sources, nodes: () => cluster.seen()?.nodes, own: () => [] }));
   }
   stops.push(
     () => worker.stop(),

@@ -1,11 +1,12 @@
 import { z } from "zod";
 import type { Way } from "#adapters/operator/machines.ts";
+import { type MachineStatus, nodeStates, statusStates } from "#adapters/operator/status.ts";
 import type { Incident, LedgerEntry } from "#events";
 import type { DrillRow, InventoryEntry, MachineRow, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
-import { obligation, runStatus, runSummary, timestamp, verb, verdict } from "./run.ts";
+import { obligation, runStatus, runSummary, switched, timestamp, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
 
@@ -56,6 +57,19 @@ const way = component<Way>()(
     .describe("one way to switch a machine, and what it can do and prove, in words for people"),
 );
 
+const status = component<MachineStatus>()(
+  "MachineStatus",
+  z
+    .strictObject({
+      state: z.enum(statusStates).describe("the first of `states`"),
+      states: z.array(z.enum(statusStates)).describe("all that hold, the most important first; later releases may add states"),
+      power: z.enum(["on", "off", "unknown"]),
+      node: z.enum(nodeStates).describe("silent: its kubelet does not report; unknown: the cluster does not answer"),
+      left: z.array(obligation.shape.kind).describe("what runs have set on it and no run will undo"),
+    })
+    .describe("the status of a machine, from the latest facts about it"),
+);
+
 export const inventoryEntry = component<InventoryEntry>()(
   "InventoryEntry",
   z.strictObject({ name: z.string(), pool: z.string(), rack: text }).describe("a machine of the inventory"),
@@ -70,6 +84,7 @@ export const machineRow = component<MachineRow>()(
       pool: z.string(),
       rack: text,
       node: z.string(),
+      status,
       ready: z.string().describe("the Node's Ready as last seen"),
       bmc: z.string(),
       powerState: z.enum(["on", "off", "unknown"]),
@@ -159,6 +174,7 @@ const ledgerEntry = component<LedgerEntry>()(
         })
         .exactOptional()
         .describe("the run that last ended with the machine switched off"),
+      switched: switched.exactOptional(),
       unsettled: z.strictObject({ run: z.string(), verb, settleMs: z.number() }).exactOptional(),
     })
     .describe("the power state that a machine should have, and the reasons not to act on it"),

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { ActVerb, Obligation, RunOutcome, RunSummary, Verdict } from "#events";
+import type { ActVerb, Obligation, RunOutcome, RunSummary, Switched, Verdict } from "#events";
 import { component } from "./component.ts";
 
 /** A time as in every response: ISO 8601, in UTC. */
@@ -26,6 +26,11 @@ export const outcomeCode = z
   .enum(["unanswered", "needless", "unknown-gpu", "rolled-back"])
   .exactOptional()
   .describe("tells ends with the same status apart; later releases may add codes");
+
+export const switched = component<Switched>()(
+  "Switched",
+  z.strictObject({ to: z.enum(["on", "off", "unknown"]), at: timestamp }).describe("what a run has seen of the power after it switched it"),
+);
 
 const outcome = component<RunOutcome>()(
   "RunOutcome",
@@ -91,6 +96,7 @@ export const runSummary = component<RunSummary>()(
       nextWake: timestamp.exactOptional().describe("when it checks again, at the latest"),
       startedAt: timestamp,
       updatedAt: timestamp,
+      switched: switched.exactOptional(),
       obligations: z.array(obligation),
       entries: z.int().exactOptional(),
     })

@@ -119,13 +119,12 @@ async function readStates(presses: Presses, { machines, operator, topics }: Brid
   const [list, capacity, attention] = await Promise.all([operator.machines(), operator.capacity(), operator.attention(), presses.follow()]);
   const needed = attention.filter(({ severity }) => severity !== "news");
   const troubled = new Set(needed.flatMap((entry) => entry.machines));
-  const scaled = new Map(capacity.machines.map((row) => [row.name, row]));
   const draws = new Map((await operator.figures()).fleet?.machines.map(({ machine, watts }) => [machine, watts]));
   const states: [string, string][] = [[topics.siteState, JSON.stringify(stateOfSite(list.machines, capacity, health, needed))]];
   const pause = createPause();
   for (const row of list.machines.filter(({ name }) => machines.has(name))) {
     const { name } = row;
-    const about = { capacity: scaled.get(name), watts: draws.get(name), problem: troubled.has(name), lastPress: presses.lastOf(name) };
+    const about = { watts: draws.get(name), problem: troubled.has(name), lastPress: presses.lastOf(name) };
     states.push([topics.state(name), JSON.stringify(stateOfMachine(row, about))]);
     await pause();
   }

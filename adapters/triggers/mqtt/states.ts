@@ -1,14 +1,12 @@
 import { type AttentionEntry, cut, harmless } from "#events";
-import type { CapacityRow, CapacityView, Health, MachineRow } from "../../operator/port.ts";
+import type { CapacityView, Health, MachineRow } from "../../operator/port.ts";
+import { type Words, wordFor } from "../../operator/status.ts";
 
 // What is unknown is `undefined`, so it is absent from the JSON.
 
-/** What is published about a machine. `capacity` is absent unless its pool scales. */
-export const stateOfMachine = (
-  row: MachineRow,
-  about: { capacity: CapacityRow | undefined; watts: number | undefined; problem: boolean; lastPress: string },
-) => ({
-  state: wordFor(row, about.capacity),
+/** What is published about a machine. */
+export const stateOfMachine = (row: MachineRow, about: { watts: number | undefined; problem: boolean; lastPress: string }) => ({
+  state: wordFor(row.status, words),
   power: row.powerState === "unknown" ? undefined : row.powerState === "on",
   ready: isReady(row),
   watts: about.watts,
@@ -33,19 +31,22 @@ export function stateOfSite(rows: readonly MachineRow[], capacity: CapacityView,
 export type MachineState = ReturnType<typeof stateOfMachine>;
 export type SiteState = ReturnType<typeof stateOfSite>;
 
-/** Plain `unknown` is the condition of a silent Node. With a reason after it, the cluster cannot be read. */
-const isReady = ({ ready }: MachineRow) => (ready.startsWith("unknown ") ? undefined : ready === "true");
+const isReady = ({ status: { node } }: MachineRow): boolean | undefined => (node === "unknown" ? undefined : node === "ready");
 
-function wordFor(row: MachineRow, capacity: CapacityRow | undefined): string | undefined {
-  if (row.quarantine !== undefined) return "quarantined";
-  if (row.incident !== undefined) return "lost";
-  if (capacity?.state === "waking" || capacity?.state === "leaving") return capacity.state;
-  if (row.asleep) return "asleep";
-  if (row.powerState === "off") return "off";
-  if (isReady(row) === undefined) return undefined;
-  if (row.ready === "no Node") return row.ready;
-  return isReady(row) ? "ready" : "not ready";
-}
+const words: Words<string> = {
+  quarantined: "quarantined",
+  lost: "lost",
+  waking: "waking",
+  leaving: "leaving",
+  asleep: "asleep",
+  "asleep-but-on": "asleep",
+  off: "off",
+  "found-off": "off",
+  "not-ready": "not ready",
+  ready: "ready",
+  on: "no Node",
+  "no-node": "no Node",
+};
 
 /** Home Assistant refuses a state of more than 255 characters. */
 const short = (text: string) => harmless(cut(text, 255));

@@ -1,3 +1,4 @@
+import { switchedIn } from "../../power-latest.ts";
 import type { Entry } from "../../journal.ts";
 import { hasActed, lastAct } from "../../journal-queries.ts";
 import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
@@ -99,14 +100,18 @@ export async function notePower(
   const last = lastOf([...bootVerbs, ...offVerbs]);
   const off = last && offVerbs.includes(verbs.get(last.step) as ActVerb) ? last : undefined;
   if (!last) return;
+  // A shutdown also counts as done if somebody else has restarted the machine.
+  const switched = finished.code === "needless" ? undefined : switchedIn(entries);
   await ledger.change(machine, (before) => {
     // Also a run that failed has ended an earlier power-off.
     const now = off ? before : endCut(before, last.position);
     const isNewStart = started && started.position > (now.anew?.position ?? -1);
     const isNewCut = off && off.position > (now.cut?.position ?? -1);
-    if (!isNewStart && !isNewCut) return now;
+    const isNewSwitch = switched && switched.at > (now.switched?.at ?? "");
+    if (!isNewStart && !isNewCut && !isNewSwitch) return now;
     return {
       ...now,
+      ...(isNewSwitch && { switched }),
       ...(isNewStart && {
         anew: { run, function: by, position: started.position, ...(finished.position !== undefined && { ended: finished.position }) },
       }),

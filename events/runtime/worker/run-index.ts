@@ -1,3 +1,4 @@
+import { switchedIn } from "../../power-latest.ts";
 import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { runFinished } from "../../catalogue/run.ts";
 import { RunLostError, readJournal } from "../../journal.ts";
@@ -32,6 +33,10 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
   inIndex.promise.catch(() => undefined);
   if (revision !== 0) inIndex.resolve();
 
+  const switchedSoFar = () => {
+    const switched = switchedIn(journal.entries);
+    return switched && { switched };
+  };
   const summaryOf = (state: RunState): RunSummary => ({
     run: name.run,
     function: name.function,
@@ -48,6 +53,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     ...(state.nextWake === undefined ? {} : { nextWake: new Date(state.nextWake).toISOString() }),
     startedAt: new Date(journal.entries[0]?.at ?? runtime.clock.now()).toISOString(),
     updatedAt: new Date(runtime.clock.now()).toISOString(),
+    ...(state.status !== "finished" && switchedSoFar()),
     obligations: openObligations(journal.entries),
     entries: journal.entries.length,
   });

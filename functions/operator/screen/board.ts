@@ -3,26 +3,19 @@ import type { Load } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
   cached,
-  covers,
   createAttention,
   createPause,
   createRuns,
   type Entry,
-  encodeToken,
-  gpusKey,
-  type Hold,
-  type Incident,
-  type MachineGpus,
-  memoize,
-  type RunSummary,
   readJournal,
   readNewest,
+  type RunSummary,
   settingsOf,
 } from "#events";
-import { annotationText } from "../../rules/holds.ts";
+import { readFacts } from "../../fleet/read-facts.ts";
 import { inCommon } from "../../rules/storms.ts";
-import { type Fleet, waitsForPerson } from "../../scaling/fleet.ts";
-import { byMachine, type FleetSources } from "../fleet-view.ts";
+import type { Fleet } from "../../scaling/fleet.ts";
+import { type FleetSources, nodesSeen } from "../fleet-view.ts";
 import { siteHistory } from "./history.ts";
 import { cardOf } from "./question.ts";
 import { lineOf } from "./run.ts";
@@ -50,7 +43,7 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
     const open = (await createRuns(memory).open()).filter(({ run }) => !ended.has(run));
     const [fleet, capacity] = await Promise.all([ports.capacity.fleet(), readCapacity()]);
     const { holds } = activeSettings(await picture.records("settings"), fleet.now);
-    const machines = await readTiles(sources, { ...fleet, load: fleet.load ?? lastLoad() }, open, holds);
+    const machines = await readTiles(sources, { ...fleet, load: fleet.load ?? lastLoad() }, open);
     const lost = new Set(machines.filter((tile) => tile.lost).map(({ id }) => id));
     const urgency = ({ machine = "" }: QuestionCard) => Number(lost.has(machine));
     const cluster = clusterHealth();
@@ -69,37 +62,15 @@ export function createBoard(sources: ScreenSources): () => Promise<Board> {
   };
 }
 
-async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly RunSummary[], holds: readonly Hold[]): Promise<Tile[]> {
-  const { picture, specs } = sources.runtime;
-  const [settings, incidents] = await Promise.all([picture.records("settings"), picture.records<Incident>("incidents")]);
-  const seen = sources.ports.cluster.seen();
-  const nodes = seen?.reachable ? byMachine(seen.nodes) : undefined;
-  const cluster = nodes ? "answers" : sources.clusterHealth().ok ? "none" : "silent";
-  const acts = memoize((name) => specs.some((spec) => spec.id === name && spec.acts.length > 0));
-  const runsOf = Map.groupBy(open, ({ key }) => key);
-  const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
-  const shared = holds.filter(({ scope }) => scope !== "machine");
+async function readTiles(sources: ScreenSources, fleet: Fleet, open: readonly RunSummary[]): Promise<Tile[]> {
+  const settings = await sources.runtime.picture.records("settings");
+  const factsOf = await readFacts(sources, { nodes: nodesSeen(sources.ports.cluster), open, load: fleet.load });
   const pause = createPause();
-  const gpus = await picture.records<MachineGpus>("seen");
   const tiles: Tile[] = [];
   for (const member of fleet.members.values()) {
     if (tiles.length % 256 === 255) await pause();
-    const { machine, name } = member;
-    const { drill, nodeHold } = settingsOf(machine, settings);
-    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(encodeToken(name))?.value];
-    const reason = annotationText(node ? node.hold : nodeHold, fleet.now);
-    const tile = tileOf({
-      member,
-      cluster,
-      node,
-      load: fleet.load?.nodes.get(machine.node),
-      incident: incident?.state === "open" ? incident : undefined,
-      hold: own.get(name) ?? shared.find((hold) => covers(hold, machine)) ?? (reason ? { by: "its Node", reason } : undefined),
-      run: runs?.find(waitsForPerson) ?? runs?.find((run) => acts(run.function)),
-      drilled: drill !== undefined,
-      gpus: machine.gpus > 0 ? gpus.get(gpusKey(name))?.value : undefined,
-    });
-    tiles.push(tile);
+    const { machine } = member;
+    tiles.push(tileOf(factsOf(machine), member, settingsOf(machine, settings).drill !== undefined));
   }
   return tiles;
 }

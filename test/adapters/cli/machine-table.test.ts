@@ -33,6 +33,7 @@ const rack: readonly MachineRow[] = [
     ],
   }),
   row("desk-01", {
+    status: { state: "unknown", states: ["unknown"], power: "unknown", node: "unknown", left: [] },
     ready: "unknown (the API does not answer)",
     bmc: "none",
     powerState: "unknown",

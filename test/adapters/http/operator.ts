@@ -46,6 +46,7 @@ export const machineRow: MachineRow = {
   role: "worker",
   pool: "gpu",
   node: "talos-r740-01",
+  status: { state: "ready", states: ["ready"], power: "on", node: "ready", left: [] },
   ready: "true",
   bmc: "redfish 10.0.10.31",
   powerState: "on",

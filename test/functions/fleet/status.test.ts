@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/machine-table.ts";
 import { statesOf } from "#adapters/notify/wording.ts";
 import { stateOfMachine } from "#adapters/triggers/mqtt/states.ts";
+import { powerKey } from "#events";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
 import { alike, minutes, type Site, startSite } from "../scaling/site.ts";
 
@@ -17,13 +18,12 @@ async function wordsOf(site: Site) {
   ]);
   const [, node, , power] = machineTable(rows)[1].split(/ {2,}/);
   const { says, trouble } = tiles.find(({ id }) => id === machine);
-  const capacity = (await operator.capacity()).machines.find(({ name }) => name === machine);
   return [
     [trouble, says].filter(Boolean).join(", "),
     `${node} / ${power}`,
     statesOf(rows)[0].slice(`${machine} is `.length, -1),
     fleet.machines.find((one) => one.machine === machine).state,
-    stateOfMachine(rows[0], { capacity, watts: undefined, problem: false, lastPress: "" }).state ?? "-",
+    stateOfMachine(rows[0], { watts: undefined, problem: false, lastPress: "" }).state ?? "-",
   ].join(" | ");
 }
 
@@ -51,6 +51,7 @@ const asleep = [done("sleep-requested"), pass(2)];
 const off = [done("power-off-requested"), pass(2)];
 const bootsFast = (site: Site) => Object.assign(host(site).host, { bootMs: 5000 });
 
+// Dashboard | CLI (NODE / POWER) | chat | metrics | Home Assistant
 // biome-ignore format: a table
 const situations = [
   ["serves", [],
@@ -62,7 +63,9 @@ const situations = [
   ["has a silent BMC", [(site) => Object.assign(host(site).bmc, { silent: true }), pass(3)],
     "BMC silent | Ready / no answer | Ready | ready | ready"],
   ["is in a cluster that does not answer", [(site) => Object.assign(site.world.api, { reachable: false }), pass(1)],
-    "On | ? / on | not known to be Ready | unknown | -"],
+    "Unknown | ? / on | not known to be Ready | unknown | -"],
+  ["lacks a GPU", [(site) => Object.assign(host(site).host, { gpusMissing: 1 }), pass(1)],
+    "GPU missing | Ready / on | Ready | ready | ready"],
   ["is held", [hold, pass(1)],
     "Held by alice | Ready / on | held | ready | ready"],
   ["is quarantined", [quarantine],
@@ -76,9 +79,9 @@ const situations = [
   ["is lost, and its recovery asks", [trust("ask"), hang, pass(15)],
     "Lost, asks you | Unknown / on | lost | lost | lost"],
   ["is lost, and its recovery has cut it", [hang, until("off"), pass(0.1)],
-    "Recovering | Unknown / on | lost | lost | lost"],
+    "Recovering | Unknown / off | lost | lost | lost"],
   ["is lost and was found off", [press("off"), pass(15)],
-    "Lost, asks you | Unknown / off | off | lost | lost"],
+    "Lost, asks you | Unknown / off | lost | lost | lost"],
   ["is held and was found off", [hold, press("off"), pass(15)],
     "Lost, Held by alice | Unknown / off | held | lost | lost"],
   ["is off by order", off,
@@ -90,24 +93,71 @@ const situations = [
   ["sleeps", asleep,
     "Asleep | asleep / off | asleep | asleep | asleep"],
   ["sleeps and is held", [...asleep, hold, pass(1)],
-    "Held by alice | asleep / off | asleep | asleep | asleep"],
+    "Held by alice | asleep / off | held | asleep | asleep"],
   ["sleeps and is quarantined", [...asleep, quarantine],
     "Quarantined | asleep / off | quarantined | asleep | quarantined"],
   ["was switched on in its sleep", [...asleep, (site) => Object.assign(host(site).host, { bootMs: 60 * minutes }), press("on"), pass(2)],
-    "Asleep | no Node / on | asleep | asleep | asleep"],
+    "Asleep, but on | no Node / on | asleep, but on | asleep | asleep"],
   ["wakes", [...asleep, order("wake-requested"), until("on"), pass(0.1)],
-    "Waking | Unknown / on | asleep | waking | waking"],
-  ["has just been woken", [...asleep, bootsFast, done("wake-requested")],
-    "Off | NotReady, cordoned / off | off | not-ready | off"],
-  ["has just been switched on", [...off, bootsFast, done("power-on-requested")],
-    "Off | NotReady, cordoned / off | off | not-ready | off"],
+    "Waking | Unknown / on | waking | waking | waking"],
+  ["has just been woken", [...asleep, bootsFast, done("wake-requested"), pass(0.1)],
+    "Ready | Ready / on | Ready | ready | ready"],
+  ["has just been switched on", [...off, bootsFast, done("power-on-requested"), pass(0.1)],
+    "Ready | Ready / on | Ready | ready | ready"],
   ["has just been switched off", [done("power-off-requested", { hard: true })],
-    "Out of service | Ready / on | Ready | off | ready"],
+    "Off | Unknown / off | off | off | off"],
 ];
 
-test.each(situations)("a machine that %s", async (_, steps, words) => {
+async function siteAfter(steps) {
   const site = await startSite({ machines: alike(3), scale: { min: 2, idle: "30d" } });
   await site.clock.sleep(2 * minutes);
   for (const step of steps) await step(site);
-  expect(await wordsOf(site)).toBe(words);
+  return site;
+}
+
+test.each(situations)("a machine that %s", async (_, steps, words) => {
+  expect(await wordsOf(await siteAfter(steps))).toBe(words);
+});
+
+const lastReading = async ({ runtime }: Site) => (await runtime.store.kv.get("seen", powerKey(machine))).value.state;
+
+test("nobody is told that a machine is off which has woken before its BMC is read again", async () => {
+  const site = await siteAfter([...asleep, bootsFast, done("wake-requested"), pass(0.1)]);
+  expect(await lastReading(site)).toBe("off");
+  expect((await operatorOf(site).figures()).fleet.machines[0]).toMatchObject({ machine, isOn: true });
+  for (let second = 0; second < 180; second += 5) {
+    expect(await site.attention()).toEqual([]);
+    await site.clock.sleep(5000);
+  }
+});
+
+test("a machine that a person has started is not called off once its Node is Ready", async () => {
+  const site = await siteAfter([hold, press("off"), pass(15), bootsFast, press("on"), pass(0.1)]);
+  // The fake Nodes do not say since when they are Ready.
+  const { cluster } = site.ports;
+  const [{ seen }, readySince] = [cluster, new Date(site.clock.now()).toISOString()];
+  cluster.seen = () => ({ ...seen(), nodes: seen().nodes.map((node) => ({ ...node, readySince })) });
+  await site.clock.sleep(18_000);
+  expect(await lastReading(site)).toBe("off");
+  expect(await wordsOf(site)).toBe("Held by alice | Ready / on | held | ready | ready");
+  expect((await site.attention()).join()).not.toContain(`${machine} is off`);
+});
+
+test("a machine that goes off again before its BMC has shown it on is called off after the next readings", async () => {
+  const site = await siteAfter([...off, bootsFast, done("power-on-requested"), hold, press("off"), until("off")]);
+  expect(await lastReading(site)).toBe("off");
+  await site.clock.sleep(5 * minutes);
+  expect(await wordsOf(site)).toBe("Lost, Held by alice | Unknown / off | held | lost | lost");
+  expect((await site.attention()).join()).toContain(`${machine} is off`);
+});
+
+test("the list names every state that holds, the most important first", async () => {
+  const site = await siteAfter([cordon, leaveCordon, hold, pass(1)]);
+  expect((await operatorOf(site).machines({ names: [machine] })).machines[0].status).toEqual({
+    state: "held",
+    states: ["held", "marked", "cordoned", "ready"],
+    power: "on",
+    node: "ready",
+    left: ["cordon"],
+  });
 });

@@ -1,0 +1,91 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Load } from "#adapters/scheduling/port.ts";
+import {
+  activeSettings,
+  type Claim,
+  covers,
+  createRuns,
+  encodeToken,
+  gpusKey,
+  type Incident,
+  type LedgerEntry,
+  latestPower,
+  type MachineGpus,
+  type PowerSeen,
+  powerKey,
+  powerReadSince,
+  type RunSummary,
+  type RuntimeContext,
+  settingsOf,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { annotationText } from "../rules/holds.ts";
+import { waitsForPerson } from "../scaling/fleet.ts";
+import { readPhases } from "../scaling/read-fleet.ts";
+import { type MachineFacts, marksLeft } from "./status.ts";
+
+/** What the caller has read already. */
+interface Known {
+  /** The Nodes by machine; `undefined` while the cluster does not answer. */
+  readonly nodes: ReadonlyMap<string, NodeView> | undefined;
+  readonly open?: readonly RunSummary[];
+  readonly load?: Load | undefined;
+}
+
+/** Reads the fleet picture once, and returns a function that looks up the facts of a machine. It asks no device and no API. */
+export async function readFacts(
+  { ports, runtime }: { readonly runtime: RuntimeContext; readonly ports: Ports },
+  known: Known,
+): Promise<(machine: Machine) => MachineFacts> {
+  const { clock, picture, site, specs } = runtime;
+  const store = await picture.read();
+  const [ledger, incidents, claims, seen, settings, readAt, open, phaseOf] = await Promise.all([
+    picture.records<LedgerEntry>("ledger"),
+    picture.records<Incident>("incidents"),
+    picture.records<Claim>("claims"),
+    picture.records<unknown>("seen"),
+    picture.records<unknown>("settings"),
+    powerReadSince(store),
+    known.open ?? createRuns(store).open(),
+    readPhases({ runtime, ports }),
+  ]);
+  const { load = ports.scheduling.seen(), nodes } = known;
+  const now = clock.now();
+  const cluster = ports.cluster.absent ? "none" : nodes ? "answers" : "silent";
+  const { attested, holds } = activeSettings(settings, now);
+  const own = new Map(holds.filter(({ scope }) => scope === "machine").map((hold) => [hold.name, hold]));
+  const shared = holds.filter(({ scope }) => scope !== "machine");
+  const holdOf = (machine: Machine, node: NodeView | undefined): MachineFacts["hold"] => {
+    const told = own.get(machine.name) ?? shared.find((hold) => covers(hold, machine));
+    const reason = told ? undefined : annotationText(node ? node.hold : settingsOf(machine, settings).nodeHold, now);
+    return reason === undefined ? told : { by: "its Node", reason };
+  };
+  const acting = new Set(specs.flatMap(({ acts, id }) => (acts.length > 0 ? id : [])));
+  const runsOf = Map.groupBy(open, ({ key }) => key);
+
+  return (machine) => {
+    const { name } = machine;
+    const key = encodeToken(name);
+    const [node, runs, incident] = [nodes?.get(name), runsOf.get(name), incidents.get(key)?.value];
+    const entry = ledger.get(key)?.value ?? { machine: name };
+    const power = latestPower(seen.get(powerKey(name))?.value as PowerSeen | undefined, { readAt, entry, runs, node });
+    const isAttested = attested.has(name) && (!power || power.silent || power.unproven) && node?.ready !== "true";
+    return {
+      now,
+      machine,
+      entry,
+      power,
+      asked: isAttested ? "off" : undefined,
+      cluster,
+      node,
+      load: load?.nodes.get(machine.node),
+      incident: incident?.state === "open" ? incident : undefined,
+      hold: holdOf(machine, node),
+      run: runs?.find(waitsForPerson) ?? runs?.find((run) => acting.has(run.function)),
+      phase: phaseOf(machine),
+      left: marksLeft(node, entry, claims.get(key)?.value, site),
+      gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
+    };
+  };
+}
