@@ -1,7 +1,8 @@
+import { evictsMore } from "./rules/journals.ts";
 import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
-import { agreeToEvict, evictsMore, unlessItEvictsMore } from "./fragments/evicting.ts";
+import { agreeToEvict, unlessItEvictsMore } from "./fragments/evicting.ts";
 import { settleNode } from "./fragments/settle.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 

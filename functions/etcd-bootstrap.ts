@@ -1,8 +1,9 @@
+import { failedToStart, notOurs } from "./rules/journals.ts";
 import { etcdBootstrapRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
 import { memberHealthy } from "./fragments/joined.ts";
 import { requireRestorable, uploadSnapshot } from "./fragments/restore.ts";
-import { failedToStart, notOurs, startEtcd } from "./fragments/start-etcd.ts";
+import { startEtcd } from "./fragments/start-etcd.ts";
 import { onlyIf } from "./fragments/steps.ts";
 
 /** Start etcd on its first member: never if etcd already runs somewhere, and never twice. */

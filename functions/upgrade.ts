@@ -1,3 +1,4 @@
+import { notStartedCold } from "./rules/journals.ts";
 import { upgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
@@ -7,15 +8,7 @@ import { startNewSystem } from "./fragments/new-system.ts";
 import { cordonAndDrain, uncordon, untaint } from "./fragments/service.ts";
 import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
 import { runningNow } from "./fragments/talos.ts";
-import {
-  notStartedCold,
-  requireServing,
-  requireUpgradable,
-  requireUpgraded,
-  runsTarget,
-  targetOf,
-  waitForOutcome,
-} from "./fragments/upgrade.ts";
+import { requireServing, requireUpgradable, requireUpgraded, runsTarget, targetOf, waitForOutcome } from "./fragments/upgrade.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
 
 /**

@@ -118,7 +118,7 @@ function* ofHardware(machines: readonly MachineFigures[]): Generator<Metric> {
 function* ofGpus({ gpus }: FleetFigures): Generator<Metric> {
   const pools = [...Map.groupBy(gpus, ({ pool }) => pool)].flatMap(([pool, all]) => countBy(all, "state", gpuStates, { pool }));
   const open = gpus.flatMap(({ address = "", faults, machine, pool }) =>
-    faults.flatMap(({ cause, ended, remedy }) => (ended ? [] : { machine, pool, gpu: address, cause: cause.replace(/ \(.*/, ""), remedy })),
+    faults.flatMap(({ code, ended, remedy }) => (ended ? [] : { machine, pool, gpu: address, cause: code, remedy })),
   );
   yield ["lightsout_gpus", "GPUs in each state.", pools];
   yield ["lightsout_gpu_faults", "Open faults of a GPU, by cause and by what they need.", open.map((labels) => [1, labels])];

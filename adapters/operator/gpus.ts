@@ -14,6 +14,8 @@ export interface GpuFilter extends Pick<MachineFilter, "names" | "pool" | "rack"
 export interface GpuFaultRow {
   readonly id: string;
   readonly cause: string;
+  /** The cause without its explanation, such as `Xid 48`. */
+  readonly code: string;
   readonly remedy: (typeof gpuRemedies)[number];
   readonly why: string;
   readonly fatalToAll: boolean;

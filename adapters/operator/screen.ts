@@ -155,7 +155,14 @@ export interface RunDetails extends RunLine {
   readonly obligations: readonly Obligation[];
   readonly evidence: readonly Evidence[];
   readonly parked?: { readonly step: string; readonly reason: string; readonly undo: readonly string[] } | undefined;
-  readonly decisions: readonly { readonly digest: string; readonly approved: boolean; readonly who: string; readonly at: number }[];
+  readonly decisions: readonly {
+    readonly digest: string;
+    readonly approved: boolean;
+    readonly who: string;
+    readonly at: number;
+    /** Set if no person has decided. */
+    readonly lapsed?: "unanswered" | "overtaken";
+  }[];
 }
 
 export interface StepLine {

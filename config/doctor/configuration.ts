@@ -1,3 +1,4 @@
+import { accessSync } from "node:fs";
 import type { Check } from "#adapters/cli/mod.ts";
 import { listed } from "#events";
 import { isBuiltin, loadFunctions, shadowedBy } from "../functions.ts";
@@ -15,7 +16,7 @@ export function readConfig(file: string, env: Environment): LoadedConfig | { rea
     return loadConfig(file, { env });
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    const absent = error.problems.every((problem) => problem.file === file && problem.message === "The file does not exist");
+    const absent = isAbsent(file);
     return {
       checks: error.problems.map(({ column, file: where, fix, line, message, path }) => ({
         subject: "configuration",
@@ -25,6 +26,15 @@ export function readConfig(file: string, env: Environment): LoadedConfig | { rea
         todo: absent ? "Create it with: lightsout init; or name yours with --config" : fix,
       })),
     };
+  }
+}
+
+function isAbsent(file: string): boolean {
+  try {
+    accessSync(file);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === "ENOENT";
   }
 }
 

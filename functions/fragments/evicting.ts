@@ -1,3 +1,4 @@
+import { evictsMore } from "../rules/journals.ts";
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Act, Step } from "#events";
 import type { Ports } from "../define.ts";
@@ -20,8 +21,6 @@ export async function agreeToEvict(machine: string, again: string, step: Step, p
   await step.approve(`stop pods by a taint${again}`, { ask, plan: { machine, ...found }, within: "24h" });
   return found;
 }
-
-export const evictsMore = "nothing was sent: a taint would stop pods that nobody has agreed to stop";
 
 /** Ends a repair with `evictsMore` if it would set other NoExecute taints than were shown, or stop a new pod that cannot be replaced. */
 export const unlessItEvictsMore = (repair: Act, agreed: Agreed, ports: Reading): Act => ({

@@ -1,9 +1,9 @@
 import { type Sequel, upgradeRequested } from "#events";
 import type { Unfinished } from "../define.ts";
-import { bootIdIn } from "../rules/journals.ts";
+import { bootIdIn, notStartedCold } from "../rules/journals.ts";
 import { uncordon, untaint } from "./service.ts";
 import { runningNow } from "./talos.ts";
-import { notStartedCold, requireServing, runsTarget, targetOf } from "./upgrade.ts";
+import { requireServing, runsTarget, targetOf } from "./upgrade.ts";
 
 type Upgrading = Unfinished<"inventory" | "cluster" | "talos" | "configs" | "history" | "policy" | "power" | "storage" | "capacity">;
 

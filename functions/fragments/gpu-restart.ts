@@ -1,7 +1,7 @@
 import { type Act, DeniedError, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { hasBmcThatCuts, type RestartLevel } from "../rules/gpu-repair.ts";
-import { isFulfilled } from "../rules/journals.ts";
+import { isFulfilled, notNeeded } from "../rules/journals.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
 import { actWhenDrained } from "./drained.ts";
@@ -31,8 +31,6 @@ interface Restart {
 /** A GPU keeps its state until its board has lost its charge, which takes longer than the default of `offFor`. */
 const leastOffMs = 30_000;
 
-const needless = "not needed: ";
-
 /**
  * Cordons a machine for a restart, unless `whyNot` gives a reason, which is then returned. Quorum or a budget may hold the cordon back for
  * days, and meanwhile a person may restart the machine.
@@ -46,10 +44,10 @@ export async function cordonUnless(
   const act = cordoning(machine, step, ports);
   const before: Act["observe"] = async (signal) => {
     const why = await whyNot(signal);
-    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", seen: `${needless}${why}`, isNeedless: true };
+    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", seen: `${notNeeded}${why}`, isNeedless: true };
   };
   const { seen } = await step.act("cordon", { ...act, before });
-  return seen.startsWith(needless) ? seen.slice(needless.length) : null;
+  return seen.startsWith(notNeeded) ? seen.slice(notNeeded.length) : null;
 }
 
 /** Restarts a machine in one way, and notes that on its faults. Nothing is sent or noted if somebody else has restarted it. */

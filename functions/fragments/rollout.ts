@@ -1,3 +1,4 @@
+import { notStartedCold } from "../rules/journals.ts";
 import { type Duration, explain, filterAsync, milliseconds, RefusedError, type Step, TerminalError, upgradeRequested } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../etcd-picture.ts";
@@ -7,7 +8,7 @@ import { dispatch, quietPause, untilQuietHoursEnd } from "./dispatch.ts";
 import { etcdNow } from "./etcd.ts";
 import { scales, sleepNow, systemBeforeSleep } from "./sleeper.ts";
 import { runningNow } from "./talos.ts";
-import { notStartedCold, requireFit, runsTarget, targetOf } from "./upgrade.ts";
+import { requireFit, runsTarget, targetOf } from "./upgrade.ts";
 
 type RolloutPorts = Pick<
   Ports,

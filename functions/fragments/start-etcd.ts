@@ -1,17 +1,9 @@
+import { failedToStart, notOurs } from "../rules/journals.ts";
 import { type Act, DeviceError, type Observation } from "#events";
 import type { Ports } from "../define.ts";
 import { etcdAnywhere } from "./etcd.ts";
 
 type Starting = Pick<Ports, "inventory" | "power" | "talos">;
-
-/** Marks a request that Talos has carried out, after which etcd has failed to start. */
-export const failedToStart = "etcd has failed to start";
-
-/**
- * Marks an etcd that was already running before the request. The act's result does not show this: it is `done` after any attempt, even a
- * refused one.
- */
-export const notOurs = ", and this run has not started it";
 
 /** Timeout for the last check before etcd is started. */
 const lookMs = 2000;

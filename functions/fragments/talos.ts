@@ -1,3 +1,4 @@
+import { takenOver } from "../rules/journals.ts";
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, type Observation, type Permit } from "#events";
 import type { Ports } from "../define.ts";
@@ -29,12 +30,6 @@ export async function runningNow(machine: string, { talos }: Asking, signal?: Ab
   ]);
   return { bootId, version: tag, schematic: schematic ?? null, pending, stage: status.stage, ready: status.ready };
 }
-
-/**
- * The suffix of an observation if another sequence, such as a second reboot, has cancelled ours. That sequence decides how the machine
- * starts.
- */
-export const takenOver = "another request has taken over";
 
 /** How long to listen for the events that show whether Talos has started an acknowledged sequence. */
 const listenMs = 10_000;

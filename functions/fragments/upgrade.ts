@@ -101,9 +101,6 @@ export interface Started {
   readonly restart: "ours" | "theirs" | "early";
 }
 
-/** The result of an upgrade that succeeded, but without the requested cold start. */
-export const notStartedCold = "it runs this version, but this run has not started it from cold";
-
 /** How an upgrade ended, with what the machine ran and its boot id at that time. */
 export type Outcome = {
   readonly is: "upgraded" | "rolled-back" | "interrupted" | "wrong-image" | "never-restarted" | "lost";

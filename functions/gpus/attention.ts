@@ -1,7 +1,7 @@
 import { encodeToken, type Found, type GpuFault, listed, type MachineGpus, openFaults, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
 import { setAside } from "../rules/gpu-repair.ts";
-import { type GpuVerdict, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
+import { causeCodeOf, type GpuVerdict, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import type { Remedy } from "../rules/xids.ts";
 
 /** How long a repair may take to begin, and how long a log may be unreadable, before a person is told. */
@@ -71,8 +71,8 @@ export async function findInGpus(
     const faults = openFaults(record).filter(({ gpu }) => !setAside(record).some(({ address }) => address === gpu));
     return faults.map((fault): Judged => ({ ...judgeFault(fault), machine, fault, mayRepair }));
   });
-  const idOf = ({ cause, mayRepair, remedy }: Judged) =>
-    `gpu-fault/${cause.replace(/ \(.*/, "")}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;
+  const idOf = ({ fault, mayRepair, remedy }: Judged) =>
+    `gpu-fault/${causeCodeOf(fault)}/${remedy}${mayRepair && remedy !== "report" ? "/waits" : ""}`;
   const groups = Map.groupBy(
     judged.filter(({ remedy }) => remedy !== "none"),
     idOf,

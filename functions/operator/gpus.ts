@@ -12,7 +12,7 @@ import {
   type RuntimeContext,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
+import { causeCodeOf, judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import { xidSource } from "../rules/xids.ts";
 
 const iso = (ms: number) => new Date(ms).toISOString();
@@ -21,6 +21,7 @@ function faultRow(fault: GpuFault): GpuFaultRow {
   const { driver, ended, id, openedAt, repairs, signs } = fault;
   return {
     ...{ id, ...judgeFault(fault), openedAt: iso(openedAt), ...(driver && { driver }) },
+    code: causeCodeOf(fault),
     signs: signs.map(({ count, firstAt, lastAt, source, text }) => ({ source, text, count, firstAt: iso(firstAt), lastAt: iso(lastAt) })),
     repairs: repairs.map(({ at, how, run }) => ({ how, run, at: iso(at) })),
     ...(ended && { ended: { ...ended, at: iso(ended.at) } }),

@@ -29,6 +29,17 @@ export function causeOf({ code, kind }: Sign): string {
   return kind === "missing" ? "too few GPUs" : "reported unhealthy";
 }
 
+/** The cause of a fault without its explanation, such as `Xid 48`. Labels of metrics and ids hold it, so it never changes. */
+export function causeCodeOf(fault: GpuFault): string {
+  const { cause } = judgeFault(fault);
+  const sign = fault.signs.find((one) => causeOf(one) === cause);
+  if (!sign) return "unknown";
+  if (sign.kind === "fallen-off") return "Xid 79";
+  if (sign.kind === "init-failed") return "RmInitAdapter failed";
+  if (sign.code !== undefined) return `${sign.kind === "sxid" ? "SXid" : "Xid"} ${sign.code}`;
+  return sign.kind === "missing" ? "too few GPUs" : "reported unhealthy";
+}
+
 /** What one sign calls for if it is true. */
 export function judgeSign(sign: Sign): Finding {
   const { asks, kind, source } = sign;

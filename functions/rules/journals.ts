@@ -16,6 +16,30 @@ export const isFulfilled = (seen: string): boolean => seen.startsWith(startedAne
 /** The outcome of an act that was not sent, because its machine must be drained first. */
 export const takesPods = "nothing was sent: its Node is not cordoned";
 
+/** Marks a request that Talos has carried out, after which etcd has failed to start. */
+export const failedToStart = "etcd has failed to start";
+
+/**
+ * Marks an etcd that was already running before the request. The act's result does not show this: it is `done` after any attempt, even a
+ * refused one.
+ */
+export const notOurs = ", and this run has not started it";
+
+/**
+ * The suffix of an observation if another sequence, such as a second reboot, has cancelled ours. That sequence decides how the machine
+ * starts.
+ */
+export const takenOver = "another request has taken over";
+
+/** The outcome of a repair that was not sent, because of the pods that it would stop. */
+export const evictsMore = "nothing was sent: a taint would stop pods that nobody has agreed to stop";
+
+/** The result of an upgrade that succeeded, but without the requested cold start. */
+export const notStartedCold = "it runs this version, but this run has not started it from cold";
+
+/** How the outcome of a cordon begins that was no longer needed. The reason follows. */
+export const notNeeded = "not needed: ";
+
 /** How the names of the steps begin with which a run, such as an upgrade, first wakes its machine. */
 export const wakePrefix = "wake: ";
 

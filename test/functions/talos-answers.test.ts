@@ -1,7 +1,7 @@
+import { notStartedCold } from "#functions/rules/journals.ts";
 import { describe, expect, test } from "vitest";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
-import { notStartedCold } from "#functions/fragments/upgrade.ts";
 import install from "#functions/install.ts";
 import upgrade from "#functions/upgrade.ts";
 import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";

@@ -48,7 +48,7 @@ test.skipIf(!promtool)("promtool accepts every metric of a large fleet, and the 
   const fleet: FleetFigures = {
     machines: Array.from({ length: 1001 }, (_, index) => ({ machine: `m${index}`, ...one, hardware })),
     attention: [{ id: "parked/1f2e", severity: "normal", what: "", machines: [], commands: [], since: "" }],
-    gpus: [{ machine: "m0", pool: "a", state: "faulty", faults: [{ ...fault, cause: "Xid 79", remedy: "cold-cycle" }] }],
+    gpus: [{ machine: "m0", pool: "a", state: "faulty", faults: [{ ...fault, cause: "Xid 79", code: "Xid 79", remedy: "cold-cycle" }] }],
     ups: [{ name: "eaton", on: "mains", charge: 80, runtimeMs: 1, watts: 1 }],
     ...{ runs: [], frozen: false, holds: 0, readAt: "2026-01-01T00:00Z", watts: { now: 1, limit: 1, price: 1 }, saved: { kWh: 1 } },
   };

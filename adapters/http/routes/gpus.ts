@@ -10,6 +10,7 @@ const text = z.string().exactOptional();
 const faults = rows({
   id: z.string(),
   cause: z.string(),
+  code: z.string().describe("the cause without its explanation, such as Xid 48"),
   remedy: z.enum(gpuRemedies),
   why: z.string(),
   fatalToAll: z.boolean().describe("jobs on the other GPUs of the machine cannot be relied on either"),

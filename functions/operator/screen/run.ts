@@ -1,5 +1,15 @@
 import type { RunDetails, RunLine, StepLine, StepNote } from "#adapters/operator/port.ts";
-import { type Entry, humanDuration, openObligations, outcomeOfRun, runOfSource, type RunSummary, waitsFor } from "#events";
+import {
+  type Entry,
+  humanDuration,
+  isDecidedByPerson,
+  noAnswer,
+  openObligations,
+  outcomeOfRun,
+  runOfSource,
+  type RunSummary,
+  waitsFor,
+} from "#events";
 import { evidenceOf, fieldsOf } from "./question.ts";
 import { actWords } from "./steps-to-come.ts";
 import { timeOf } from "./tiles.ts";
@@ -31,8 +41,12 @@ export function storyOf(summary: RunSummary, journal: readonly Entry[], site: st
     obligations: openObligations(journal),
     evidence: evidenceOf(journal),
     parked: waits?.is === "parked" ? { step: waits.step, reason: waits.reason, undo: waits.undo } : undefined,
-    decisions: journal.filter((entry) => entry.is === "decided").map(({ approved, at, digest, who }) => ({ approved, at, digest, who })),
+    decisions: journal.filter((entry) => entry.is === "decided").map(decisionOf),
   };
+}
+
+function decisionOf({ approved, at, digest, who }: Extract<Entry, { is: "decided" }>): RunDetails["decisions"][number] {
+  return { approved, at, digest, who, ...(!isDecidedByPerson({ who }) && { lapsed: who === noAnswer ? "unanswered" : "overtaken" }) };
 }
 
 type OfStep = Extract<Entry, { step: string }>;

@@ -5,7 +5,7 @@ import { call, me, messageOf, path, useRead } from "../api.ts";
 import { isLive, mayAct, refreshCount } from "../live.ts";
 import { orders } from "../orders.ts";
 import { toRun } from "../route.ts";
-import { age, capital, clock, span, when } from "../words.ts";
+import { age, clock, span, when } from "../words.ts";
 import { html, isEmpty, mark, problem, say, section, tree, type View } from "./marks.ts";
 import { orderButton } from "./order.ts";
 
@@ -121,13 +121,13 @@ function textField(label: string, onText: (text: string) => void): View {
   return html`<label>${label}<input data-answer autocapitalize="none" autocomplete="off" onInput=${read} /></label>`;
 }
 
+const lapses = { unanswered: "No answer in time", overtaken: "The question no longer matters" };
+
 function Answered({ card, next, others }: Shown): View {
   const { data } = useRead<RunDetails>(path`screen/runs/${card.run}`, `${refreshCount.value}`);
-  const { approved, at = 0, who } = data?.decisions.find((one) => one.digest === card.digest && one.at >= card.at) ?? {};
-  const [, lapsed] = /^nobody: (.*)/.exec(who ?? "nobody: this question is closed") ?? [];
-  const text = lapsed
-    ? capital(lapsed)
-    : `${who === me.value?.name ? "You" : who} ${approved ? "approved" : "refused"} this at ${clock(at)}`;
+  const { approved, at = 0, lapsed, who } = data?.decisions.find((one) => one.digest === card.digest && one.at >= card.at) ?? {};
+  const closed = who === undefined ? "This question is closed" : lapsed && lapses[lapsed];
+  const text = closed ?? `${who === me.value?.name ? "You" : who} ${approved ? "approved" : "refused"} this at ${clock(at)}`;
   return html`<div class="answer answered">
     <p role="status"><b>${text}.</b> <a class="to" href=${toRun(card.run)}>Show the run</a></p>
     ${others.length > 0 && html`<button data-answer onClick=${next}>Show the next question</button>`}
