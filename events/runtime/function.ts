@@ -212,7 +212,11 @@ export interface Step {
    * await step.emit("check its configuration", driftCheckRequested, { machine });
    */
   emit<Data>(name: string, event: EventDefinition<string, Data>, data: Data): Promise<void>;
-  /** Gives the run's outcome a code. Call it after the last step, before the handler returns or throws. */
+  /**
+   * Gives the run's outcome a code. Call it after the last step, before the handler returns or throws.
+   * @example
+   * if (result === "already") step.endsAs("needless");
+   */
   endsAs(code: OutcomeCode): void;
 }
 

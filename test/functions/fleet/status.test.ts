@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { machineTable } from "#adapters/cli/machine-table.ts";
 import { statesOf } from "#adapters/notify/wording.ts";
 import { stateOfMachine } from "#adapters/triggers/mqtt/states.ts";
-import { powerKey } from "#events";
+import { powerKey, powerReadSince } from "#events";
 import { operatorOf, screenOf } from "../scaling/operator.ts";
 import { alike, minutes, type Site, startSite } from "../scaling/site.ts";
 
@@ -49,7 +49,12 @@ const leaveCordon = ({ runtime }: Site) =>
   runtime.ledger.change(machine, (now) => ({ ...now, left: { run: "r", obligations: [{ kind: "cordon", machine, undo: "uncordon" }] } }));
 const asleep = [done("sleep-requested"), pass(2)];
 const off = [done("power-off-requested"), pass(2)];
-const bootsFast = (site: Site) => Object.assign(host(site).host, { bootMs: 5000 });
+/** Lets it boot between two readings of its BMC. */
+async function bootsFast(site: Site) {
+  host(site).host.bootMs = 5000;
+  const last = await powerReadSince(site.runtime.store);
+  await site.until("the BMCs have been read", async () => (await powerReadSince(site.runtime.store)) !== last);
+}
 
 // Dashboard | CLI (NODE / POWER) | chat | metrics | Home Assistant
 // biome-ignore format: a table
