@@ -1,5 +1,5 @@
-import type { Switched } from "./power-latest.ts";
 import type { Obligation, RunStatus } from "./journal.ts";
+import type { Switched } from "./power-latest.ts";
 import type { PowerSeen } from "./power-seen.ts";
 import { createRecords, type Records } from "./records.ts";
 import type { ActVerb } from "./runtime/permit.ts";

@@ -59,7 +59,7 @@ export type { Incident, Incidents } from "./incidents.ts";
 export { createIncidents, incidentEventId, isRecovery } from "./incidents.ts";
 export type { PastAct } from "./interruptions.ts";
 export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
-export type { Entry, Fact, Obligation, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
+export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
 export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
@@ -83,6 +83,8 @@ export {
 export { coalesced, createPause, filterAsync, forEachConcurrently, jittered, startPolling } from "./loops.ts";
 export { cached, memoize, shareReadings } from "./memoize.ts";
 export { createMemoryStore } from "./memory-store.ts";
+export { isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
+export { latestPower, type Switched } from "./power-latest.ts";
 export {
   alertsKey,
   type BmcIdentity,
@@ -103,9 +105,6 @@ export { createReservations, createSlot, parseRate } from "./reservations.ts";
 export { noteRestored } from "./restored.ts";
 export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
-export { isEndedByPerson, outcomeOfEnd, outcomeOfRun, outcomeText, type RunOutcome } from "./outcome.ts";
-export { latestPower, type Switched } from "./power-latest.ts";
-export type { OutcomeCode } from "./journal.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
 export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";

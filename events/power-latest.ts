@@ -43,9 +43,9 @@ export interface PowerEvidence {
  */
 export function latestPower(seen: PowerSeen | undefined, { entry, node, readAt, runs }: PowerEvidence): PowerSeen | undefined {
   if (!seen?.state || seen.silent) return seen;
-  const switches = [entry, ...(runs ?? [])].flatMap((one) => one?.switched ?? []);
   // Most machines are on, and nothing says otherwise.
-  if (seen.state === "on" && switches.every(({ to }) => to === "on")) return seen;
+  if (seen.state === "on" && !runs && (entry?.switched?.to ?? "on") === "on") return seen;
+  const switches = [entry, ...(runs ?? [])].flatMap((one) => one?.switched ?? []);
   if (node?.ready === "true" && node.readySince) switches.push({ to: "on", at: node.readySince });
   const last = switches.toSorted((one, other) => timeOf(one.at) - timeOf(other.at)).at(-1);
   if (!last || last.to === seen.state || timeOf(last.at) <= Math.max(timeOf(seen.since), timeOf(readAt))) return seen;

@@ -1,4 +1,3 @@
-import { isEndedByPerson, outcomeOfEnd } from "./outcome.ts";
 import { nodeLost } from "./catalogue/node.ts";
 import { explain } from "./errors.ts";
 import { type Incident, incidentEventId, isRecovery } from "./incidents.ts";
@@ -6,6 +5,7 @@ import { type Entry, journalSubject, readJournal, runIdOf } from "./journal.ts";
 import { lastDisruption } from "./journal-queries.ts";
 import { forEachConcurrently } from "./loops.ts";
 import { shareReadings } from "./memoize.ts";
+import { isEndedByPerson, outcomeOfEnd } from "./outcome.ts";
 import { maxClockSkewMs, type RunSummary, type Runs } from "./runs.ts";
 import type { RunName, RuntimeContext } from "./runtime/context.ts";
 import type { ActIntent } from "./runtime/function.ts";

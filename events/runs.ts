@@ -1,8 +1,8 @@
-import type { Switched } from "./power-latest.ts";
 import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
 import { outcomeOfRun, type RunOutcome } from "./outcome.ts";
+import type { Switched } from "./power-latest.ts";
 import { createRecords, followBucket } from "./records.ts";
 import { decodeToken, type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
 

@@ -1,10 +1,10 @@
-import { evictsMore } from "./rules/journals.ts";
 import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { agreeToEvict, unlessItEvictsMore } from "./fragments/evicting.ts";
 import { settleNode } from "./fragments/settle.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
+import { evictsMore } from "./rules/journals.ts";
 
 /** Repair what the policy allows: the Node's labels and taints. Everything else is only reported. */
 export default defineFunction(

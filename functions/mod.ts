@@ -25,7 +25,7 @@ export {
   type Contender, canonical, cutsPower, DeniedError, DeviceError, type DeviceErrorCode, type Duration, defineEvent, durationPattern,
   type Effect, type EventDefinition, effectOf, explain, type FunctionSpec, GateClosedError, type Guard, type HandlerContext, humanDuration,
   type Incoming, type Intent, isDuration, isObject, isSameJson, type Json, jsonOf, type Lane, LightsoutError, messageOf, milliseconds,
-  type Observation, type Origin, type OutcomeCode, outcomeOfRun, type RunOutcome, type Permit, type Precedence, present, RefusedError, type RunOptions, type Step, type StepResult,
+  type Observation, type Origin, type OutcomeCode, outcomeOfRun, type Permit, type Precedence, present, RefusedError, type RunOptions, type RunOutcome, type Step, type StepResult,
   type StoredCloudEvent, stableId, switchesOff, switchesOn, TerminalError, UnsupportedError,
 } from "#events";
 

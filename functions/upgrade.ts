@@ -1,4 +1,3 @@
-import { notStartedCold } from "./rules/journals.ts";
 import { upgradeRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { clearNextStart } from "./fragments/boot.ts";
@@ -10,6 +9,7 @@ import { noteSleep, systemBeforeSleep } from "./fragments/sleeper.ts";
 import { runningNow } from "./fragments/talos.ts";
 import { requireServing, requireUpgradable, requireUpgraded, runsTarget, targetOf, waitForOutcome } from "./fragments/upgrade.ts";
 import { wakeFirst } from "./fragments/wake-first.ts";
+import { notStartedCold } from "./rules/journals.ts";
 
 /**
  * Bring one machine to a version of Talos: drain it, install the new system beside the running one, restart it, and check what runs then.

@@ -1,4 +1,3 @@
-import { latestPower, type PowerEvidence } from "../power-latest.ts";
 import { type Clock, createAges } from "../clock.ts";
 import { explain } from "../errors.ts";
 import { isGpusKey } from "../gpus.ts";
@@ -7,7 +6,8 @@ import { leaderOf, workersOf } from "../leases.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import { filterAsync } from "../loops.ts";
 import type { Mirrored } from "../mirror.ts";
-import { isAlertsKey, isPowerKey, powerKey, powerReadSince, type PowerSeen } from "../power-seen.ts";
+import { latestPower, type PowerEvidence } from "../power-latest.ts";
+import { isAlertsKey, isPowerKey, type PowerSeen, powerKey, powerReadSince } from "../power-seen.ts";
 import { completeKey, type RunSummary } from "../runs.ts";
 import type { RuntimeContext } from "../runtime/context.ts";
 import { createControl } from "../runtime/control.ts";

@@ -1,9 +1,9 @@
-import type { RunOutcome } from "../outcome.ts";
 import type { Bus } from "../bus.ts";
 import type { Clock, SharedTimer } from "../clock.ts";
 import type { Lane, StoredCloudEvent } from "../define-event.ts";
 import type { FleetPicture, FleetRecords } from "../fleet-picture.ts";
 import type { Fact, Journal } from "../journal.ts";
+import type { RunOutcome } from "../outcome.ts";
 import type { Restored } from "../restored.ts";
 import type { EventStore } from "../store.ts";
 import type { Control } from "./control.ts";

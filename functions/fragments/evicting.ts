@@ -1,7 +1,7 @@
-import { evictsMore } from "../rules/journals.ts";
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Act, Step } from "#events";
 import type { Ports } from "../define.ts";
+import { evictsMore } from "../rules/journals.ts";
 import { inTaints } from "./drift.ts";
 
 type Reading = Pick<Ports, "cluster" | "configs">;

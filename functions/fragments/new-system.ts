@@ -1,10 +1,10 @@
-import { takenOver } from "../rules/journals.ts";
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
+import { takenOver } from "../rules/journals.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { actWhenDrained } from "./drained.ts";
 import { orBackInService } from "./service.ts";
-import { changedMeanwhile, installed, installSystem, reboot, type Running, runningNow } from "./talos.ts";
+import { changedMeanwhile, installed, installSystem, type Running, reboot, runningNow } from "./talos.ts";
 import { runsTarget, type Started, type Target } from "./upgrade.ts";
 
 type Starting = Pick<Ports, "inventory" | "cluster" | "talos" | "storage">;

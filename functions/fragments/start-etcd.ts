@@ -1,6 +1,6 @@
-import { failedToStart, notOurs } from "../rules/journals.ts";
 import { type Act, DeviceError, type Observation } from "#events";
 import type { Ports } from "../define.ts";
+import { failedToStart, notOurs } from "../rules/journals.ts";
 import { etcdAnywhere } from "./etcd.ts";
 
 type Starting = Pick<Ports, "inventory" | "power" | "talos">;

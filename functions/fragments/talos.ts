@@ -1,7 +1,7 @@
-import { takenOver } from "../rules/journals.ts";
 import type { RebootMode, TalosReceipt } from "#adapters/os/port.ts";
 import { type Act, DeviceError, type Observation, type Permit } from "#events";
 import type { Ports } from "../define.ts";
+import { takenOver } from "../rules/journals.ts";
 import { restartsByItself } from "../rules/upgrade-path.ts";
 import { gracefulOff } from "./power.ts";
 

@@ -5,8 +5,8 @@ import {
   type MachineFigures,
   type OperatorApi,
   type Summary,
-  wordFor,
   type Words,
+  wordFor,
 } from "#adapters/operator/port.ts";
 import { activeSettings, cached, createAttention, createRuns, explain, powerReadSince } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";

@@ -1,6 +1,6 @@
 import type { Arms, Refused } from "#adapters/netboot/port.ts";
-import { type MachineStatus, type OperatorApi, type RefusedBoot, type Why, wordFor, type Words } from "#adapters/operator/port.ts";
-import { type Claim, humanDuration, outcomeOfEnd, outcomeText, readJournal, type RunSummary } from "#events";
+import { type MachineStatus, type OperatorApi, type RefusedBoot, type Why, type Words, wordFor } from "#adapters/operator/port.ts";
+import { type Claim, humanDuration, outcomeOfEnd, outcomeText, type RunSummary, readJournal } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
 import { statusOf } from "../fleet/status.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";

@@ -1,4 +1,4 @@
-import { type EventDefinition, outcomeOfRun, runIdOf, type RunStatus, type RunSummary, stableId, type Worker } from "#events";
+import { type EventDefinition, outcomeOfRun, type RunStatus, type RunSummary, runIdOf, stableId, type Worker } from "#events";
 
 /** The run that was last ordered for a machine. */
 export interface Order {

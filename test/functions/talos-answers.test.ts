@@ -1,8 +1,8 @@
-import { notStartedCold } from "#functions/rules/journals.ts";
 import { describe, expect, test } from "vitest";
 import etcdBootstrap from "#functions/etcd-bootstrap.ts";
 import etcdRestore from "#functions/etcd-restore.ts";
 import install from "#functions/install.ts";
+import { notStartedCold } from "#functions/rules/journals.ts";
 import upgrade from "#functions/upgrade.ts";
 import { breakSystem, cluster, endOf, inService, rebuilt, wasUntouched } from "./clusters.ts";
 import type { Rig } from "./rig.ts";

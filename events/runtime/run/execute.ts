@@ -1,5 +1,3 @@
-import { noAnswer } from "./approve.ts";
-import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { runParked, runReleased } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { milliseconds } from "../../duration.ts";
@@ -8,10 +6,12 @@ import { isRecovery } from "../../incidents.ts";
 import { replayable } from "../../interruptions.ts";
 import { type Entry, isFinished, RunLostError, type RunStatus, sourceOfRun } from "../../journal.ts";
 import { hasActed } from "../../journal-queries.ts";
+import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
 import { portsOf, type RunContext } from "../context.ts";
 import { type End, RunEnd } from "../control.ts";
 import type { HandlerContext, Step } from "../function.ts";
+import { noAnswer } from "./approve.ts";
 import { claimMachine } from "./claim.ts";
 import { epilogue } from "./finish.ts";
 import { goOn, interruptIfNeeded, settleIntents } from "./interrupt.ts";

@@ -1,7 +1,7 @@
-import { switchedIn } from "../../power-latest.ts";
 import type { Entry } from "../../journal.ts";
 import { hasActed, lastAct } from "../../journal-queries.ts";
 import { confirmDesired, endCut, isRevocable, type LedgerEntry, revertDesired } from "../../ledger.ts";
+import { switchedIn } from "../../power-latest.ts";
 import { createRuns } from "../../runs.ts";
 import { builtinEvents, definitionOf } from "../../shadowing.ts";
 import type { RunName, RuntimeContext } from "../context.ts";

@@ -1,9 +1,9 @@
-import { switchedIn } from "../../power-latest.ts";
-import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
 import { runFinished } from "../../catalogue/run.ts";
 import { RunLostError, readJournal } from "../../journal.ts";
 import { openObligations, ownerOf } from "../../journal-queries.ts";
 import { forEachConcurrently } from "../../loops.ts";
+import { outcomeOfEnd, outcomeText } from "../../outcome.ts";
+import { switchedIn } from "../../power-latest.ts";
 import type { RunSummary, Runs } from "../../runs.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
 

@@ -7,9 +7,9 @@ import {
   createPause,
   createRuns,
   type Entry,
+  type RunSummary,
   readJournal,
   readNewest,
-  type RunSummary,
   settingsOf,
 } from "#events";
 import { readFacts } from "../../fleet/read-facts.ts";

@@ -6,8 +6,8 @@ import {
   noAnswer,
   openObligations,
   outcomeOfRun,
-  runOfSource,
   type RunSummary,
+  runOfSource,
   waitsFor,
 } from "#events";
 import { evidenceOf, fieldsOf } from "./question.ts";
