@@ -305,7 +305,14 @@ describe("what is shown", () => {
     const { machines } = operator;
     operator.machines = async () => {
       const all = await machines();
-      return { ...all, machines: all.machines.map((row) => ({ ...row, left: ["cordon of run r: kubectl uncordon talos-r740-01"] })) };
+      return {
+        ...all,
+        machines: all.machines.map((row) => ({
+          ...row,
+          status: { state: "marked", states: ["marked", "cordoned", "ready"], power: "on", node: "ready", left: ["cordon"] },
+          left: ["cordon of run r: kubectl uncordon talos-r740-01"],
+        })),
+      };
     };
     const { out } = await run("machines");
     expect(out).toContain("r740-01  Ready, cordoned");
