@@ -245,6 +245,19 @@ describe.skipIf(!chromium)("the dashboard in Chromium", { timeout: 300_000 }, ()
     expect(journal[0]).toMatchObject({ event: { data: { machines: ["a", "b"] } } });
   });
 
+  test("the page of a machine shows its faulty parts, and its firmware as text", async (context) => {
+    const bios = "<img src=x onerror=alert(1)>";
+    const prepare = (rack) => {
+      rack.host("gpu").faults.parts.set("PSU2", "failed").set("Disk1", "degraded");
+      rack.host("gpu").bios = bios;
+    };
+    const scene = await startScene(context, { prepare });
+    await scene.until("its hardware is read", async () => (await scene.call("GET", "/v1/machines?name=gpu")).machines[0].hardware);
+    const page = await openPage(browser, `${scene.lightsout.url}/#/machines/gpu`);
+    for (const text of ["PSU2 failed supply", "Disk1 degraded drive", bios]) await sees(page, text);
+    await expectUsable(page);
+  });
+
   test("a page follows a new configuration and a silent cluster, and weighs less than 150 kB with 1,000 machines", async (context) => {
     const scene = await startScene(context, { watch: false, scale: 1 });
     const page = await openPage(browser, `${scene.lightsout.url}/#/machines`);

@@ -24,7 +24,7 @@ export function hardware({ firmware, parts, readAt, stale, system }: HardwareRow
     fans: parts.fan,
     memory: parts.memory,
     drives: parts.drive,
-    wholeMachine: system,
+    overall: system,
     BIOS: firmware.bios ?? "unknown",
     "BMC firmware": firmware.bmc ?? "unknown",
   };
