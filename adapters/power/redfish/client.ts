@@ -1,4 +1,4 @@
-import { type Clock, DeviceError } from "#events";
+import { type Clock, DeviceError, isSameJson } from "#events";
 import { type Fields, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
@@ -28,11 +28,19 @@ export interface Client {
   poll(path: string, signal?: AbortSignal): Promise<Reply>;
   /** Sends exactly one request and returns the response, whatever its status. Never retries, follows a redirect or logs in again. */
   change(change: Change): Promise<Reply>;
+  /**
+   * The same client, for resources that a BMC may deny with 401 instead of 403. The login counts as refused only if the resource `proof` is
+   * denied too. Otherwise a read that nothing depends on could stop all acts.
+   */
+  withProof(proof: string): Client;
   close(): Promise<void>;
 }
 
 /** Combines a connection, the shared session and the BMC's governor. */
-export function createClient(options: { machine: string; http: Http; auth: Auth; governor: Governor; clock: Clock }): Client {
+export function createClient(
+  options: { machine: string; http: Http; auth: Auth; governor: Governor; clock: Clock },
+  proof?: string,
+): Client {
   const { machine, http, auth, governor, clock } = options;
 
   const poll = async (path: string, signal?: AbortSignal): Promise<Reply> => {
@@ -50,7 +58,12 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
         continue;
       }
       const target = redirect(reply, http.origin, machine, operation);
-      if (isUnauthorized(reply) && auth.rejected(headers) && left.login > 0) left.login -= 1;
+      if (isUnauthorized(reply) && proof !== undefined) {
+        await createClient(options).get(proof, signal);
+        // The proof has logged in again if the session had ended.
+        if (left.login === 0 || isSameJson(headers, await auth.headers(http, signal))) return { ...reply, status: 403 };
+        left.login -= 1;
+      } else if (isUnauthorized(reply) && auth.rejected(headers) && left.login > 0) left.login -= 1;
       else if (target !== undefined && left.redirects > 0) {
         left.redirects -= 1;
         where = target;
@@ -75,6 +88,7 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
       if (isUnauthorized(reply)) auth.rejected(login);
       return reply;
     },
+    withProof: (path) => createClient(options, path),
     close: () => http.close(),
   };
 }

@@ -23,14 +23,15 @@ export function createHealth(session: Session): (last?: Hardware, signal?: Abort
 
   return async (last, signal) => {
     const { service, system } = await session.system(session.reads, signal);
-    const read = createResources(session.reads, service.expand, signal);
+    const client = session.reads.withProof(service.system);
+    const read = createResources(client, service.expand, signal);
     const whole = rollUpOf(system);
     // A verdict that has changed is a reason to look at every part.
     const before = last?.system === whole ? last : undefined;
     // Some BMCs list no fans while the machine is off.
     const power = text(system, "PowerState");
     const known = before && remembered?.power === power ? remembered?.places : undefined;
-    const places = known ?? placesIn(await readChassis(read, session.reads, service, signal));
+    const places = known ?? placesIn(await readChassis(read, client, service, signal));
     const trusts = (kind: PartKind) => before?.parts[kind] === "ok";
     const inChassis = (name: ChassisLink, partsAt: (path: string) => Promise<readonly Part[]>) => () =>
       partsBelow([...places], async ([path, leads]) => {

@@ -52,7 +52,8 @@ export async function recordService(client: Client, { onProgress, secrets, names
     const about = { target: client.machine, operation: `GET ${path}` };
     spent.requests += 1;
     onProgress({ read: spent.requests, left: waiting() });
-    const reply = await client.poll(path, signal);
+    const systems = link(bodies.get(root), "Systems");
+    const reply = await (systems === undefined ? client : client.withProof(systems)).poll(path, signal);
     spent.silences = 0;
     const body = reply.status === 404 && keyOf(path) !== root ? missing : objectOf(accepted(reply, { ...about, changes: false }), about);
     const kept = fields(shallow(body, maxDepth));

@@ -74,12 +74,39 @@ test("finds a failed module on a later page, below a roll-up that says OK, and d
   expect(await power.hardware(first)).toEqual(first);
 });
 
-test.each([404, 403, 500, 503])("a resource that answers %i costs only its own reading", async (code) => {
+test.each([404, 401, 403, 500, 503])("a resource that answers %i costs only its own reading", async (code) => {
   const { power, bmc } = await replayed(
     extended({ ...memory, "Chassis/1": { Power: ref("P"), Thermal: ref("T") }, P: {}, T: { Fans: [status("OK")] } }),
   );
   bmc.intercept = ({ url }) => (/\/(P|M\/3)$/.test(url.pathname) ? problem(code, "GeneralError") : undefined);
   expect((await power.hardware()).parts).toMatchObject({ supply: "unknown", fan: "ok", memory: "unknown" });
+});
+
+test.each(["basic", "session"])("a part that is denied with 401 neither stops nor repeats a %s login", async (auth) => {
+  const { bmc, power } = await replayed(extended(memory), { auth });
+  bmc.intercept = ({ url }) => (url.pathname.endsWith("/M/1") ? problem(401, "AccessDenied") : undefined);
+  expect((await power.hardware()).parts.memory).toBe("failed");
+  expect((await power.state()).state).toBe("on");
+  expect(bmc.requests.filter((one) => one.startsWith("POST"))).toHaveLength(auth === "basic" ? 0 : 1);
+});
+
+test("a password that is changed during a reading is tried twice, and then no more", async () => {
+  const { bmc, power } = await replayed(extended(memory), { auth: "basic" });
+  let refused = 0;
+  bmc.intercept = ({ url }) => (refused > 0 || url.pathname.endsWith("/M/1") ? problem(401, `Denied${++refused}`) : undefined);
+  await expect(power.hardware()).rejects.toMatchObject({ code: "LO_BMC_AUTH" });
+  await expect(power.state()).rejects.toMatchObject({ code: "LO_BMC_LOCKED" });
+  expect(refused).toBe(2);
+});
+
+test("a session that ends during a reading costs nothing", async () => {
+  const { bmc, power } = await replayed(extended(memory));
+  let ended: unknown;
+  bmc.intercept = ({ headers, url }) => {
+    if (url.pathname.endsWith("/M/3")) ended ??= headers["x-auth-token"];
+    return ended && headers["x-auth-token"] === ended ? problem(401, "NoValidSession") : undefined;
+  };
+  expect((await power.hardware()).faults).toHaveLength(1);
 });
 
 test("a BMC that refuses $expand is asked without, and one that expands is asked for no member", async () => {
