@@ -28,7 +28,7 @@ export interface BmcContext {
 export async function checkCertificate(
   name: string,
   bmc: WithTls,
-  context: BmcContext,
+  context: Pick<BmcContext, "now" | "pinned" | "saw" | "withinMs">,
 ): Promise<{ readonly findings: readonly Finding[]; readonly trusted: boolean }> {
   const { address: host, tls } = bmc;
   const { legacy } = tls;

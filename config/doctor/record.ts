@@ -39,7 +39,7 @@ export async function record(options: RecordOptions, env: Environment): Promise<
     if (bmc.tls.verify !== "plain") {
       const pinned = bmc.tls.verify === "first-use" ? await pinsOf(config, env, withinMs) : undefined;
       const saw = (machine: string, fingerprint: string) => void seen.set(machine, fingerprint);
-      const context = { powers, pinned, saw, states: new Map(), now: () => systemClock.now(), withinMs };
+      const context = { pinned, saw, now: () => systemClock.now(), withinMs };
       const { findings, trusted } = await checkCertificate(name, bmc, context);
       if (!trusted) throw notRecorded(`${name}: ${findings[0]?.seen}`, findings[0]?.todo ?? `Run lightsout doctor ${name}`);
     }
