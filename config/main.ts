@@ -63,8 +63,15 @@ const cli = createCli({
     return personLink(asked, process.env);
   },
   store: {
-    backup: async (asked) => (await import("./backup/backup.ts")).backup(asked, process.env),
-    restore: async (asked) => (await import("./backup/restore.ts")).restore(asked, process.env),
+    // Both pass far more than they keep.
+    async backup(asked) {
+      limitHeap();
+      return (await import("./backup/backup.ts")).backup(asked, process.env);
+    },
+    async restore(asked) {
+      limitHeap();
+      return (await import("./backup/restore.ts")).restore(asked, process.env);
+    },
   },
   async init(asked) {
     const { init } = await import("./init/init.ts");

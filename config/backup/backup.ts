@@ -93,6 +93,11 @@ async function checkPrivate(handle: FileHandle, file: string): Promise<void> {
 
 async function checkReceived(bytes: AsyncIterable<Uint8Array>, site: string | undefined): Promise<Contents> {
   const contents = await checkBackup(bytes, "The backup that Lightsout sent").catch((error: unknown) => {
+    if (error instanceof LightsoutError && error.code === "LO_HTTP_PATH") {
+      throw new LightsoutError("LO_UNSUPPORTED", "The Lightsout that runs is too old to make a backup", {
+        hint: "Stop it, and run this command again on its host: it reads older stores without changing them",
+      });
+    }
     if (!(error instanceof LightsoutError) || error.code !== "LO_BACKUP_DAMAGED") throw error;
     throw new LightsoutError(error.code, error.message, { hint: "No file was written. See the log of Lightsout, and try again" });
   });

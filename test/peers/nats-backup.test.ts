@@ -7,8 +7,9 @@ import { natsAddress, openFiller } from "#config/stores.ts";
 import { builtinEvents, createBus, powerCycle, storeFormat } from "#events";
 import { movesContract } from "#test/config/backup/moves.ts";
 import { embedded, newSite } from "#test/config/backup/site.ts";
+import { eventually } from "#test/eventually.ts";
 import { fromFile } from "./deployed-nats.ts";
-import { startConfiguredNats } from "./nats-server.ts";
+import { startConfiguredNats, startNatsCluster } from "./nats-server.ts";
 import { natsServers } from "./peer.ts";
 
 for (const [name, program] of Object.entries(natsServers())) {
@@ -97,3 +98,22 @@ for (const [name, program] of Object.entries(natsServers())) {
     });
   });
 }
+
+test.skipIf(!natsServers().NATS_SERVER_NEW)("a site moves into three replicas and back", { timeout: 300_000 }, async () => {
+  const servers = await startNatsCluster(natsServers().NATS_SERVER_NEW ?? "");
+  onTestFinished(() => Promise.all(servers.map((server) => server.close())));
+  const store = servers.map(({ url }) => `nats://${url}`).join();
+  const [first, cluster, last] = [await newSite(embedded), await newSite(async () => ({ store })), await newSite(embedded)];
+  const source = await first.open();
+  await Promise.all(Array.from({ length: 1500 }, (_, n) => source.log.append("dead", `s.${n % 3}`, { n })));
+  await source.log.trim("dead", 100);
+  await source.log.purge("dead", "s.2");
+  const before = await source.log.read("dead", ">");
+  await source.close();
+  // The servers must have elected a leader.
+  await eventually(async () => (await cluster.open()).close());
+  expect(await cluster.restore((await first.backup()).file)).toMatchObject({ exit: 0 });
+  expect(await last.restore((await cluster.backup()).file)).toMatchObject({ exit: 0 });
+  const { log } = await last.open();
+  expect([await log.read("dead", ">"), await log.position("dead")]).toEqual([before, 1500]);
+});

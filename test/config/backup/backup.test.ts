@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
@@ -7,6 +8,7 @@ import { createToken } from "#adapters/http/token.ts";
 import { checkBackup, decodeBackup, encodeBackup } from "#config/backup/format.ts";
 import { eventually } from "#test/eventually.ts";
 import { kill } from "#test/peers/child.ts";
+import { freePort } from "#test/peers/free-port.ts";
 import { movesContract } from "./moves.ts";
 import { embedded, newSite } from "./site.ts";
 
@@ -73,6 +75,20 @@ test("a backup replaces no file, and creates no store", async () => {
   const unused = await newSite(embedded);
   expect(await unused.backup()).toMatchObject({ exit: 1, error: { code: "LO_STORE_ABSENT" } });
   expect(readdirSync(unused.folder)).toEqual(["lightsout.yaml"]);
+});
+
+test.for([
+  ["breaks off", (reply, bytes) => reply.write(bytes.subarray(0, -20), () => reply.destroy()), /closed the connection/],
+  ["ends early", (reply, bytes) => reply.end(bytes.subarray(0, -20)), /is cut off/],
+  ["has no such route", (reply) => reply.writeHead(404).end('{"code":"LO_HTTP_PATH","detail":"Unknown path"}'), /too old/],
+])("a server that %s leaves no file", async ([, answer, message]) => {
+  const { bytes } = await smallBackup();
+  const [site, port] = [await newSite(embedded), await freePort()];
+  const server = createServer((_, reply) => answer(reply, bytes));
+  await new Promise((resolve) => server.listen(port, "127.0.0.1", resolve));
+  onTestFinished(() => void server.close());
+  const { error } = await site.run("backup", join(site.folder, "backup"), "--url", `http://127.0.0.1:${port}`);
+  expect([error.message, readdirSync(site.folder)]).toEqual([expect.stringMatching(message), ["lightsout.yaml"]]);
 });
 
 test("while Lightsout serves, an admin gets a backup, which is restored only after it has stopped", { timeout: 180_000 }, async () => {
