@@ -49,7 +49,7 @@ const etcd = section({
 export const writtenConfig = section({
   site: site.prefault("default").describe("Name of the site, part of every subject and id; never change it later."),
   store: store.prefault("embedded").describe("Where events and journals are kept: embedded, or the URL of a NATS server."),
-  keep: keep.prefault({}).describe("How long the audit log and dead letters are kept."),
+  keep: keep.optional().describe("How long the audit log and dead letters are kept."),
   http: http.prefault({}).describe("The API."),
   people: people.default({}).describe("Who is told and whose answer counts, by name."),
   notify: notify.prefault({}).describe("Who is told what, and the accounts at the chat services."),
@@ -95,7 +95,7 @@ export const writtenConfig = section({
 export interface Config extends Policies, TriggersConfig {
   readonly site: string;
   readonly store: StoreConfig;
-  readonly keep: KeepConfig;
+  readonly keep?: KeepConfig | undefined;
   readonly http: z.output<typeof http>;
   readonly people: PeopleConfig;
   readonly notify: NotifyConfig;

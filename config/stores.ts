@@ -17,10 +17,10 @@ import type { Config, StoreConfig } from "./schema.ts";
 /** Only a site that uses NATS loads its client. */
 const loadNats = () => import("#adapters/nats/mod.ts");
 
-const keptEvents = ({ audit }: KeepConfig): { keepEventsMs?: number } => (audit === undefined ? {} : { keepEventsMs: keptMs(audit) });
+const keptEvents = ({ audit }: KeepConfig = {}): { keepEventsMs?: number } => (audit === undefined ? {} : { keepEventsMs: keptMs(audit) });
 
 /** What housekeeping keeps. The audit log reads the acts of a run from its journal, so that is kept at least as long. */
-export const retentionOf = ({ audit, deadLetters }: KeepConfig): Partial<Retention> => ({
+export const retentionOf = ({ audit, deadLetters }: KeepConfig = {}): Partial<Retention> => ({
   ...(audit !== undefined && { finishedMs: Math.max(defaultRetention.finishedMs, keptMs(audit)) }),
   ...(deadLetters !== undefined && { lettersMs: keptMs(deadLetters), letters: Number.POSITIVE_INFINITY }),
 });
@@ -43,7 +43,7 @@ export async function openStore(
   site: string,
   clock: Clock,
   log?: Pick<RuntimeLog, "note">,
-  keep: KeepConfig = {},
+  keep?: KeepConfig,
 ): Promise<ReadableStore> {
   const options = { site, clock, ...keptEvents(keep) };
   if (store.kind === "embedded") {

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { LightsoutError } from "#events";
 import { type Route, route } from "../route.ts";
 
-const media = "application/jsonl";
+const media = "text/plain";
 
 /** Backups of the store. */
 export const storeRoutes: readonly Route[] = [
@@ -12,7 +12,7 @@ export const storeRoutes: readonly Route[] = [
     method: "GET",
     path: "/v1/store/backup",
     needs: "admin",
-    summary: "a backup of the store, as `lightsout store backup` writes it",
+    summary: "a backup of the store, in JSON Lines",
     notes: "It is whole only if its last line has the SHA-256 of all bytes before it.",
     responses: { 200: z.string() },
     media,
