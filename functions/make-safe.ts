@@ -25,7 +25,12 @@ type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
 
 /** Makes runs safe whose journals cannot be replayed, with what their functions declare in `ifInterrupted`. */
 export function createMakeSafe(ports: Ports): MakeSafe {
-  const withPorts = (run: Interrupted): Run => ({ ...run, ports, step: prefixed(run.step, "make safe: ") });
+  const withPorts = (run: Interrupted): Run => ({
+    ...run,
+    ports,
+    acts: ownActs(run.acts, run.entries),
+    step: prefixed(run.step, "make safe: "),
+  });
   return {
     async disarm(machine, runs) {
       for (const run of runs) await ports.netboot.arms.disarm(machine, { run, why: "its run was interrupted" });
@@ -34,6 +39,12 @@ export function createMakeSafe(ports: Ports): MakeSafe {
     conclude: (run) => (startsRuns(run.spec) ? concludeParent : conclude)(withPorts(run)),
     tidy: (run) => tidy(withPorts(run)),
   };
+}
+
+/** A run that has only repeated somebody else's order to an outlet has set no mark, and has not cut its machine. */
+function ownActs(acts: readonly PastAct[], entries: readonly Entry[]): readonly PastAct[] {
+  const hasMark = entries.some((entry) => entry.is === "obliged" && entry.obligation.kind === "no-mains");
+  return hasMark ? acts : acts.filter(({ verb }) => verb !== "mains-off");
 }
 
 /** Whether the function works on many machines, and starts a run for each. */
@@ -48,7 +59,7 @@ export function outlookOf(spec: FunctionSpec, entries: readonly Entry[]): Outloo
   if (interruptionOf(entries) || whyNotReplayed(spec, entries) === undefined) return "goes-on";
   if (waitsFor(entries)?.is === "parked") return "stays-parked";
   if (startsRuns(spec)) return beginsAtOnce(spec) ? "anew" : "follows-children";
-  if (!isCommitted(spec, pastActs(entries))) return "anew";
+  if (!isCommitted(spec, ownActs(pastActs(entries), entries))) return "anew";
   return ifInterrupted?.finish ? "finishes" : "parks";
 }
 

@@ -1,6 +1,6 @@
 import { nodeRetired, RefusedError, rebootLabelled, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { anewWhenBack } from "./fragments/bring-back.ts";
+import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { untilBack } from "./fragments/gpu-proof.ts";
 import { repairPorts } from "./fragments/gpu-repair.ts";
@@ -19,7 +19,17 @@ export default defineFunction(
   {
     id: "reboot-request",
     revision: 1,
-    ifInterrupted: anewWhenBack,
+    ifInterrupted: {
+      after: takingDown,
+      async finish(run) {
+        const { machine, ports, step } = run;
+        const sequel = await untilBackThenAnew(run);
+        const isOpen = async () => (await ports.gpuRepairs.request(machine)) !== undefined;
+        if (sequel.is !== "anew" || (await step.read("see whether the request is open", isOpen))) return sequel;
+        await uncordon(machine, step, ports);
+        return { is: "done" };
+      },
+    },
     on: rebootLabelled,
     uses: repairPorts,
     acts: ["cordon", "os-reboot", "power-off", "force-off", "boot-once", "power-on"],

@@ -1,5 +1,6 @@
 import { sleepRequested } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { completeCut } from "./fragments/bring-back.ts";
 import { untilDetached } from "./fragments/detached.ts";
 import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./fragments/falling-asleep.ts";
 import { cutMains } from "./fragments/mains.ts";
@@ -21,17 +22,16 @@ export default defineFunction(
     id: "sleep",
     revision: 1,
     ifInterrupted: {
-      after: ["cordon"],
-      async finish({ acts, machine, ports, step }) {
+      after: ["cordon", "os-shutdown", "power-off", "mains-off"],
+      async finish(run) {
+        const { acts, machine, ports, step } = run;
         if (acts.every(({ verb }) => verb === "cordon")) {
           await uncordon(machine, step, ports);
           // The scaler calls off the sleep of a run that has ended before its shutdown.
           if (await step.read("see whether it is noted as asleep", () => isAsleep(machine, ports)))
             throw staysAwake(machine, "its run was interrupted");
-        } else if (hasOnlyOutlets(ports.inventory.machine(machine))) {
-          await step.sleep("let it finish its shutdown", shutdownTime);
-          await cutMains(machine, step, ports, { isDown: true });
         }
+        await completeCut(run);
         return { is: "anew" };
       },
     },

@@ -1,13 +1,13 @@
-import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type PastAct, switchesOff, switchesOn } from "#events";
+import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type PastAct, type Sequel, switchesOff, switchesOn } from "#events";
 import type { Unfinished } from "../define.ts";
 import { bootTimeout } from "../lost.ts";
-import { askBmc, bmcAnswers, hasNoMains, whatAnswersOn } from "../mains.ts";
+import { askBmc, bmcAnswers, outletStates, whatAnswersOn } from "../mains.ts";
 import { bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";
 import { clearNextStart } from "./boot.ts";
 import { finishFence } from "./fence.ts";
-import { cutMains } from "./mains.ts";
+import { type Cutting, cutMains } from "./mains.ts";
 import { proveReturned, uncordon, untilTheClusterAnswers } from "./service.ts";
 import { shutdownTime } from "./switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./switch-on.ts";
@@ -42,7 +42,7 @@ async function switchBackOn(run: Restarting): Promise<WhileOff> {
   const { acts, machine, ports, step } = run;
   const last = lastSwitch(acts);
   const facts = ports.inventory.machine(machine);
-  if (last && switchesOff(last.verb) && facts.mains) await completeCut(last, run);
+  await completeCut(run);
   if (run.isRevival) await noteRevival(run);
   if (!last || !(switchesOff(last.verb) || last.verb === "mains-on")) return null;
   let whileOff: WhileOff = null;
@@ -56,13 +56,17 @@ async function switchBackOn(run: Restarting): Promise<WhileOff> {
 }
 
 /** A machine that no BMC can start starts only if all its outlets were off. So a cut that has begun is completed: it is the same restart. */
-async function completeCut(last: PastAct, { acts, machine, ports, step }: Restarting): Promise<void> {
-  const facts = ports.inventory.machine(machine);
-  if (last.verb !== "mains-off" && !hasOnlyOutlets(facts)) return;
+export async function completeCut({ acts, machine, ports, step }: Unfinished<keyof Cutting>): Promise<void> {
+  const [facts, last] = [ports.inventory.machine(machine), lastSwitch(acts)];
+  if (!facts.mains || !last || !switchesOff(last.verb) || (last.verb !== "mains-off" && !hasOnlyOutlets(facts))) return;
+  const cut = acts.slice(acts.findLastIndex(({ verb }) => switchesOn(verb)) + 1).filter(({ verb }) => verb === "mains-off").length;
   const isDown = acts.some(({ verb }) => verb === "os-shutdown" || verb === "power-off");
   if (isDown) await step.sleep("let it finish its shutdown", shutdownTime, { since: last.step });
   const isNeeded = async (signal: AbortSignal) => {
-    if ((await hasNoMains(machine, ports, signal)) || (isDown && (await whatAnswersOn(machine, ports, signal)))) return false;
+    const outlets = await outletStates(machine, ports, signal);
+    const off = outlets.filter(({ seems, state }) => (seems ?? state) === "off").length;
+    // If somebody has switched an outlet on again, or the machine answers after its shutdown, it has had its restart.
+    if (off === outlets.length || off < cut || (isDown && (await whatAnswersOn(machine, ports, signal)))) return false;
     const status = facts.bmc && (await askBmc(machine, ports, signal));
     return typeof status !== "object" || status.state !== "off";
   };
@@ -111,24 +115,24 @@ export const finishingRecovery: IfInterrupted<Restarting> = {
 /** For a function that looks before each act, and takes no machine down in order to bring it back. */
 export const beginningAnew = { after: [] } as const;
 
+/** Lets the run begin anew when its machine is back from its restart. */
+export async function untilBackThenAnew(run: Restarting): Promise<Sequel> {
+  const { acts, entries, machine, ports, step } = run;
+  await switchBackOn(run);
+  const down = acts.findLast(({ verb }) => takingDown.includes(verb));
+  const before = bootIdIn(
+    entries.slice(
+      0,
+      entries.findIndex(({ id }) => id === down?.id),
+    ),
+  );
+  const isBack = async (signal: AbortSignal) => {
+    const node = await ports.cluster.node(machine, signal);
+    return node?.ready === "true" && node.bootID !== before;
+  };
+  if (await step.until("it is back", isBack, { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
+  return { is: "park", why: `${machine} has not come back from its restart` };
+}
+
 /** For a function that records each restart before it sends it, and so never repeats one when it begins anew. */
-export const anewWhenBack: IfInterrupted<Restarting> = {
-  after: takingDown,
-  async finish(run) {
-    const { acts, entries, machine, ports, step } = run;
-    await switchBackOn(run);
-    const down = acts.findLast(({ verb }) => takingDown.includes(verb));
-    const before = bootIdIn(
-      entries.slice(
-        0,
-        entries.findIndex(({ id }) => id === down?.id),
-      ),
-    );
-    const isBack = async (signal: AbortSignal) => {
-      const node = await ports.cluster.node(machine, signal);
-      return node?.ready === "true" && node.bootID !== before;
-    };
-    if (await step.until("it is back", isBack, { every: "2s", within: bootTimeout(machine, ports) })) return { is: "anew" };
-    return { is: "park", why: `${machine} has not come back from its restart` };
-  },
-};
+export const anewWhenBack: IfInterrupted<Restarting> = { after: takingDown, finish: untilBackThenAnew };

@@ -39,7 +39,7 @@ const outlets =
     const meant = to === "off" ? marked?.slice(-1) : marked;
     const states = (await outletStates(machine, ports, signal)).filter(({ name }) => meant?.includes(name) ?? true);
     const seen = states.map(({ name, raw, state }) => `${name} is ${state === "unknown" ? raw : state}`).join(", ");
-    if (states.some(({ state }) => state === to)) return { is: "done", seen };
+    if (states.some(({ seems, state }) => (seems ?? state) === to)) return { is: "done", seen };
     return { is: states.length === 0 || states.some(({ state }) => state === "unknown") ? "cannot-tell" : "not-done", seen };
   };
 

@@ -12,12 +12,19 @@ import { mendedInQueues } from "./queued-kept.ts";
 import { maintenanceSabotages, sabotages } from "./sabotage.ts";
 import { simulate } from "./simulation.ts";
 import type { Answered } from "./unit.ts";
+import { withUpgrades } from "./upgrades.ts";
 
 const timeout = 240_000;
 
 test.each([301, 313, 2012, 30_058])("seed %i: a bad day breaks no promise", { timeout }, async (seed) => {
   const { story, violations } = await simulate(withAlerts(historyOf(seed, 1)));
   expect(violations, story.join("\n")).toEqual([]);
+});
+
+test("a bad day on which Lightsout is upgraded again and again breaks no promise", { timeout }, async () => {
+  const { story, violations } = await simulate(withUpgrades(historyOf(900_000, 1)));
+  expect(violations, story.join("\n")).toEqual([]);
+  expect(story.join("\n")).toContain("interrupted: revision");
 });
 
 test("the same seed is the same story, to the second", { timeout }, async () => {

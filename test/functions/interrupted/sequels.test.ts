@@ -6,7 +6,7 @@ import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";
 import { cordon, uncordon } from "#functions/fragments/service.ts";
 import { line } from "#functions/testing/mod.ts";
-import { serves } from "../mains-site.ts";
+import { outletOf, serves } from "../mains-site.ts";
 import { type Hit, type Played, play, type Story } from "./play.ts";
 import { machine, stories } from "./stories.ts";
 
@@ -175,6 +175,27 @@ test("a machine that was switched off and that somebody has switched on since is
     expect.stringContaining("Somebody else has switched gpu-02 on since"),
     ["os-shutdown"],
   ]);
+});
+
+test.each([1, 2])("a machine with %i plugs that somebody has switched on again after their cut is not cut again", async (outlets) => {
+  const story: Story = { machines: [{ name: machine, withoutBmc: true, outlets }], order: ["power-cycle", { machine, hard: true }] };
+  const meanwhile = ({ world }: Played) => outletOf(world.machine(machine)).press("on");
+  const { box, first } = await hit(story, once('waiting "let it be without mains"'), { meanwhile });
+  expect([(await first()).reason, box.did.off, box.did.on, serves(box)]).toEqual(["ok", 1, 1, true]);
+});
+
+test("a recovery that has only repeated the order to a plug that seemed off asks before it switches the machine on", async () => {
+  const story: Story = {
+    ...stories["node-lost with only a plug"],
+    async prepare(stage) {
+      outletOf(stage.world.machine(machine)).press("off");
+      outletOf(stage.world.machine(machine)).oldOff = true;
+      await stories["node-lost"].prepare(stage);
+    },
+  };
+  const { lines } = await (await hit(story, once('outcome "make sure that'))).first();
+  const turns = since(lines, "interrupted").filter((one) => /^(asked "bring it back|intent .* mains-on)/.test(one));
+  expect(turns).toEqual([expect.stringContaining("somebody may be working on it"), expect.stringContaining("mains-on")]);
 });
 
 describe("a rebuild that is armed and off", () => {

@@ -109,6 +109,15 @@ export const stories = {
     parks: unknownShutdown,
     ends: /stays awake/,
   },
+  "sleep with only a plug": {
+    ...scaling,
+    machines: rack({ gpus: 1, withoutBmc: true, outlets: 1 }),
+    prepare: (stage) => watched(stage).then(() => stage.carryOut("drill-requested", { machine })),
+    order: ["sleep-requested", { machine }],
+    done: (world) => expect(!box(world).outlets[0]?.isOn() || serves(box(world))).toBe(true),
+    ends: /stays awake/,
+    parks: unknownShutdown,
+  },
   wake: { ...scaling, prepare: asleep, order: ["wake-requested", { machine }], done: isServing },
   "gpu-repair": {
     machines: gpus,
