@@ -12,7 +12,7 @@ interface Setting {
 }
 
 const scaling = (idle: string): object => ({ pools: { gpu: { scale: { min: 1, idle } } } });
-const panic = (restartSeconds: number): string => `echo ${restartSeconds} >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger`;
+const panic = (restartSeconds: number): string => `sync; echo ${restartSeconds} >/proc/sys/kernel/panic; echo c >/proc/sysrq-trigger`;
 
 /** The stories, in the order in which they are played. Each asserts what the BMC has done, and none asserts a time. */
 export const stories: Readonly<Record<string, (setting: Setting) => Promise<void>>> = {
