@@ -15,7 +15,8 @@ export const ofLightsout = {
         for (let count = 1 + (nth % 2); count > 0; count -= 1) scene.start();
       });
     },
-    tell: ({ nth }) => `every process of Lightsout dies ${1 + nth} calls later, and ${1 + (nth % 2)} start with a new revision of every function`,
+    tell: ({ nth }) =>
+      `every process of Lightsout dies ${1 + nth} calls later, and ${1 + (nth % 2)} start with a new revision of every function`,
   },
 } satisfies Record<string, Kind>;
 
