@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { node, read, root, runIn } from "./install.ts";
 
+const timeout = 900_000;
 const home = mkdtempSync(join(tmpdir(), "lightsout-git-"));
-afterAll(() => rmSync(home, { recursive: true, force: true }));
+afterAll(() => rmSync(home, { recursive: true, force: true }), timeout);
 const checkout = join(home, "checkout");
 const url = `git+file://${checkout}`;
-const timeout = 900_000;
 const quietly = { npm_config_prefer_offline: "true", npm_config_audit: "false", npm_config_fund: "false" };
 
 function project(name: string) {
@@ -29,7 +29,7 @@ beforeAll(async () => {
   await git(`--work-tree=${root}`, "add", "--all");
   await git(`--work-tree=${root}`, "commit", "--quiet", "--no-verify", "--message=now");
   await runIn(checkout, "git", ["reset", "--quiet", "--hard"]);
-});
+}, timeout);
 
 test("installed from a git URL, the command plays the demo, and the modules can be imported", { timeout }, async () => {
   const folder = project("local");
