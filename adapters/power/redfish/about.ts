@@ -1,6 +1,6 @@
 import { type Fields, link, text, texts } from "../fields.ts";
 import type { BmcAbout } from "../port.ts";
-import { type Client, optional } from "./client.ts";
+import { type Client, doWithout, optional } from "./client.ts";
 import { optionalMembers } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { idOf } from "./systems.ts";
@@ -19,8 +19,11 @@ const leadsToBmc = (path: string, card: Fields, mac: string): boolean =>
 /** Reads the account of `user`, the BMC's clock and the machine's MAC addresses, as far as the account may read them. */
 export async function readAbout(client: Client, service: Service, user: string, signal?: AbortSignal): Promise<BmcAbout> {
   const read = async (path: string | undefined): Promise<Fields> => (path === undefined ? {} : optional(client, path, signal));
-  const account = await readAccount(read, await optionalMembers(client, link(await read(service.accounts), "Accounts"), signal), user);
-  const clock = Date.parse(text(await read(service.manager), "DateTime") ?? "");
+  const account = await read(service.accounts)
+    .then(async (accounts) => readAccount(read, await optionalMembers(client, link(accounts, "Accounts"), signal), user))
+    .catch(doWithout);
+  const clock = Date.parse(text(await read(service.manager).catch(doWithout), "DateTime") ?? "");
+  // Cards that are only busy fail the reading, because `init` would write the machine without them.
   const [macs, linkMacs] = [new Set<string>(), new Set<string>()];
   for (const path of (await optionalMembers(client, link(service.shape, "EthernetInterfaces"), signal)).slice(0, maxCards)) {
     const card = await read(path);

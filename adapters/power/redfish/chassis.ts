@@ -20,6 +20,16 @@ export interface Chassis {
   readonly isShared: boolean;
 }
 
+/** Whether a chassis is a rack or an enclosure of sleds. The BMC of a sled links to it, but knows nothing of the other sleds. */
+async function holdsSleds(client: Client, chassis: Fields, signal?: AbortSignal): Promise<boolean> {
+  const type = text(chassis, "ChassisType") ?? "";
+  if (type !== "Enclosure") return ["Rack", "RackGroup", "Row", "Pod"].includes(type);
+  for (const path of links(chassis, "Links", "Contains").slice(0, 8)) {
+    if (["Sled", "Blade", "Cartridge"].includes(text(await optional(client, path, signal), "ChassisType") ?? "")) return true;
+  }
+  return false;
+}
+
 /**
  * Yields the chassis of a machine until the caller stops: first those that its system links to, then those that link to its system or are
  * the box around one of its parts. A GB200 links only to the board of its BMC.
@@ -27,7 +37,9 @@ export interface Chassis {
 export async function* chassisOf(client: Client, service: Service, signal?: AbortSignal): AsyncGenerator<Chassis> {
   const read = async (path: string): Promise<Chassis> => {
     const body = await optional(client, path, signal);
-    const isShared = links(body, "Links", "ComputerSystems").some((one) => service.others.some((other) => isSamePath(one, other)));
+    const isShared =
+      links(body, "Links", "ComputerSystems").some((one) => service.others.some((other) => isSamePath(one, other))) ||
+      (await holdsSleds(client, body, signal));
     return { path, body, isPart: parts.includes(text(body, "ChassisType") ?? ""), isShared };
   };
   const linked = service.chassis === undefined ? [] : [service.chassis, ...links(service.shape, "Links", "Chassis").slice(1, maxChassis)];

@@ -16,6 +16,8 @@ interface Change {
   readonly signal?: AbortSignal | undefined;
 }
 
+type Proof = string | (() => string | undefined);
+
 /** Logged-in requests to one BMC, one at a time. */
 export interface Client {
   readonly machine: string;
@@ -31,15 +33,17 @@ export interface Client {
   /**
    * The same client, for resources that a BMC may deny with 401 instead of 403. The login counts as refused only if the resource `proof` is
    * denied too. Otherwise a read that nothing depends on could stop all acts.
+   *
+   * @param proof its path, or a function that returns the path once it is known
    */
-  withProof(proof: string): Client;
+  withProof(proof: Proof): Client;
   close(): Promise<void>;
 }
 
 /** Combines a connection, the shared session and the BMC's governor. */
 export function createClient(
   options: { machine: string; http: Http; auth: Auth; governor: Governor; clock: Clock },
-  proof?: string,
+  proof?: Proof,
 ): Client {
   const { machine, http, auth, governor, clock } = options;
 
@@ -58,8 +62,9 @@ export function createClient(
         continue;
       }
       const target = redirect(reply, http.origin, machine, operation);
-      if (isUnauthorized(reply) && proof !== undefined) {
-        await createClient(options).get(proof, signal);
+      const proofAt = typeof proof === "function" ? proof() : proof;
+      if (isUnauthorized(reply) && proofAt !== undefined) {
+        await createClient(options).get(proofAt, signal);
         // The proof has logged in again if the session had ended.
         if (left.login === 0 || isSameJson(headers, await auth.headers(http, signal))) return { ...reply, status: 403 };
         left.login -= 1;
@@ -96,6 +101,15 @@ export function createClient(
 /** Whether the BMC has answered, but not with the resource. */
 export const isRefusal = (error: unknown): boolean =>
   error instanceof DeviceError && (error.code === "LO_BMC_REFUSED" || error.code === "LO_BMC_PROTOCOL");
+
+/** Whether the BMC answers, but not with this resource. Many are busy for their drives and memory during POST. */
+export const isAboutResource = (error: unknown): boolean =>
+  isRefusal(error) || (error instanceof DeviceError && error.code === "LO_BMC_BUSY");
+
+/** Handles the error of a reading that nothing depends on: it becomes `undefined`, unless the BMC as a whole has failed. */
+export function doWithout(error: unknown): undefined {
+  if (!isAboutResource(error)) throw error;
+}
 
 /**
  * Reads a resource that may be missing although it is linked. Returns an empty object if the BMC refuses the request or sends no valid

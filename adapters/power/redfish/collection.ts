@@ -13,7 +13,8 @@ function namedNext(page: Fields, collection: string): string | undefined {
   const [path = ""] = collection.split("?");
   for (const name of ["Members@odata.nextLink", "@odata.nextLink", "odata.nextLink"]) {
     const reference = text(page, name);
-    const next = reference?.startsWith("?") ? pathOf(path + reference) : (pathOf(at(page, name)) ?? link(page, name));
+    const isRelative = reference !== undefined && /^(\.\/)?[^/:?]*\?/.test(reference);
+    const next = isRelative ? pathOf(URL.parse(reference, `http://bmc${path}`)?.href) : (pathOf(at(page, name)) ?? link(page, name));
     if (next !== undefined) return next;
   }
   const number = numeric(page, "links", "NextPage", "page");
@@ -36,6 +37,8 @@ export async function* pagesOf(client: Client, collection: string, most: number,
   let members = 0;
   let first: string | undefined;
   let isGuess = false;
+  /** The collection says that all its members have been read. */
+  let isCounted = false;
   for (let page: string | undefined = collection; page !== undefined; ) {
     if (read.has(page)) throw endless(`its pages form a loop: after ${read.size} of them, ${page} comes again`);
     if (read.size === maxPages) throw endless(`it has more than ${maxPages} pages; ${members} members were read until then`);
@@ -45,7 +48,7 @@ export async function* pagesOf(client: Client, collection: string, most: number,
       ({ body } = await client.get(page, signal));
     } catch (error) {
       // Some firmware names a page after the last one.
-      if (read.size > 1 && (isGuess ? isRefusal(error) : statusOfError(error) === 404)) return;
+      if (read.size > 1 && (isGuess || isCounted ? isRefusal(error) : statusOfError(error) === 404)) return;
       throw error;
     }
     const found = at(body, "Members");
@@ -56,8 +59,12 @@ export async function* pagesOf(client: Client, collection: string, most: number,
     members += listed.length;
     if (members > most) throw endless(`it lists at least ${members} members, and Lightsout reads at most ${most}`);
     yield listed;
+    const count = numeric(body, "Members@odata.count");
+    isCounted = count !== undefined && members >= count;
+    // Some firmware names a next page on every page.
+    if (listed.length === 0 && isCounted) return;
     page = namedNext(body, collection);
-    isGuess = page === undefined && listed.length > 0 && members < (numeric(body, "Members@odata.count") ?? 0);
+    isGuess = page === undefined && listed.length > 0 && members < (count ?? 0);
     if (isGuess) page = `${collection}${collection.includes("?") ? "&" : "?"}$skip=${members}`;
   }
 }

@@ -1,7 +1,7 @@
 import { DeviceError } from "#events";
 import { at, type Fields, fields, link, links, list, pathOf, text, texts } from "../fields.ts";
-import { type Client, isRefusal } from "./client.ts";
-import { members, optionalMembers } from "./collection.ts";
+import { type Client, doWithout, isRefusal } from "./client.ts";
+import { members } from "./collection.ts";
 import { type Expected, hasIdentity } from "./identity.ts";
 import { statusOfError } from "./reply.ts";
 import { isSamePath, type Picked, pickSystem } from "./systems.ts";
@@ -48,26 +48,25 @@ export interface Service extends Pick<Picked, "others" | "neighbours"> {
 /** Reads root, system, manager and their actions. This takes 5 to 8 requests, so cache the result. Only root and system are needed. */
 export async function discover(machine: string, client: Client, expect: Expected, signal?: AbortSignal): Promise<Service> {
   const root = (await client.get("/redfish/v1/", signal)).body;
-  let isPartial = false;
-  const readOptional = async (path: string | undefined): Promise<Fields> => {
-    try {
-      return path === undefined ? {} : (await client.get(path, signal)).body;
-    } catch (error) {
-      if (!isRefusal(error) && statusOfError(error) !== 503) throw error;
-      isPartial ||= (statusOfError(error) ?? 500) >= 500;
-      return {};
-    }
-  };
-
   const collection = link(root, "Systems");
   if (collection === undefined)
     throw new DeviceError("LO_BMC_PROTOCOL", { target: machine, operation: "discovery", effect: "none" }, "the service has no Systems");
   const { path, body: shape, others, neighbours } = await pickSystem(client, await members(client, collection, signal), expect, signal);
+  const extras = client.withProof(path);
+  let isPartial = false;
+  const skip = (error: unknown): undefined => {
+    doWithout(error);
+    isPartial ||= !isRefusal(error) || (statusOfError(error) ?? 500) >= 500;
+  };
+  const readOptional = async (one: string | undefined): Promise<Fields> =>
+    (one === undefined ? undefined : await extras.get(one, signal).catch(skip))?.body ?? {};
+  const listOptional = async (one: string | undefined): Promise<readonly string[]> =>
+    (one === undefined ? undefined : await members(extras, one, signal).catch(skip)) ?? [];
+
   const managerPath =
-    links(shape, "Links", "ManagedBy")[0] ??
-    (await findManager(await optionalMembers(client, link(root, "Managers"), signal), path, readOptional));
+    links(shape, "Links", "ManagedBy")[0] ?? (await findManager(await listOptional(link(root, "Managers")), path, readOptional));
   const allChassis = link(root, "Chassis");
-  const chassis = links(shape, "Links", "Chassis")[0] ?? only(others.length > 0 ? [] : await optionalMembers(client, allChassis, signal));
+  const chassis = links(shape, "Links", "Chassis")[0] ?? only(others.length > 0 ? [] : await listOptional(allChassis));
   const manager = await readOptional(managerPath);
   const enclosure = await readOptional(chassis);
 

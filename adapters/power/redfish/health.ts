@@ -2,11 +2,11 @@ import { type Hardware, type PartFault, type PartHealth, type PartKind, partKind
 import { type Fields, link, links, text } from "../fields.ts";
 import { firmwareOf, label, unknownHardware } from "../hardware.ts";
 import { chassisOf } from "./chassis.ts";
-import type { Client } from "./client.ts";
+import { type Client, isAboutResource } from "./client.ts";
 import type { Service } from "./discovery.ts";
 import { type ChassisLink, chassisLinks, listingsOf, partsBelow } from "./listings.ts";
 import { isAtFault, type Listing, type Part, rollUpOf } from "./parts.ts";
-import { createResources, isAboutResource, type Resources } from "./resources.ts";
+import { createResources, type Resources } from "./resources.ts";
 import type { Session } from "./session.ts";
 import { idOf } from "./systems.ts";
 
@@ -23,7 +23,7 @@ export function createHealth(session: Session): (last?: Hardware, signal?: Abort
 
   return async (last, signal) => {
     const { service, system } = await session.system(session.reads, signal);
-    const client = session.reads.withProof(service.system);
+    const client = session.extras;
     const read = createResources(client, service.expand, signal);
     const whole = rollUpOf(system);
     // A verdict that has changed is a reason to look at every part.

@@ -74,6 +74,7 @@ function fromWords(entry: Fields): Said {
 
 /** Whether an entry says that the chassis was opened, and not that it was closed, or that its sensor was reset or installed. */
 function saysOpened(words: string): boolean {
+  if (/(cover|hood) is (currently )?not installed/i.test(words)) return true;
   const isAbout = /intru(sion|der)|(chassis|cover|hood) (is |was |has been )?(open|removed)/i.test(words);
   return (
     isAbout &&
@@ -83,10 +84,18 @@ function saysOpened(words: string): boolean {
 
 const mains = String.raw`\b(ac|a/c|mains|utility)[ _-]?(power)?[ _-]?(was |is |has been )?`;
 const mainsLost = new RegExp(`${mains}(lost|loss|fail|removed)|power loss`, "i");
-const mainsBack = new RegExp(String.raw`${mains}(restor|return|appl|recover|on\b)|power restored to `, "i");
+const mainsBack = new RegExp(
+  String.raw`${mains}(restor|return|appl|recover|on\b)|power restored to |recover\w* from (\w+ ){0,2}power loss`,
+  "i",
+);
+/** A BMC runs on standby power, so what its own start calls a power-on is the return of mains. */
+const bmcGotPower = /\b(BMC|iLO|iDRAC|management controller)\b.{0,40}\b(reset|rebooted)\b.{0,40}\b(due to|by|reason:) (power[ -]?on|ac)\b/i;
+const newState =
+  /(power ?(state|status)(\b.{0,200} to( type| state)?|:| is)|(host|system|server|chassis)( dc)? power is)( now)? ['"`]?(?<state>on|off)\b/i;
+const onePart = /\b(drive|slot|fan|gpu|nic|adapter|port)\b/i;
 /** Words that only date something else, as "prior to this power on" does, or that name a setting or a test. */
 const noEvent =
-  /(prior to|before|after|since|during|until|at) (\w+ ){0,2}power[ -]?(on|off)|power[ -]?on (self|delay|password|hours|mode|policy|time)/gi;
+  /(prior to|before|after|since|during|until|at|while) (\w+ ){0,2}power( is)?[ -]?(on|off)|power[ -]?on (self|delay|password|hours|mode|policy|time)/gi;
 
 /**
  * What a message says about the machine's power, or `undefined`. If one power supply loses its input, this does not count as lost power:
@@ -94,16 +103,20 @@ const noEvent =
  */
 export function powerMeaning(words: string): LogEntry["power"] {
   const message = words.replace(noEvent, "");
-  if (/power ?(push ?)?button/i.test(message)) return "button";
-  if (/suppl|psu|\bps ?\d|redundan|\binput\b/i.test(message)) return undefined;
+  if (/power ?(push ?)?button(?!.{0,40}(en|dis)abled)/i.test(message)) return "button";
+  if (/suppl|psu|\bps ?\d|redundan|\binput\b|loss protection/i.test(message)) return undefined;
+  if (mainsBack.test(message) || bmcGotPower.test(message)) return "ac-restored";
   if (mainsLost.test(message)) return "ac-lost";
-  if (mainsBack.test(message)) return "ac-restored";
   // Settings, lights and single parts are switched too, and a request can fail.
-  if (/\b(fail|unable|cannot|denied|led\b|light\b|drive\b|slot\b|fan\b|setting|policy)/i.test(message)) return undefined;
-  const changed = /power ?(state|status)\b.{0,200} to (type )?(on|off)\b/i.exec(message)?.[3]?.toLowerCase();
-  if (changed === "off" || /(turn|power)(ed|ing)?[ -]?(off|down)|DCPowerOff|server power removed|soft[ -]?off/i.test(message))
+  if (/\b(fail|unable|cannot|denied|led\b|light\b|setting|policy|will\b|(en|dis)abled)/i.test(message) || onePart.test(message))
+    return undefined;
+  const changed = newState.exec(message)?.groups?.state?.toLowerCase();
+  if (changed === "off" || /(turn|power|switch(?=ed))(ed|ing)?[ -]?(off|down)|DCPowerOff|server power removed|soft[ -]?off/i.test(message))
     return "turned-off";
-  if (changed === "on" || /(turn|power)(ed|ing)?[ -]?(on|up)\b|DCPowerOn\b|server power restored|power cycled/i.test(message))
+  if (
+    changed === "on" ||
+    /(turn|power|switch(?=ed))(ed|ing)?[ -]?(on|up)\b|DCPowerOn\b|\bS0(\/G0)?\W+working|server power restored|power cycled/i.test(message)
+  )
     return "turned-on";
   return undefined;
 }

@@ -1,7 +1,7 @@
 import { UnsupportedError } from "#events";
 import { type Fields, fields, link, text, texts } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
-import { type Client, isRefusal, optional } from "./client.ts";
+import { type Client, isAboutResource, optional } from "./client.ts";
 import { members, pagesOf } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { entryOf } from "./log-entry.ts";
@@ -26,7 +26,7 @@ export async function readLog(machine: string, client: Client, service: Service,
   const refusals: unknown[] = [];
   const orNothing = <Read>(read: Promise<Read>): Promise<Read | undefined> =>
     read.catch((error: unknown) => {
-      if (!isRefusal(error)) throw error;
+      if (!isAboutResource(error)) throw error;
       if (statusOfError(error) !== 404) refusals.push(error);
       return undefined;
     });
@@ -87,7 +87,11 @@ async function readEntries(
 
 /** Whether an entry names another machine of the BMC: the nodes of a blade share one log. */
 function isAboutOther(entry: Fields, { others }: Service): boolean {
-  const named = [link(entry, "Links", "OriginOfCondition"), ...texts(entry, "MessageArgs"), ...(text(entry, "Message")?.split(" ") ?? [])];
+  const named = [
+    link(entry, "Links", "OriginOfCondition"),
+    ...texts(entry, "MessageArgs"),
+    ...(text(entry, "Message")?.split(/[\s'"`,]+/) ?? []),
+  ];
   return named.some((name) => name?.startsWith("/") && others.some((other) => isSamePath(name, other)));
 }
 

@@ -26,10 +26,16 @@ export function rollUpOf(owner: unknown): PartHealth {
 /** Whether a resource says that all below it is healthy. Its `Health` alone is only about itself. */
 export const vouches = (owner: unknown): boolean => healthAt(owner, "HealthRollup") === "ok" && rollUpOf(owner) === "ok";
 
+/** A supply whose cord is pulled may call itself healthy. */
+const lostInputOf = (part: unknown): string | undefined =>
+  ["LossOfInput", "OutOfRange"].find((one) => one === text(part, "LineInputStatus"));
+
 function rawOf(owner: unknown): string {
   const told = ["State", "Health", "HealthRollup"].map((name) => text(owner, "Status", name));
   const predicted = at(owner, "FailurePredicted") === true ? "failure predicted" : undefined;
-  return [...new Set([...told, predicted])].filter((word) => word !== undefined && word !== "Enabled" && word !== "OK").join(", ");
+  return [...new Set([...told, predicted, lostInputOf(owner)])]
+    .filter((word) => word !== undefined && word !== "Enabled" && word !== "OK")
+    .join(", ");
 }
 
 function healthOf(part: unknown): Part["health"] {
@@ -37,7 +43,7 @@ function healthOf(part: unknown): Part["health"] {
   // An iLO gives an empty bay the health Warning.
   if (state === "Absent") return "absent";
   if (isFaulty(told)) return told;
-  if (state === "Degraded" || at(part, "FailurePredicted") === true) return "degraded";
+  if (state === "Degraded" || lostInputOf(part) !== undefined || at(part, "FailurePredicted") === true) return "degraded";
   if (numeric(part, "CapacityMiB") === 0) return "absent";
   // The health of a part that is out of use may be its last one, or a default.
   return state === "UnavailableOffline" || state === "Disabled" ? "unknown" : told;

@@ -4,7 +4,7 @@ import { limitReads } from "../reads.ts";
 import { readAbout } from "./about.ts";
 import { controllerTypes, createActs, offered } from "./acts.ts";
 import { offersHttp } from "./boot.ts";
-import { optional } from "./client.ts";
+import { doWithout, optional } from "./client.ts";
 import { createConsole } from "./console.ts";
 import type { Service } from "./discovery.ts";
 import { createEvents } from "./events.ts";
@@ -26,8 +26,8 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
   const { machine, clock, expect, life } = options;
   const progress = createProgress({ clock, life, bootMs: options.bootMs });
   const session = createSession(options, (system, { quirks }) => progress.saw(system, quirks));
-  const { reads } = session;
-  const meter = createMeter(reads, clock);
+  const { extras, reads } = session;
+  const meter = createMeter(extras, clock);
   const acts = createActs({ machine, session, clock, expect, life });
   const serial = createConsole(options, session);
   const light = createLight({ machine, client: reads, clock });
@@ -38,7 +38,7 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const service = await session.service(reads, signal);
       const can = new Set(redfishCan.filter((one) => offers[one](service) && !service.quirks.lacks?.includes(one)));
       // The meter may be in a chassis that the system does not link to.
-      if (!can.has("power-reading") && (await meter.isThere(service, signal))) can.add("power-reading");
+      if (!can.has("power-reading") && (await meter.isThere(service, signal).catch(doWithout))) can.add("power-reading");
       return can;
     },
     async state(signal) {
@@ -61,23 +61,23 @@ export function createRedfishPower(options: RedfishOptions): Power & SelfDescrib
       const { service, system } = await session.system(reads, signal);
       const { frontPanel, vendor } = service.quirks;
       if (frontPanel) return { uuids: [], model: vendor, configured: `system ${idOf(service.system)}` };
-      const manager = service.manager === undefined ? {} : await optional(reads, service.manager, signal);
-      return identityOf(system, manager, service.neighbours);
+      const manager = service.manager === undefined ? {} : await optional(extras, service.manager, signal).catch(doWithout);
+      return identityOf(system, manager ?? {}, service.neighbours);
     },
     async lastReset(signal) {
       const { service, system } = await session.system(reads, signal);
       return resetProof(service, system);
     },
-    eventLog: async ({ limit = 32 } = {}, signal) => readLog(machine, reads, await session.service(reads, signal), limit, signal),
+    eventLog: async ({ limit = 32 } = {}, signal) => readLog(machine, extras, await session.service(reads, signal), limit, signal),
     powerReading: async (signal) => meter.read(await session.service(reads, signal), signal),
     identify: async (seconds, signal) => light.blink(await session.service(reads, signal), seconds, signal),
     resetController: (permit) => acts.resetController(permit),
-    activity: async (signal) => readActivity(reads, await session.system(reads, signal), progress, signal),
+    activity: async (signal) => readActivity(extras, await session.system(reads, signal), progress, signal),
     openConsole: serial.openConsole,
-    gpus: async (signal) => readGpus(reads, (await session.system(reads, signal)).system, signal),
+    gpus: async (signal) => readGpus(extras, (await session.system(reads, signal)).system, signal),
     hardware: createHealth(session),
     events: createEvents(machine, session, expect),
-    about: async (signal) => readAbout(reads, await session.service(reads, signal), options.user, signal),
+    about: async (signal) => readAbout(extras, await session.service(reads, signal), options.user, signal),
     record: (how) => recordService(reads, how),
     async close() {
       light.close();

@@ -1,6 +1,6 @@
 import { at, type Fields, link, links, list, numeric, text, timeOf } from "../fields.ts";
 import type { Activity, PowerStatus } from "../port.ts";
-import { type Client, optional } from "./client.ts";
+import { type Client, doWithout, optional } from "./client.ts";
 import { listedIn, optionalMembers } from "./collection.ts";
 import type { Service } from "./discovery.ts";
 import { type Progress, stageOf } from "./progress.ts";
@@ -49,7 +49,8 @@ export async function readActivity(
 ): Promise<Activity> {
   const { manager, quirks } = service;
   const { updating } = quirks;
-  const bmcTime = async () => (manager === undefined ? undefined : timeOf(await optional(client, manager, signal), "DateTime"));
+  const bmcTime = async () =>
+    manager === undefined ? undefined : timeOf(await optional(client, manager, signal).catch(doWithout), "DateTime");
   const booting = await progress.isBooting(system, quirks, bmcTime);
 
   const updates = service.updates === undefined ? {} : await optional(client, service.updates, signal);

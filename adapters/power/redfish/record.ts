@@ -1,10 +1,10 @@
 import { DeviceError, explain, isObject } from "#events";
 import { at, type Fields, fields, link, pathOf } from "../fields.ts";
 import type { Recording, RecordingOptions } from "../port.ts";
-import type { Client } from "./client.ts";
+import { type Client, isAboutResource } from "./client.ts";
 import { pagesOf } from "./collection.ts";
 import { accepted, objectOf } from "./reply.ts";
-import { isAboutResource, isLinkOnly } from "./resources.ts";
+import { isLinkOnly } from "./resources.ts";
 import { scrubbed } from "./scrub.ts";
 
 /** The largest service that we know, that of a DGX H100, has 3,900 resources. */

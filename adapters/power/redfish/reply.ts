@@ -24,8 +24,10 @@ export interface Note {
 /** Every message in a body, wherever the firmware put it: under `error`, at the top, as a list or as one object. */
 export function notesOf(body: unknown): readonly Note[] {
   const entries = [...list(body, "error", "@Message.ExtendedInfo"), ...list(body, "@Message.ExtendedInfo"), ...list(body, "error")];
+  // iLO 4 has its own list, and its own spelling of the id.
+  if (text(body, "Type")?.startsWith("ExtendedError")) entries.push(...list(body, "Messages"));
   return entries.filter(isObject).flatMap((entry) => {
-    const id = text(entry, "MessageId") ?? text(entry, "code") ?? "";
+    const id = text(entry, "MessageId") ?? text(entry, "MessageID") ?? text(entry, "code") ?? "";
     const message = text(entry, "Message") ?? text(entry, "message") ?? "";
     if (id === "" && message === "") return [];
     return [{ key: id.slice(id.lastIndexOf(".") + 1), id, message, args: texts(entry, "MessageArgs") }];
@@ -41,11 +43,15 @@ export function summarize(status: number, body: unknown, secret: string): string
 
 /** The BMC has no free session. It says so with 400 (iLO), 401, 403 or 503 (iDRAC's RAC0218). */
 const noSession = new Set(["SessionLimitExceeded", "CreateLimitReachedForResource", "RAC0218"]);
-export const hasNoFreeSession = (reply: Reply): boolean => notesOf(reply.body).some(({ key }) => noSession.has(key));
+/** Other firmware has an id of its own for it, or only words. */
+const sessionsFull =
+  /(max(imum)?|too ?many) ?(number ?)?(of ?)?(\w{1,12} ){0,2}sessions|session ?(count ?)?limit|no ?(more|free|available) ?sessions?/i;
+export const hasNoFreeSession = (reply: Reply): boolean =>
+  notesOf(reply.body).some(({ key, message }) => noSession.has(key) || sessionsFull.test(key) || sessionsFull.test(message));
 
 /** Temporary conditions: the request can be retried later. */
 const temporary = new Set([
-  ...noSession,
+  "ResourceExhaustion",
   "ResetInProgress",
   "UnableToModifyDuringSystemPOST",
   "ActionParameterValueConflict",
@@ -58,7 +64,7 @@ const temporary = new Set([
 
 /** Whether a refusal passes by itself, whatever its status. */
 export const isPassing = (reply: Reply): boolean =>
-  reply.status === 503 || reply.status === 429 || notesOf(reply.body).some(({ key }) => temporary.has(key));
+  reply.status === 503 || reply.status === 429 || hasNoFreeSession(reply) || notesOf(reply.body).some(({ key }) => temporary.has(key));
 
 /** Whether a response refuses the login or the session. */
 export const isUnauthorized = (reply: Reply): boolean => reply.status === 401 && !isPassing(reply);

@@ -1,6 +1,5 @@
-import { DeviceError } from "#events";
 import { type Fields, fields, link } from "../fields.ts";
-import type { Client } from "./client.ts";
+import { type Client, isAboutResource } from "./client.ts";
 import { pagesOf } from "./collection.ts";
 
 /** Most resources to ask for in one reading. A GB200 needs about 250. */
@@ -14,10 +13,6 @@ export interface Resources {
   /** The members of a collection, from all its pages. An empty object stands for each member or page that cannot be read. */
   all(collection: string | undefined): Promise<readonly Fields[]>;
 }
-
-/** Whether the BMC answers, but not with this resource. Many are busy for their drives and memory during POST. */
-export const isAboutResource = (error: unknown): boolean =>
-  error instanceof DeviceError && ["LO_BMC_REFUSED", "LO_BMC_PROTOCOL", "LO_BMC_BUSY"].includes(error.code);
 
 /** Whether a member of a collection is only a link to its resource. */
 export const isLinkOnly = (member: Fields): boolean => Object.keys(member).every((key) => key.startsWith("@odata."));

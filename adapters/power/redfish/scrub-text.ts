@@ -10,12 +10,13 @@ export interface TextScrubber {
   message(text: string): string;
 }
 
-const url = /(?<![a-z])[a-z]{2,10}:\/\/[^\s"'<>]+|\\\\[^\s"'<>]+/gi;
+/** URLs, and shares of SMB and NFS. */
+const url = /(?<![a-z])[a-z]{2,10}:\/\/[^\s"'<>]+|\\\\[^\s"'<>]+|(?<![\w.-])[\w.-]{2,255}:\/(?!redfish)\w[^\s"'<>]*/gi;
 const mail = /(?<![\w.+-])[\w.+-]+@[\w-]+(\.[\w-]+)*/g;
 const ipv4 = /(?<![\d.])\d{1,3}(\.\d{1,3}){3}(?!\.?\d)/g;
 const colons = /(?<![\w.])[0-9a-f:.]{3,60}(?!\w)/gi;
 /** Ids such as `DIMM.Socket.A1` and `Node0.BIOS` are no host names, because they do not end like a domain. */
-const dotted = /(?<![\w.-])[\w-]+(\.[\w-]+)*\.([a-z]{2,}|COM|NET|ORG|EDU|GOV|LAN|LOCAL|CORP|INTERNAL)(?![\w-]|\.\w)/g;
+const dotted = /(?<![\w.-])[\w-]+(\.[\w-]+)*\.([a-z]{2,}|C(OM|om)|N(ET|et)|O(RG|rg)|EDU|GOV|LAN|LOCAL|CORP|INTERNAL)(?![\w-]|\.\w)/g;
 
 /** What a message is about if it is left out as a whole. */
 const privateTopic =
@@ -82,5 +83,5 @@ export function createTextScrubber({ secrets, names }: Readonly<Record<"secrets"
 /** Eight pairs of digits are a WWN or an InfiniBand GUID, which stay like a MAC. */
 function isV6(found: string): boolean {
   const bare = found.replace(/^:(?!:)|(?<!:):$|\.+$/g, "");
-  return /\d/.test(bare) && isIPv6(bare) && !/^(\w\w:){7}\w\w$/.test(bare);
+  return /\d|^\w{4}:\w{4}:/.test(bare) && isIPv6(bare) && !/^(\w\w:){7}\w\w$/.test(bare);
 }

@@ -4,12 +4,14 @@ import { isLinkOnly } from "./resources.ts";
 import { createTextScrubber, type TextScrubber } from "./scrub-text.ts";
 
 /** Keys that name a host or a person. Their values are removed wherever else they appear, too. */
-const naming = /host_?name$|fqdn$|(domain|dns|server|user|contact|common)_?name$|^user$|loginid$|byuser$|assettag$|originator$/i;
+const naming =
+  /host_?name$|fqdn$|(domain|dns|server|user|contact|common)_?name$|^user$|loginid$|byuser$|assettag$|originator$|^ServiceIdentification$/i;
 /** Keys whose values are removed. */
 const hiding = [
   naming,
   /pass(word|wd|phrase|code)|pass$|pwd?$|secret|token|credential|communit|licen[cs]e|cert(?!ified)|kerberos|ldap|session|cookie|authoriz/i,
-  /(^k|K)ey(?!Sequence)|_key|PIN$/,
+  /(^k|K)ey(?!Sequence)|KEY|_key|PIN$/,
+  /(pass|api|ssh)key|psk$|(activation|recovery|access|unlock)code|engineid|^LLDP(Receive|Transmit)$|share(path|name)/i,
   /address|gateway|dns|domain(?!id)|(ntp|name|wins|syslog|smtp|repo)servers?|server$|proxy|ssid|[in]qn|(initiator|target)name|subnet/i,
   /IP(v[46])?$|^IP(v[46])?(?!MI)/,
   /user(?!$)|(login|logged|owner|contact|mail|phone|postal|placement|latitude|longitude|building|room|^rack$|datacenter)/i,
@@ -39,7 +41,7 @@ export function scrubbed(
   isKept: (path: string) => boolean,
   known: Readonly<Record<"secrets" | "names", readonly string[]>>,
 ): Record<string, Fields> {
-  const names = new Set([...known.names, ...namesIn([...resources.values()])].flatMap((name) => [name, hostOf(name)]));
+  const names = new Set([...known.names, ...namesIn([...resources.values()])].flatMap((name) => [name, ...partsOf(name)]));
   const texts = createTextScrubber({ secrets: known.secrets, names: [...names].slice(0, maxNames) });
   const kept = [...resources].filter(([path]) => isKept(path));
   return Object.fromEntries(
@@ -47,8 +49,8 @@ export function scrubbed(
   );
 }
 
-/** The first label of a host's full name. */
-const hostOf = (name: string): string => (/^[a-z][\w-]*\.[\w-]+\./i.test(name) ? name.slice(0, name.indexOf(".")) : name);
+/** The first label and the domain of a host's full name. */
+const partsOf = (name: string): readonly string[] => /^([a-z][\w-]*)\.([\w-]+\..+)/i.exec(name)?.slice(1) ?? [];
 
 function namesIn(value: unknown, key = ""): string[] {
   if (typeof value === "string") return naming.test(key) && value.length <= 255 ? [value.trim()] : [];

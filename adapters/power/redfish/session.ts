@@ -30,6 +30,8 @@ export interface RedfishOptions extends HttpDevice {
 /** One login and one discovery, shared by the connection for reads and the connections for single acts. */
 export interface Session {
   readonly reads: Client;
+  /** `reads`, for every resource but the system: one that is denied says nothing about the login. */
+  readonly extras: Client;
   /** Runs `work` on its own connection. */
   alone<T>(work: (client: Client) => Promise<T>): Promise<T>;
   /** The resources of the machine. Discovered once, and again after the system could not be read. */
@@ -71,6 +73,7 @@ export function createSession(options: RedfishOptions, saw: (system: Fields, ser
   };
   return {
     reads,
+    extras: reads.withProof(() => known?.system),
     async alone(work) {
       const client = createClient({ machine, http: open(), auth, governor, clock });
       try {

@@ -1,6 +1,6 @@
-import { DeviceError } from "#events";
-import { at, type Fields } from "../fields.ts";
-import { type Client, optional } from "./client.ts";
+import { DeviceError, sameUuid } from "#events";
+import { at, type Fields, text } from "../fields.ts";
+import { type Client, isAboutResource, optional } from "./client.ts";
 import { contradiction, type Expected, hasIdentity } from "./identity.ts";
 
 /** The last part of a resource's path, which is its Id. */
@@ -15,7 +15,7 @@ export interface Picked {
   readonly body: Fields;
   /** The paths of the BMC's other machines. A system that cannot be reset, such as a board with GPUs, is a part and no machine. */
   readonly others: readonly string[];
-  /** The other machines that are listed next to this one, as the nodes of a blade are. */
+  /** The other nodes of its blade; of a BMC with more systems than a blade has, those that are listed next to this one. */
   readonly neighbours: readonly Fields[];
 }
 
@@ -23,6 +23,8 @@ const canBeReset = (system: Fields): boolean => at(system, "Actions", "#Computer
 
 /** Most systems to name in a message, and to read in search of the only machine. */
 const fewSystems = 21;
+/** Most nodes of a blade. They come in any order: a Cray EX4252 lists 3, 1, 2, 0, and its nodes 2 and 3 share a serial. */
+const maxNodes = 8;
 
 /** Picks the machine's system. Of several: the one that is named, else the one with the expected identity, else the only machine. */
 export async function pickSystem(client: Client, paths: readonly string[], expect: Expected, signal?: AbortSignal): Promise<Picked> {
@@ -31,9 +33,16 @@ export async function pickSystem(client: Client, paths: readonly string[], expec
     const body = bodies.get(path);
     return body === undefined || canBeReset(body);
   };
+  let busy: unknown;
+  // A board with GPUs is busy while it starts. A serial may be that of the busy system too, so it decides nothing until then.
+  const skip = (error: unknown): Fields => {
+    if (!isAboutResource(error) || (expect.uuid ?? expect.system) === undefined) throw error;
+    busy = error;
+    return {};
+  };
   const readAll = async (some: readonly string[]): Promise<void> => {
     for (const path of some.filter((one) => !bodies.has(one))) {
-      const body = await optional(client, path, signal);
+      const body = await optional(client, path, signal).catch(skip);
       // A system that cannot be read may be a machine.
       if (Object.keys(body).length > 0) bodies.set(path, body);
     }
@@ -60,6 +69,7 @@ export async function pickSystem(client: Client, paths: readonly string[], expec
       return matched > 0 && why === undefined;
     });
     const [match, second] = matching.length > 1 ? matching.filter(isMachine) : matching;
+    if (busy !== undefined && !sameUuid(text(bodies.get(match ?? ""), "UUID") ?? "", expect.uuid ?? "")) throw busy;
     if (match !== undefined && second === undefined) return match;
     throw refuse(`${matching.length} of the BMC's ${paths.length} systems have the expected uuid and serial`);
   };
@@ -67,7 +77,8 @@ export async function pickSystem(client: Client, paths: readonly string[], expec
   const path = await choose();
   const body = bodies.get(path) ?? (await client.get(path, signal)).body;
   const index = paths.indexOf(path);
-  const beside = hasIdentity(body) ? [paths[index - 1], paths[index + 1]].filter((one) => one !== undefined) : [];
+  const near = paths.length <= maxNodes ? paths : paths.slice(Math.max(0, index - 1), index + 2);
+  const beside = hasIdentity(body) ? near.filter((one) => one !== path) : [];
   await readAll(beside);
   return {
     path,

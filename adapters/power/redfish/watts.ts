@@ -15,9 +15,12 @@ const maxSupplies = 16;
 
 /** Ids of sensors for the whole machine, without separators: PWR_SYSTEM (DGX), SystemBoardPwrConsumption (iDRAC), total_power (OpenBMC). */
 const wholeMachine =
-  /^(power)?((pwr|power)(sys|system|total)|(sys|system|total|platform)(input|total|system)?(pwr|power)|(systemboard)?(pwr|power)consumption)\d*$/i;
+  /^(power)?((pwr|power)(sys|system|total)|(sys|system|total|platform|chassis|node)(input|total|system)?(pwr|power)|(systemboard)?(pwr|power)consumption)\d*$/i;
 /** The values of PhysicalContext of a power control that measures only a part. */
-const partContext = /CPU|GPU|Memory|Accelerator|Fan|Storage|Regulator/;
+const partContext = /CPU|GPU|Memory|Accelerator|Fan|Storage|Regulator/i;
+/** What a power control measures. The first is the machine's unless its context says otherwise; a later one may say so only in its name. */
+const contextOf = (control: unknown, index: number): string =>
+  text(control, "PhysicalContext") ?? (index > 0 ? text(control, "Name") : "") ?? "";
 
 /** Whether a chassis links to anything that may hold a power meter. */
 export const mayHaveMeter = (chassis: Fields): boolean =>
@@ -40,10 +43,8 @@ async function* sourcesIn(client: Client, { body, isPart }: Chassis, searching?:
   if (power) {
     yield async (signal) => {
       const controls = list(await read(power, signal), "PowerControl");
-      return numeric(
-        controls.find((control) => !partContext.test(text(control, "PhysicalContext") ?? "")),
-        "PowerConsumedWatts",
-      );
+      const whole = controls.filter((control, index) => !partContext.test(contextOf(control, index)));
+      return whole.map((control) => numeric(control, "PowerConsumedWatts")).find((watts) => watts !== undefined);
     };
   }
   if (isPart) return;
@@ -55,7 +56,11 @@ async function* sourcesIn(client: Client, { body, isPart }: Chassis, searching?:
       const supplies = await optionalMembers(client, link(await read(subsystem, signal), "PowerSupplies"), signal);
       const inputs: (number | undefined)[] = [];
       for (const supply of supplies.slice(0, maxSupplies)) {
-        inputs.push(await excerpt(at(await read(link(await read(supply, signal), "Metrics"), signal), "InputPowerWatts"), signal));
+        const body = await read(supply, signal);
+        const watts = await excerpt(at(await read(link(body, "Metrics"), signal), "InputPowerWatts"), signal);
+        // Without a supply that works, the sum would be only a part of the draw.
+        if (watts === undefined && text(body, "Status", "State") === "Enabled" && text(body, "Status", "Health") === "OK") return undefined;
+        inputs.push(watts);
       }
       return sum(inputs);
     };

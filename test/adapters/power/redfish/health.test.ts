@@ -207,3 +207,13 @@ test("keeps few and short texts, without control characters", async () => {
   expect(found.faults).toHaveLength(16);
   expect(JSON.stringify(found)).not.toMatch(/\\u001b|\\n|x{81}/);
 });
+
+test("a supply without input is degraded, although it calls itself healthy", async () => {
+  const { faults } = await read({
+    "Chassis/1": { PowerSubsystem: ref("S") },
+    S: { PowerSupplies: ref("L") },
+    L: listing("A"),
+    A: { Name: "PSU1", LineInputStatus: "LossOfInput", ...status("OK") },
+  });
+  expect(faults).toEqual([{ kind: "supply", health: "degraded", name: "PSU1", raw: "LossOfInput" }]);
+});

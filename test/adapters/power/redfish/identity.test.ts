@@ -92,3 +92,27 @@ test("what a failing manager hid is found later", async () => {
   pass(6 * 60_000);
   expect(await power.capabilities()).toContain("event-log");
 });
+
+test("nodes that share a serial need not be listed next to each other", async () => {
+  const nodes = { N3: "CARD1", N1: "CARD0", N2: "CARD1", N0: "CARD0" };
+  const systems = Object.entries(nodes).map(([id, SerialNumber]) => [`Systems/${id}`, systemAt(id, { SerialNumber })]);
+  const blade = sample({}, { Systems: listing(...systems.map(([path]) => path)), ...Object.fromEntries(systems) });
+  const identity = await (await replayed(blade, { expect: { system: "N3" } })).power.identity();
+  expect([identity.serial, identity.sharedSerials, identity.configured]).toEqual([undefined, ["CARD1"], "system N3"]);
+});
+
+test.each([
+  ["GPUs", { uuid: sampleUuid }, "on"],
+  ["GPUs", { system: "1" }, "on"],
+  ["GPUs", { serial: "SAMPLE0001" }, "LO_BMC_BUSY"],
+  ["1", { uuid: sampleUuid }, "LO_BMC_BUSY"],
+])("while the system %s is busy, %j gives %s", async (id, expected, outcome) => {
+  const { bmc, power } = await replayed(samples["gpu-board"], { expect: expected });
+  bmc.intercept = ({ url }) => (url.pathname.endsWith(`Systems/${id}`) ? problem(503, "GeneralError") : undefined);
+  expect(
+    await power.state().then(
+      ({ state }) => state,
+      ({ code }) => code,
+    ),
+  ).toBe(outcome);
+});

@@ -42,6 +42,7 @@ test.each([
   [{ "Members@odata.nextLink": `/redfish/v1/${entries}?$skip=1` }, "?$skip=1"],
   [{ "@odata.nextLink": `https://elsewhere/redfish/v1/${entries}?$skiptoken=1` }, "?$skiptoken=1"],
   [{ "Members@odata.nextLink": "?$skip=1" }, "?$skip=1"],
+  [{ "Members@odata.nextLink": "Entries?$skip=1" }, "?$skip=1"],
   [{ "Members@odata.nextLink": { "@odata.id": `/redfish/v1/${entries}?p=2` } }, "?p=2"],
   [{ links: { NextPage: { page: 2, count: 1 } } }, "?page=2"],
   [{ "Members@odata.count": 2 }, "?$skip=1"],
@@ -80,6 +81,17 @@ test.each([
   ["PS2 Status, AC lost", undefined, undefined],
   ["Power supply 1 is powered off.", undefined, undefined],
   ["Failed to power on the server.", undefined, undefined],
+  ["BMC reset due to Power On Reset", "ac-restored", undefined],
+  ["The iDRAC firmware was rebooted with the following reason: ac.", "ac-restored", undefined],
+  ["Host system DC power is off", "turned-off", undefined],
+  ["The power state of the resource 'x' has changed to state 'On'.", "turned-on", undefined],
+  ["ACPI Power State: S0/G0: working", "turned-on", undefined],
+  ["The chassis is closed while the power is on.", undefined, undefined],
+  ["GPU 3 powered off", undefined, undefined],
+  ["It is too hot, and the server will power off", undefined, undefined],
+  ["Power button override disabled", undefined, undefined],
+  ["Power loss protection of drive 3 has failed", undefined, undefined],
+  ["The server chassis hood is currently not installed.", undefined, true],
   ["Power-On Self-Test is complete", undefined, undefined],
   ["Intrusion Alert Hardware installed.", undefined, undefined],
   ["The server chassis hood was removed prior to this power on.", undefined, true],
@@ -99,4 +111,14 @@ test.each([
   [{ MessageId: "Events.1.0.ServerPoweredOff" }, { message: "Server Powered Off", power: "turned-off" }],
 ])("an entry without words gets some: %j", (given, read) => {
   expect(entryOf(given)).toMatchObject(read);
+});
+
+test.each([
+  problem(400, "QueryParameterOutOfRange"),
+  { status: 200, body: { Members: [], "Members@odata.count": 1, "@odata.nextLink": "?$skip=1" } },
+])("a page after all members ends the log, whatever it is: %#", async (answer) => {
+  const page = { Members: [entry(1, 1)], "Members@odata.count": 1, "@odata.nextLink": "?$skip=1" };
+  const { bmc, power } = await withLogs({ SEL: [] }, { [entries]: page });
+  bmc.intercept = ({ url }) => (url.search ? answer : undefined);
+  expect(await messages(power)).toEqual(["entry 1"]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { problem } from "#test/lab/redfish-replay.ts";
-import { sample } from "#test/lab/redfish-samples.ts";
+import { logsOf, ref, sample } from "#test/lab/redfish-samples.ts";
 import { permitTo, replayed } from "./replayed.ts";
 
 const isLogin = ({ method, url }) => method === "POST" && url.pathname.endsWith("/Sessions");
@@ -14,6 +14,8 @@ const passing = [
   [400, "CreateLimitReachedForResource"],
   [401, "SessionLimitExceeded"],
   [403, "SessionLimitExceeded"],
+  [403, "MaxSessionsReached"],
+  [403, "ResourceExhaustion"],
   [400, "GeneralError"],
   [400, "LoginAttemptDelayed"],
   [429, "GeneralError"],
@@ -83,4 +85,30 @@ test("a resource that has changed since it was read is written with its new ETag
   };
   await power.bootOnce(permitTo("boot-once"), "pxe");
   expect(matches).toEqual(['W/"1"', 'W/"2"']);
+});
+
+test.each([
+  { error: { message: "The maximum number of user sessions is reached." } },
+  { error: { "@Message.ExtendedInfo": [{ MessageID: "Base.0.10.SessionLimitExceeded" }] } },
+  { Type: "ExtendedError.0.9.6", Messages: [{ MessageID: "Base.0.10.CreateLimitReachedForResource" }] },
+])("a full table of sessions is no wrong password in the spelling %j", async (body) => {
+  const { bmc, power } = await replayed(sample());
+  bmc.intercept = inTurn(isLogin, { status: 403, body });
+  expect((await power.state()).state).toBe("on");
+});
+
+test.each(
+  ["basic", "session"].flatMap((auth) =>
+    [401, 503].flatMap((status) => ["Managers/1", "Chassis", "Accounts", "Audit"].map((part) => [part, status, auth])),
+  ),
+)("%s that answers %i costs only its own reading (%s)", async (part, status, auth) => {
+  const recording = sample({ LogServices: ref("Systems/1/LogServices") }, logsOf("Systems/1", { SEL: [{ Message: "a" }], Audit: [] }));
+  recording.resources["/redfish/v1"].AccountService = ref("Accounts");
+  const { bmc, power } = await replayed(recording, { auth });
+  bmc.intercept = ({ url }) => (url.pathname.includes(part) ? problem(status, "GeneralError") : undefined);
+  expect(await power.capabilities()).toContain("off");
+  expect((await power.identity()).serial).toBe("SAMPLE0001");
+  expect((await power.about()).macs).toEqual([]);
+  expect(await power.eventLog()).toMatchObject([{ message: "a" }]);
+  expect((await power.off(permitTo("force-off"), "hard")).did).toBe("sent");
 });

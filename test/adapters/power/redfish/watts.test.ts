@@ -67,3 +67,29 @@ test("a meter that reads 0 has no reading, and is asked again without a search",
   bmc.requests.length = 0;
   expect([await power.powerReading(), bmc.requests]).toEqual([80, ["GET /redfish/v1/P"]]);
 });
+
+const wattsOf = async (system, more) => (await replayed(sample(system, more))).power.powerReading().catch(({ code }) => code);
+
+test("a sled does not get the draw of the enclosure that it links to", async () => {
+  const links = { Links: { Chassis: [ref("Chassis/Box"), ref("Chassis/1")] } };
+  const box = {
+    "Chassis/Box": { ChassisType: "Enclosure", Power: ref("All"), Links: { Contains: [ref("Chassis/1")] } },
+    All: control(2400),
+  };
+  expect(await wattsOf(links, { ...box, "Chassis/1": { ChassisType: "Sled", Power: ref("P") }, P: control(300) })).toBe(300);
+  expect(await wattsOf(links, { ...box, "Chassis/1": { ChassisType: "Sled" } })).toBe("LO_UNSUPPORTED");
+});
+
+test("a later power control counts, unless its name is that of a part", async () => {
+  const PowerControl = [{ Name: "Limit" }, { Name: "CPU Sub-system Power", PowerConsumedWatts: 90 }, { PowerConsumedWatts: 300 }];
+  expect(await wattsOf({}, { "Chassis/1": { Power: ref("P") }, P: { PowerControl } })).toBe(300);
+});
+
+test.each([
+  ["Enabled", "LO_UNSUPPORTED"],
+  ["Absent", 150],
+])("one of two supplies is %s and has no reading: %s", async (State, watts) => {
+  const supplies = { A: { Metrics: ref("M") }, M: { InputPowerWatts: { Reading: 150 } }, B: { Status: { State, Health: "OK" } } };
+  const chassis = { "Chassis/1": { PowerSubsystem: ref("S") }, S: { PowerSupplies: ref("L") }, L: listing("A", "B") };
+  expect(await wattsOf({}, { ...chassis, ...supplies })).toBe(watts);
+});
