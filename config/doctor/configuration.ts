@@ -4,6 +4,7 @@ import { isBuiltin, loadFunctions, shadowedBy } from "../functions.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
 import { stopFile } from "../policy.ts";
 import { ConfigError } from "../schema/problem.ts";
+import { extensionForm } from "../schema/schematic.ts";
 import type { Config } from "../schema.ts";
 import type { Environment } from "../secret.ts";
 import { type Finding, findings, ok, warning } from "./check.ts";
@@ -35,6 +36,7 @@ export async function checkConfig(loaded: LoadedConfig, withinMs: number): Promi
     ok("file", `${file} is valid: site ${config.site}`),
     checkMachines(config),
     ...checkWatts(config),
+    ...checkExtensions(config),
     ok("trust", trustOf(config)),
     ...(await findings("files", withinMs, async () => checkFiles(loaded))),
     ...(await findings("functions", withinMs, () => checkFunctions(config))),
@@ -73,6 +75,21 @@ export function checkWatts({ machines, watts: { limit = Infinity, perRack = Infi
     ...warn(({ watts = 0 }) => watts > least, `they draw more than ${least} W, and are never switched on`, "Raise the limit"),
     ...warn(({ rack }) => perRack < Infinity && rack === undefined, "they have no rack, and count as one", "Write the rack of each"),
   ];
+}
+
+/** Finds names that no extension can have, such as two names with a comma between them. */
+export function checkExtensions({ machines }: Config): Finding[] {
+  const uses = machines.flatMap(({ name, talos }) => (talos?.schematic?.extensions ?? []).map((extension) => ({ name, extension })));
+  const wrong = uses.filter(({ extension }) => !extensionForm.test(extension));
+  return Array.from(
+    Map.groupBy(wrong, ({ extension }) => extension),
+    ([extension, some]) =>
+      warning(
+        "extensions",
+        `${JSON.stringify(extension)} is not the name of an extension, so there is no image for ${listed(some.map(({ name }) => name))}`,
+        "Write each one like siderolabs/intel-ucode, as an item of its own",
+      ),
+  );
 }
 
 const trustOf = ({ machines }: Config): string =>

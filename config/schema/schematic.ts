@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type Schematic, schematicId } from "#adapters/machineconfig/mod.ts";
-import { choice, flag, like, Refused, section, text, value, whole, word } from "#adapters/values.ts";
+import { anyWord, choice, flag, like, Refused, section, text, value, whole, word } from "#adapters/values.ts";
 import { LightsoutError } from "#events";
 
 const idForm = like(/^[0-9a-f]{64}$/);
@@ -14,14 +14,11 @@ const id = value(
   idForm,
 );
 
-const extensionForm = /^[\w./:@+-]+$/;
+/** What the names of extensions look like. */
+export const extensionForm = /^[\w./:@+-]+$/;
 
-/** The name of an official extension. */
-export const extension = value(
-  "an official extension such as siderolabs/intel-ucode",
-  (given) => (extensionForm.test(given) ? given : new Refused("is not the name of an extension", "Write it like siderolabs/intel-ucode")),
-  word(extensionForm),
-);
+/** The name of an official extension. Any other text loads too: `doctor` warns of it, and the Image Factory refuses it. */
+export const extension = text("an official extension such as siderolabs/intel-ucode", { anyOf: [word(extensionForm), anyWord] });
 
 const customization = section({
   extraKernelArgs: z.array(text("a kernel argument")).optional().describe("Arguments added to the kernel's command line."),

@@ -1,6 +1,6 @@
 import type { Role } from "#adapters/inventory/mod.ts";
 import type { Declaration } from "#adapters/machineconfig/mod.ts";
-import { present } from "#events";
+import { LightsoutError, present } from "#events";
 import type { Finding } from "./problem.ts";
 import { type KnownSchematic, schematicOf } from "./schematic.ts";
 import type { SharedTalos, TalosConfig, WrittenTalos } from "./talos.ts";
@@ -82,5 +82,11 @@ function chooseSchematic(all: readonly SharedTalos[], own: WrittenTalos | undefi
     }
     return extensions ? { ...schematic, extensions } : schematic;
   }
-  return schematicOf(extensions ?? []);
+  try {
+    return schematicOf(extensions ?? []);
+  } catch (error) {
+    if (!(error instanceof LightsoutError)) throw error;
+    report({ path: where, message: error.message, fix: "Write each extension like siderolabs/intel-ucode" });
+    return undefined;
+  }
 }

@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
+import { checkExtensions } from "#config/doctor/configuration.ts";
 import { ConfigError, parseConfig } from "#config/load.ts";
 import { declarationsOf } from "#config/machines.ts";
 import { policyOf } from "#config/policy.ts";
@@ -26,6 +27,15 @@ const empty = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
 const gvisor = "d9ff89777e246792e7642abd3220a616afb4e49822382e4213a2e528ab826fe5";
 
 describe("what a machine should run", () => {
+  it("may name an extension that cannot exist, of which doctor warns", () => {
+    const config = parse('machines: {a: {talos: {extensions: ["x/a,x/b", x/c]}}, b: {talos: {extensions: ["x/a,x/b", "%d=1"]}}}');
+    expect(checkExtensions(config).map(({ result, seen }) => `${result}: ${seen}`)).toEqual([
+      'warning: "x/a,x/b" is not the name of an extension, so there is no image for a, b',
+      'warning: "%d=1" is not the name of an extension, so there is no image for b',
+    ]);
+    expect(problems('machines: {a: {talos: {extensions: ["a\\tb"]}}}')).toEqual([expect.stringContaining("machines.a.talos.extensions")]);
+  });
+
   it("is empty if the configuration has no Talos settings", () => {
     expect(talosOf("machines: [{name: a}]")).toEqual({ a: undefined });
     expect(declarationsOf(parse("machines: [{name: a}]"))("a")).toBeUndefined();
@@ -195,10 +205,6 @@ describe("a wrong Talos setting is refused", () => {
     [
       "machines: {a: {talos: {schematic: {customization: {}}, extensions: [x]}}}",
       "1:56 machines.a.talos.extensions: The schematic is given in full, and extensions are listed too → List them in the schematic",
-    ],
-    [
-      'machines: {a: {talos: {extensions: ["a b"]}}}',
-      '1:37 machines.a.talos.extensions.0: "a b" is not the name of an extension → Write it like siderolabs/intel-ucode',
     ],
     [
       "machines: {a: {talos: {disk: {serial: x, wwid: y}}}}",
