@@ -48,6 +48,7 @@ import sleep from "#functions/sleep.ts";
 import upgrade from "#functions/upgrade.ts";
 import wake from "#functions/wake.ts";
 import type { Config } from "./schema.ts";
+import { hasUnawaitedGate } from "./unawaited-gates.ts";
 
 const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
@@ -122,7 +123,7 @@ export async function loadFunctions(folder: string | undefined): Promise<readonl
     const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
     const [why, hint = ""] = mistakeIn(spec, own) ?? [];
     if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
-    own.push(withImpliedPorts(spec as FunctionSpec));
+    own.push({ ...withImpliedPorts(spec as FunctionSpec), ...(hasUnawaitedGate(path) && { gatesEarly: true }) });
   }
   return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
 }

@@ -105,6 +105,7 @@ export type { Loss } from "./rounds.ts";
 export { emitRound, endLoss, nextRounds, reportLosses, startRounds } from "./rounds.ts";
 export type { RunSummary, Runs } from "./runs.ts";
 export { completeKey, createRuns, finishedRunNames, maxClockSkewMs, readNewest } from "./runs.ts";
+export { Approved } from "./runtime/approved.ts";
 export type { BaseContext, RunName, RuntimeContext, RuntimeLog } from "./runtime/context.ts";
 export { createControl } from "./runtime/control.ts";
 export type {
@@ -134,9 +135,11 @@ export { askGuards, previews, verdictOfError } from "./runtime/run/ask-guards.ts
 export { forgetMarks } from "./runtime/run/marks.ts";
 export { planEvent } from "./runtime/run/plan.ts";
 export { withTimeout } from "./runtime/run/waits.ts";
+export { leavesGateUnawaited } from "./runtime/unawaited-gate.ts";
 export { type Accepted, refuseReserved, reservedField } from "./runtime/worker/accept.ts";
 export { defaultRetention, type Retention } from "./runtime/worker/housekeeping.ts";
 export { intakeConsumers } from "./runtime/worker/intake.ts";
+export type { Office, PrecedenceTable } from "./runtime/worker/office.ts";
 export { summaryFromJournal } from "./runtime/worker/run-index.ts";
 export type { BaseOptions, GuardSources, Worker, WorkerOptions } from "./runtime/worker/worker.ts";
 export { createWorker, createWorkerBase, createWorkerOn } from "./runtime/worker/worker.ts";
@@ -144,7 +147,7 @@ export type { SeenHealthy, Watch } from "./seen-healthy.ts";
 export { createSeenHealthy } from "./seen-healthy.ts";
 export type { Attestation, Drill, Hold, HoldScope, NodeHold, Settings, Trust } from "./settings.ts";
 export { activeSettings, covers, createSettings, frozenByLightsout, holdsCovering, settingsOf } from "./settings.ts";
-export { builtinEvents, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
+export { builtinEvents, builtinTypeOf, byName, definitionOf, isBuiltinThat, isEventOf, shadowsBuiltin } from "./shadowing.ts";
 export { agreeOnKey, checkEventKey, createSigner, eventKeySetting } from "./signature.ts";
 export type { Appended, Bucket, EventStore, Kv, KvEntry, Log, LogRecord, Stop, StoreHealth, Stream, Subject } from "./store.ts";
 export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcard, isName, matches, type Signer } from "./store.ts";

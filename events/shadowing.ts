@@ -53,3 +53,13 @@ export const isEventOf = (definition: Named, { lsowner, type }: Owned): boolean 
 /** Whether a definition is a built-in one that passes a test of its name. */
 export const isBuiltinThat = (test: (type: string) => boolean, definition: Named): boolean =>
   test(definition.type) && !shadowsBuiltin(definition);
+
+/**
+ * The type to compare with those of built-in events. For a site's event of a built-in name, it equals none of them.
+ *
+ * @param of an event, the event in a run's summary, or a definition
+ */
+export function builtinTypeOf(of: Owned | EventDefinition): string {
+  const isSites = "schema" in of ? shadowsBuiltin(of) : of.lsowner === "site";
+  return isSites ? `site/${of.type}` : of.type;
+}

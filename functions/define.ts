@@ -31,6 +31,7 @@ import type { Drills } from "./drills.ts";
 import type { Gpus } from "./gpus/port.ts";
 import type { GpuRepairs } from "./gpus/repairs.ts";
 import type { History } from "./history.ts";
+import { withOldResult } from "./old-result.ts";
 import type { Policy } from "./policy.ts";
 import type { MachineRestrictions } from "./restrictions.ts";
 import type { Capacity } from "./scaling/capacity.ts";
@@ -187,6 +188,6 @@ export function defineFunction<Data, const Use extends keyof GivenPorts>(
     timeout: options.timeout,
     limit: options.limit,
     notes: options.notes as FunctionSpec["notes"],
-    handler: handler as unknown as FunctionSpec["handler"],
+    handler: withOldResult(handler as unknown as FunctionSpec["handler"]),
   };
 }

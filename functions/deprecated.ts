@@ -5,16 +5,24 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Powers } from "#adapters/power/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import {
+  type ActIntent,
+  type Approved,
   type BaseOptions,
   type Clock,
   type CloudEvent,
-  createWorker as createPresentWorker,
+  createWorkerOn as createPresentWorkerOn,
+  createWorkerBase,
   type FunctionSpec,
   type Guard,
   type Incident,
   type Json,
   jittered,
-  type LeaseTimes,
+  LightsoutError,
+  listed,
+  type PrecedenceTable,
+  type LeaseTimes as PresentLeaseTimes,
+  type Precedence as PresentPrecedence,
+  type WorkerOptions as PresentWorkerOptions,
   nextRounds as presentNextRounds,
   type ResumeDecision,
   type Runs,
@@ -22,7 +30,6 @@ import {
   reportLosses,
   startPolling,
   type Worker,
-  type WorkerOptions,
 } from "#events";
 import type { ChildRuns } from "./child-runs.ts";
 import type { Drills } from "./drills.ts";
@@ -34,9 +41,6 @@ export type StoredEventOf<Data = Json> = CloudEvent<Data>;
 
 /** @deprecated Use `ResumeDecision`. */
 export type Word = ResumeDecision;
-
-/** @deprecated Use `RuntimeContext`. */
-export type Office = RuntimeContext;
 
 /** @deprecated Use `startPolling`. */
 export const keepLooking: typeof startPolling = startPolling;
@@ -59,22 +63,47 @@ type Rounds = NonNullable<Parameters<typeof presentNextRounds>[2]> & {
 export const nextRounds = (runtime: RuntimeContext, runs: Runs, { unasked, ...which }: Rounds = {}): Promise<void> =>
   presentNextRounds(runtime, runs, { ...(unasked && { withoutEvent: true }), ...which });
 
-interface OldWorkerOptions {
-  readonly guards: WorkerOptions["guards"] | readonly Guard[];
-  /** `beatMs` is the old name of `heartbeatMs`. */
-  readonly leases?: LeaseTimes | { readonly ttlMs: number; readonly beatMs: number };
+/** Whether a run may take a machine over from the run that holds it: a function, or a table. */
+export type Precedence = PresentPrecedence | PrecedenceTable;
+
+/** How long a lease lasts, and how often it is renewed. `beatMs` is the old name of `heartbeatMs`. */
+export type LeaseTimes = PresentLeaseTimes | { readonly ttlMs: number; readonly beatMs: number };
+
+/** The options of a worker. `createWorker` also needs those of `BaseOptions`, which may stand here. */
+export interface WorkerOptions extends Omit<PresentWorkerOptions, "guards" | "leases">, Partial<BaseOptions> {
+  /** Creates the guards. A list is the old form: its guards get `approved` as a `Set` of the names of guards. */
+  readonly guards: PresentWorkerOptions["guards"] | readonly Guard[];
+  readonly leases?: LeaseTimes;
   /** @deprecated Use `keep.finishedMs`. */
   readonly keepFinishedMs?: number;
 }
 
-/** Creates a worker whose ports need nothing of it. */
-export function createWorker(options: BaseOptions & Omit<WorkerOptions, keyof OldWorkerOptions> & OldWorkerOptions): Worker {
+/** Creates a worker whose ports need nothing of it. Throws `LO_CONFIG` if a required option of `BaseOptions` is missing. */
+export function createWorker(options: WorkerOptions): Worker {
+  const missing = (["site", "store", "clock", "functions"] as const).filter((name) => options[name] === undefined);
+  if (missing.length === 0) return createWorkerOn(createWorkerBase(options as BaseOptions), options);
+  throw new LightsoutError("LO_CONFIG", `createWorker was given no ${listed(missing)}`, { hint: "Add them to its options" });
+}
+
+/** Creates the worker of a base. It is not started. */
+export function createWorkerOn(base: ReturnType<typeof createWorkerBase>, options: WorkerOptions): Worker {
   const { guards, keepFinishedMs, leases, ...rest } = options;
-  return createPresentWorker({
+  return createPresentWorkerOn(base, {
     ...rest,
-    guards: typeof guards === "function" ? guards : () => guards,
+    guards: typeof guards === "function" ? guards : () => guards.map(withApprovedSet),
     ...(leases && { leases: "beatMs" in leases ? { ttlMs: leases.ttlMs, heartbeatMs: leases.beatMs } : leases }),
     ...(keepFinishedMs !== undefined && { keep: { finishedMs: keepFinishedMs, ...rest.keep } }),
+  });
+}
+
+function withApprovedSet(guard: Guard): Guard {
+  const old = (intent: ActIntent): ActIntent => ({ ...intent, approved: new Set((intent.approved as Partial<Approved>).guards) });
+  const { giveBack, preview } = guard;
+  // The guard may be an instance of a class, which a copy would lose.
+  return Object.assign(Object.create(guard), {
+    check: (intent: ActIntent) => guard.check(old(intent)),
+    ...(preview && { preview: (intent: ActIntent) => preview.call(guard, old(intent)) }),
+    ...(giveBack && { giveBack: (intent: ActIntent) => giveBack.call(guard, old(intent)) }),
   });
 }
 

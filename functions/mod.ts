@@ -11,11 +11,15 @@
  */
 export { z } from "zod";
 export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
-export { createWorker, keepLooking, nextRounds, type Office, type StoredEventOf, spread, tellLoss, type Word } from "./deprecated.ts";
+export {
+  createWorker, createWorkerOn, keepLooking, type LeaseTimes, nextRounds, type Precedence, type StoredEventOf, spread, tellLoss,
+  type Word, type WorkerOptions,
+} from "./deprecated.ts";
 export { fence } from "./fragments/fence.ts";
 export { collectEvidence } from "./fragments/lost.ts";
 export { forceOff, gracefulOff, powerOn, stayOff } from "./fragments/power.ts";
-export { cordon, proveReturned, takeOutOfService, uncordon } from "./fragments/service.ts";
+export { takeOutOfService } from "./fragments/public-service.ts";
+export { cordon, proveReturned, uncordon } from "./fragments/service.ts";
 export { confirmLost } from "./lost.ts";
 
 // Events, steps and acts.
@@ -25,7 +29,7 @@ export {
   type Contender, canonical, cutsPower, DeniedError, DeviceError, type DeviceErrorCode, type Duration, defineEvent, durationPattern,
   type Effect, type EventDefinition, effectOf, explain, type FunctionSpec, GateClosedError, type Guard, type HandlerContext, humanDuration,
   type Incoming, type Intent, isDuration, isObject, isSameJson, type Json, jsonOf, type Lane, LightsoutError, messageOf, milliseconds,
-  type Observation, type Origin, type Permit, type Precedence, present, RefusedError, type RunOptions, type Step, type StepResult,
+  type Observation, type Origin, type Permit, present, RefusedError, type RunOptions, type Step, type StepResult,
   type StoredCloudEvent, stableId, switchesOff, switchesOn, TerminalError, UnsupportedError,
 } from "#events";
 
@@ -65,11 +69,11 @@ export {
 export {
   type Accepted, type Appended, agreeOnKey, askGuards, type BaseContext, type BaseOptions, type Bucket, type Bus, builtinEvents,
   checkEventKey, checkName, clearLeases, createBus, createControl, createMemoryStore, createRecords, createSigner,
-  createWorkerBase, createWorkerOn, decodeToken, type EventStore, emitRound, encodeToken, endLoss, eventKeySetting, followBucket,
+  createWorkerBase, decodeToken, type EventStore, emitRound, encodeToken, endLoss, eventKeySetting, followBucket,
   forgetMarks, type GuardSources, hasWildcard, invalidEvent, isDecidedByPerson, isLeader, type KnownMachines, type Kv, type KvEntry,
-  type LeaseTimes, type Log, type LogRecord, type Loss, machinesOfWorkers, matches, noAnswer, planEvent, previews, type RunName,
+  type Log, type LogRecord, type Loss, machinesOfWorkers, matches, noAnswer, type Office, planEvent, previews, type RunName,
   type RuntimeContext, type RuntimeLog, refuseReserved, reportLosses, reservedField, type Signer, type Stop, type StoredEvent,
-  type StoreHealth, type Stream, type Subject, shareOf, startRounds, summaryFromJournal, verdictOfError, type Worker, type WorkerOptions,
+  type StoreHealth, type Stream, type Subject, shareOf, startRounds, summaryFromJournal, verdictOfError, type Worker,
   whileLeading, withTimeout,
 } from "#events";
 

@@ -132,7 +132,7 @@ export interface Owner {
   /** Earlier runs whose obligations this run took over. */
   readonly inherited: readonly string[];
   /** Awaited immediately before the write. Throws if the write is no longer allowed. */
-  readonly gate?: () => Promise<void>;
+  readonly gate?: () => Promise<void> | void;
 }
 
 export interface Picture {

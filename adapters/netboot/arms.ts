@@ -1,6 +1,6 @@
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import { type Clock, encodeToken, isSameJson, type Json, type Kv, type KvEntry, LightsoutError, milliseconds, RefusedError } from "#events";
-import { type Arm, type Arms, type Evidence, isArmOf, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
+import { type Arm, type Arms, armName, type Evidence, isArmOf, type Offer, type Refusal, type Stage, wipesAfterReading } from "./port.ts";
 import { checkProfile } from "./profile.ts";
 
 /** An arm as it is stored. */
@@ -69,6 +69,7 @@ export function createArms({ kv, clock }: { kv: Kv; clock: Clock }): Arms {
           answer: undefined,
         };
       });
+      return armName(machine, run);
     },
     async of(machine) {
       const stored = await read(machine);

@@ -38,9 +38,10 @@ export interface Arms {
    *
    * Throws `LO_ARMED` while an arm of another run, or one of this run with another profile, is open. Throws `LO_ARM_SPENT` when this run's
    * arm was consumed or disarmed (but see `wipesAfterReading`), and `LO_BOOT_PROFILE` for a profile that cannot be written into an iPXE
-   * script.
+   * script. Returns `armName`, for programs that expect a token.
    */
-  arm(machine: string, request: ArmRequest): Promise<void>;
+  // biome-ignore lint/suspicious/noExplicitAny: programs of the first release take the result for a string, those of the second for void
+  arm(machine: string, request: ArmRequest): Promise<any>;
   /** The machine's last arm. */
   of(machine: string): Promise<Arm | undefined>;
   /** Every machine's last arm. */
@@ -69,6 +70,9 @@ export interface Arms {
    */
   disarm(machine: string, options: { readonly run?: string; readonly why: string }): Promise<Arm | undefined>;
 }
+
+/** Names an arm. Unlike a token, it is no secret and opens nothing. */
+export const armName = (machine: string, run: string): string => `${machine}.${run}`;
 
 /** Whether the run has made this arm since it last began. */
 export const isArmOf = (arm: Arm | undefined, { restarts = 0, run }: Pick<ArmRequest, "restarts" | "run">): boolean =>

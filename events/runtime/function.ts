@@ -73,6 +73,8 @@ export interface FunctionSpec {
   readonly notes?:
     | { readonly step: string; readonly read: (machine: string, ports: never, signal: AbortSignal) => Promise<Json> }
     | undefined;
+  /** Its code calls `permit.gate()` without waiting for it, so the gate of each act is passed before the act begins. */
+  readonly gatesEarly?: boolean;
   /** The returned text is recorded as the run's reason when it succeeds. */
   readonly handler: (context: HandlerContext) => Promise<string | undefined>;
 }
@@ -89,8 +91,12 @@ export interface ActIntent {
   readonly first: boolean;
   /** The run has cut the machine's power, or may have. */
   readonly hasCut?: boolean;
-  /** What people have approved in this run, in the format of `agreedTo`, and when. The runtime skips approved questions by itself. */
-  readonly approved: ReadonlyMap<string, number>;
+  /**
+   * What people have approved in this run, in the format of `agreedTo`, and when: a `ReadonlyMap<string, number>`. The runtime skips
+   * approved questions by itself.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: programs of the first release read and write a Set here, and no other type admits both
+  readonly approved: any;
   /** The latest result of the act's observation. */
   readonly observed: Observation;
   /** The act is only planned: what its event orders is not in the ledger yet. */

@@ -1,7 +1,8 @@
 import { type Entry, journalSubject, runIdOf } from "../journal.ts";
 import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard } from "../runtime/function.ts";
-import { createWorker, type GuardSources, type Worker } from "../runtime/worker/worker.ts";
+import type { Office } from "../runtime/worker/office.ts";
+import { createWorker, type Worker } from "../runtime/worker/worker.ts";
 import type { EventStore } from "../store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 import { createIncarnation, type Incarnation, type Point } from "./incarnation.ts";
@@ -15,7 +16,7 @@ export interface Scenario<World> {
    */
   readonly world: (clock: FakeClock, store: EventStore) => World;
   readonly ports: (world: World, clock: FakeClock) => Readonly<Record<string, unknown>>;
-  readonly guards?: (runtime: GuardSources["runtime"], world: World) => readonly Guard[];
+  readonly guards?: (runtime: Office, world: World) => readonly Guard[];
   readonly data: unknown;
   /** Other functions that the workers run, such as those that the tested function hands work to. */
   readonly others?: readonly FunctionSpec[];

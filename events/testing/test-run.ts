@@ -4,7 +4,8 @@ import { type Entry, isFinished, journalSubject, readJournal, runIdOf } from "..
 import { createMemoryStore } from "../memory-store.ts";
 import type { FunctionSpec, Guard, Precedence } from "../runtime/function.ts";
 import { isParked } from "../runtime/run/execute.ts";
-import { createWorker, type GuardSources, type Worker } from "../runtime/worker/worker.ts";
+import type { Office, PrecedenceTable } from "../runtime/worker/office.ts";
+import { createWorker, type Worker } from "../runtime/worker/worker.ts";
 import type { EventStore } from "../store.ts";
 import { createFakeTime, type FakeClock, type FakeTime } from "./fake-time.ts";
 
@@ -13,8 +14,8 @@ export interface TestRunOptions {
   readonly data: unknown;
   readonly ports: Readonly<Record<string, unknown>> | ((clock: FakeClock) => Readonly<Record<string, unknown>>);
   /** Default none: every act is allowed. */
-  readonly guards?: readonly Guard[] | ((runtime: GuardSources["runtime"]) => readonly Guard[]);
-  readonly precedence?: Precedence | Readonly<Record<string, readonly string[]>>;
+  readonly guards?: readonly Guard[] | ((runtime: Office) => readonly Guard[]);
+  readonly precedence?: Precedence | PrecedenceTable;
   readonly time?: FakeTime;
   readonly store?: EventStore;
   readonly eventId?: string;

@@ -82,8 +82,6 @@ export async function uncordon(machine: string, step: Step, ports: Serving): Pro
  * Cordons and drains a machine that serves, after checking that its BMC answers. A person is asked about pods that cannot be moved. With
  * `hard` the power will be cut, so nothing is drained. With `hard`, or if the machine is already off, the run does not wait for a cluster
  * that does not answer: `undone` says what was skipped. `left` has the pods that the person agreed to leave on the machine.
- * @example
- * const { power } = await takeOutOfService(machine, step, ports, false);
  */
 export async function takeOutOfService(
   machine: string,

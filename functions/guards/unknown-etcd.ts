@@ -37,7 +37,7 @@ export async function judgeUnknownEtcd(intent: ActIntent, sources: ControlPlaneS
   return { ...ask(`${missing}. ${states}. ${check}`), about: [facts] };
 }
 
-const agreedAt = (facts: string, { approved }: ActIntent) => approved.get(`quorum: ${facts}`);
+const agreedAt = (facts: string, { approved }: ActIntent): number | undefined => approved.get(`quorum: ${facts}`);
 
 /** Gives the facts a new number after each expired approval, because the runtime never asks the same question twice. */
 function renewed(facts: string, intent: ActIntent, now: number): string {

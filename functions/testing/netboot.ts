@@ -1,5 +1,6 @@
 import {
   type Arm,
+  armName,
   type BootProfile,
   type BootWay,
   type Evidence,
@@ -72,12 +73,13 @@ export function createFakeNetboot(timeline: Timeline, configs: FakeConfigs): Fak
         if (!isOurs && isOpen(now)) throw refused("LO_ARMED", `it is armed already, by run ${now.run}`);
         if (now && isOurs && !wipesAfterReading(now, profile)) {
           if (now.state !== "armed") throw refused("LO_ARM_SPENT", `the arm of run ${run} is used up: it is ${now.state}`);
-          if (isOpen(now) && isSameJson(now.profile, profile)) return;
+          if (isOpen(now) && isSameJson(now.profile, profile)) return armName(machine, run);
           if (isOpen(now)) throw refused("LO_ARMED", `run ${run} has armed it for ${now.profile.kernel}`);
         }
         const expires = timeline.date() + milliseconds(within);
         const fresh = { machine, run, profile, state: "armed", wiping: profile.wipe === true, expires, evidence: [], refused: [] } as const;
         note(restarts ? { ...fresh, restarts } : fresh, "armed", `until ${new Date(expires).toISOString()}`);
+        return armName(machine, run);
       },
       of: async (machine) => read(machine),
       async consume(machine, run, proof) {

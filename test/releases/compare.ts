@@ -110,11 +110,14 @@ export function breaksOf(then: Part, now: Part, { isNewest = true }: { readonly 
   const all = (["gives", "takes"] as const).flatMap((flow) =>
     Object.entries(then[flow]).flatMap(([at, old]) => {
       const next = now[flow][at];
-      return next === undefined ? [{ at, what: "is gone" }] : compare(old, next, flow, at);
+      return next === undefined ? [{ at, what: "is gone" }] : compare(old, next, onlyWritten.test(at) ? "takes" : flow, at);
     }),
   );
   return [...new Map(all.map((one) => [`${one.at} ${one.what}`, one])).values()];
 }
+
+/** Types that stored surfaces list among what Lightsout gives, although programs only write their values. */
+const onlyWritten = /^lightsout: type (LeaseTimes|Precedence)$/;
 
 /** What programs get and pass on, but never implement. */
 const onlyOurs =

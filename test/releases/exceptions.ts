@@ -17,24 +17,15 @@ export const exceptions: Readonly<Record<string, readonly Exception[]>> = {
     { step: "beyond loopback" },
     { step: "that other users may write" },
     { step: "`off-attested`" },
+    { step: "until an arm is `taken`" },
     // 0.2.0 gave the same name another meaning, and its programs rely on that.
     { step: "`npm start`" },
     { step: "`GET /v1/dead`" },
     { step: "`GET /v1/machines`" },
+    // 0.2.0 reads fields of this result, and a value with fields is never `===` a string. See functions/old-result.ts.
     { step: "`takeOutOfService`", seen: ["exports", /^lightsout: takeOutOfService\(\)$/] },
-    { step: "`permit.gate()`", seen: ["exports", /^Owner\.gate\(\)$/] },
-    { step: "`netboot.arms.arm`", seen: ["exports", /^Netboot\.arms\.arm\(\)$/] },
-    { step: "`intent.approved`", seen: ["exports", /^ActIntent\.approved$/] },
-    {
-      step: "`WorkerOptions`",
-      seen: [
-        "exports",
-        /^(WorkerOptions\.(site|store|clock|functions|guards|precedence|events|check|prepare|keepFinishedMs)|LeaseTimes\.(beatMs|heartbeatMs))$/,
-      ],
-    },
-    { step: "of `worker.office`", seen: ["exports", /^Office\.(precedence\.\*|search|watch|telling|guards)$/] },
-    // Its schema allowed any text here, but no such extension exists.
-    { step: "the name of an extension", seen: ["configuration", /\.(extensions|officialExtensions)\[\]$/] },
+    // Both releases give `testRun` their guards in the same form, and a loop gets either names or pairs.
+    { step: "`intent.approved`" },
   ],
 };
 

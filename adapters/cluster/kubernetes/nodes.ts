@@ -107,7 +107,7 @@ export function cordon(access: NodeAccess, machine: string, by: Owner, signal?: 
       if (isUnschedulable(node) && !isOurs(access.site, node, by)) return { done: "theirs" };
       if (cordonOwner(node) === mark) return { done: "ours" };
       const patch = { metadata: { annotations: { [CORDONED_BY]: mark } }, spec: { unschedulable: true } };
-      return { patch, done: "ours", ...(by.gate ? { gate: by.gate } : {}) };
+      return { patch, done: "ours", ...(by.gate ? { gate: async () => await by.gate?.() } : {}) };
     },
     signal,
   );

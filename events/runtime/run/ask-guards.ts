@@ -2,6 +2,7 @@ import { DeniedError, explain, LightsoutError, RefusedError, UnsupportedError } 
 import { interruptionOf, sinceBeginning, withValidApprovals } from "../../interruptions.ts";
 import type { Entry, Verdict } from "../../journal.ts";
 import { hasCut } from "../../journal-queries.ts";
+import { Approved } from "../approved.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
@@ -30,7 +31,7 @@ const agreedTo = (guard: string, thing: string): string => `${guard}: ${thing}`;
 const anyWording = "*";
 
 /** Turns a guard's question into `allow` if a person has approved, in this run, everything that the question is about. */
-function settled(verdict: Verdict, approved: ActIntent["approved"]): Verdict {
+function settled(verdict: Verdict, approved: ReadonlyMap<string, number>): Verdict {
   const { about, guard, reason, says } = verdict;
   const isAgreed = (thing: string) => approved.has(agreedTo(guard, thing));
   if (says !== "ask" || !(isAgreed(anyWording) || (about ?? [reason]).every(isAgreed))) return verdict;
@@ -181,7 +182,7 @@ export function intentOf(context: RunContext, step: string, act: Pick<Act, "mach
     verb: act.verb,
     first: !entries.some((entry) => entry.is === "intent" || entry.is === "obliged"),
     hasCut: hasCut(entries),
-    approved: new Map(approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined)),
+    approved: approvedIn(withValidApprovals(entries), interruptionOf(entries) !== undefined),
     observed,
   };
 }
@@ -195,9 +196,9 @@ interface AskedPlan {
 }
 
 /** What people have approved in this run, in the format of `agreedTo`, and when. */
-function approvedIn(entries: readonly Entry[], isInterrupted: boolean): (readonly [string, number])[] {
+function approvedIn(entries: readonly Entry[], isInterrupted: boolean): Approved {
   const decided = entries.filter((entry) => entry.is === "decided" && entry.approved);
-  return entries.flatMap((entry) => {
+  const agreements = entries.flatMap((entry) => {
     if (entry.is !== "asked") return [];
     const yes = decided.find((one) => one.is === "decided" && one.step === entry.step && one.digest === entry.digest);
     if (!yes) return [];
@@ -206,6 +207,8 @@ function approvedIn(entries: readonly Entry[], isInterrupted: boolean): (readonl
     const answered = entry.step.startsWith(asks) ? { [entry.step.slice(asks.length)]: things } : settles;
     return Object.entries(answered).flatMap(([guard, agreed]) => agreed.map((thing) => [agreedTo(guard, thing), yes.at] as const));
   });
+  const guards = decided.flatMap((entry) => (entry.is === "decided" && entry.step.startsWith(asks) ? entry.step.slice(asks.length) : []));
+  return new Approved(agreements, guards);
 }
 
 /** A guard refused the act. With `quarantine`, the machine is left alone until a person releases it. */

@@ -3,6 +3,7 @@ import { type Fact, RunLostError } from "../../journal.ts";
 import type { RunContext } from "../context.ts";
 import type { Act, Observation } from "../function.ts";
 import { isAdmitted, mintPermit, type Permit } from "../permit.ts";
+import { leavesGateUnawaited } from "../unawaited-gate.ts";
 import { intentOf } from "./ask-guards.ts";
 import { requestedEnd } from "./endings.ts";
 import { withinTime } from "./waits.ts";
@@ -27,21 +28,24 @@ export async function perform(
   const { spec, name } = context;
   const { intent, observed, timeoutMs } = about;
   const gate = createGate(context, intent, observed);
+  const isEarly = spec.gatesEarly === true || leavesGateUnawaited(String(act.perform));
   let permit: Permit | undefined;
   let answered: Promise<void> | undefined;
   let answer: Omit<Performed, "since"> | undefined;
   try {
     const seen = await withinTime(context, timeoutMs, async (signal) => {
       const { machine, verb } = act;
+      if (isEarly) await gate.passEarly();
       permit = mintPermit({
         ...{ run: name.run, step: `${spec.id}/${verb}`, attempt: intent.attempt, machine, verb, signal },
         gate() {
+          if (isEarly) gate.requireInTime();
           const passing = gate.pass();
           answered = passing.catch(() => undefined);
           return passing;
         },
       });
-      // A function's own act may call the gate without awaiting it. Its request is out by now, so the intent must still be written.
+      // An act may leave its gate unawaited in code that was not seen. Its request is out by now, so the intent must still be written.
       const said = await Promise.resolve(act.perform(permit)).catch(async (error: unknown) => {
         if (permit && !isAdmitted(permit)) await answered;
         throw error;
@@ -61,7 +65,9 @@ export async function perform(
 
 function failed(error: unknown, gate: Gate, admitted: boolean): Omit<Performed, "since"> {
   const seen = explain(error);
-  if (gate.passed || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error) };
+  // An act that did not wait for the gate has sent its request, whatever the gate said afterwards.
+  const isUnstopped = gate.unawaited && !(error instanceof GateClosedError);
+  if (gate.passed || isUnstopped || !(gate.asked || admitted)) return { effect: effectOf(error), seen, ...refusal(error) };
   // The gate allowed no request, so nothing was sent, whatever else went wrong.
   if (gate.closed) return { effect: "none", seen, unsent: gate.closed };
   if (error instanceof LightsoutError && error.code === "LO_STEP_TIMEOUT") {
@@ -96,11 +102,17 @@ export interface Gate {
    * `GateClosedError` if nothing may be sent.
    */
   pass(): Promise<void>;
+  /** For an act that does not wait for `pass`: does its checks and writes the intent before the act begins. */
+  passEarly(): Promise<void>;
+  /** After `passEarly`: throws `GateClosedError` at once if it is too late to send. */
+  requireInTime(): void;
   /** Allows no more requests, and waits until a started write of the intent has ended. Throws if the run belongs to another worker. */
   shut(): Promise<void>;
   readonly asked: boolean;
   /** Whether the gate has allowed a request. */
   readonly passed: boolean;
+  /** Whether `requireInTime` has let the act go on, so that a request may be out although `pass` has not allowed it. */
+  readonly unawaited: boolean;
   /** Why the gate allowed no request: there is an objection to the act (`held`), or it was too late (`late`). */
   readonly closed: "held" | "late" | undefined;
   /** The monotonic time just before the intent was written; `undefined` if there is no intent. */
@@ -115,6 +127,7 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
   let writing: Promise<{ readonly clean: boolean }> | undefined;
   let asked = false;
   let passed = false;
+  let unawaited = false;
   let lost = false;
   let over = false;
   let closed: Gate["closed"];
@@ -178,6 +191,17 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
 
   return {
     pass,
+    async passEarly() {
+      await pass();
+      asked = false;
+      passed = false;
+    },
+    requireInTime() {
+      asked = true;
+      const late = since && tooLate(since);
+      if (late !== undefined) throw close("late", late);
+      unawaited = true;
+    },
     async shut() {
       over = true;
       await writing;
@@ -188,6 +212,9 @@ function createGate(context: RunContext, intent: Extract<Fact, { is: "intent" }>
     },
     get passed() {
       return passed;
+    },
+    get unawaited() {
+      return unawaited;
     },
     get closed() {
       return closed;

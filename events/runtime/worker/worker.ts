@@ -18,6 +18,7 @@ import { createActiveRuns } from "./active-runs.ts";
 import { defaultRetention, type Retention, tidyEveryHour } from "./housekeeping.ts";
 import { startIntake } from "./intake.ts";
 import { createWorkerLease } from "./lease.ts";
+import { type Office, officeOf, type PrecedenceTable, precedenceOf } from "./office.ts";
 import { createOrphanScan } from "./orphan-scan.ts";
 import { rebuildIndex } from "./run-index.ts";
 import { createRunSignals } from "./signals.ts";
@@ -29,7 +30,7 @@ export interface BaseOptions {
   readonly clock: Clock;
   readonly functions: readonly FunctionSpec[];
   /** Default: no run takes a machine over from another. A table names, for each function, the functions that it takes over from. */
-  readonly precedence?: Precedence | Readonly<Record<string, readonly string[]>>;
+  readonly precedence?: Precedence | PrecedenceTable;
   /** Event types in addition to the built-in catalogue. */
   readonly events?: readonly EventDefinition[];
   /** Throws if an event must be refused, for example because its machine is unknown. */
@@ -44,7 +45,7 @@ export interface BaseOptions {
 export interface WorkerOptions {
   readonly ports: Readonly<Record<string, unknown>>;
   /** Creates the guards that are asked before every act. Called once, while the worker is created. */
-  readonly guards: (sources: GuardSources) => readonly Guard[];
+  readonly guards: (sources: GuardSources & { readonly runtime: Office }) => readonly Guard[];
   /** Default: an interrupted run that has acted is left to a person. */
   readonly makeSafe?: MakeSafe;
   readonly log?: RuntimeLog;
@@ -79,7 +80,7 @@ export interface WorkerBase {
 export interface Worker extends WorkerBase {
   readonly runtime: RuntimeContext;
   /** @deprecated Use `runtime`. */
-  readonly office: RuntimeContext;
+  readonly office: Office;
   readonly runs: Runs;
   start(): Promise<void>;
   /** Takes no new runs, waits for acts in progress, and releases all runs for other workers. */
@@ -108,7 +109,7 @@ export function createWorkerBase(options: BaseOptions): WorkerBase {
     picture: createFleetPicture(store, clock),
     ...recordsIn(store, clock, longestWindow(functions)),
     specs: functions,
-    precedence: typeof precedence === "function" ? precedence : (by, holder) => precedence[by.function]?.includes(holder.function) ?? false,
+    precedence: typeof precedence === "function" ? precedence : precedenceOf(precedence),
   };
   return { runtime, check, accept: (incoming) => accept(runtime, incoming, { check, prepare, freshId: randomUUID }) };
 }
@@ -137,8 +138,11 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
     restored: () => restored,
   };
   const runs = createRuns(store);
-  const runtime: RuntimeContext = { ...shared, guards: options.guards({ runtime: shared, runs }) };
   const orphans = createOrphanScan(clock);
+  const guards: Guard[] = [];
+  const office = officeOf(shared, guards, orphans);
+  guards.push(...options.guards({ runtime: office, runs }));
+  const runtime: RuntimeContext = { ...shared, guards };
   const active = createActiveRuns(runtime, runs, orphans);
   const lost = () => {
     log.note("error", "this worker lost its lease, because it was frozen or could not reach the store: it stops working on all its runs");
@@ -151,7 +155,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
 
   return {
     runtime,
-    office: runtime,
+    office,
     runs,
     async start() {
       restored = await readRestored(store);
