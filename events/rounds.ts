@@ -11,7 +11,7 @@ import type { ActIntent } from "./runtime/function.ts";
 import { noAnswer } from "./runtime/run/approve.ts";
 import { askGuards, laterRefusals, previews } from "./runtime/run/ask-guards.ts";
 import { sweepOrders } from "./runtime/run/orders.ts";
-import { isBuiltinThat } from "./shadowing.ts";
+import { builtinTypeOf, isBuiltinThat } from "./shadowing.ts";
 import type { Stop } from "./store.ts";
 
 const sourceOf = (runtime: Pick<RuntimeContext, "site">) => `lightsout/${runtime.site}/incidents`;
@@ -44,7 +44,11 @@ const acts = (runtime: Pick<RuntimeContext, "specs">, run: RunSummary) =>
  * recovery of a loss that Lightsout saw itself can. So it must not block that recovery.
  */
 const isHintThatWaits = (runtime: Pick<RuntimeContext, "site">, { behind, event, guard, status }: RunSummary): boolean =>
-  status === "waiting" && behind !== undefined && guard === undefined && event.type === nodeLost.type && event.source !== sourceOf(runtime);
+  status === "waiting" &&
+  behind !== undefined &&
+  guard === undefined &&
+  builtinTypeOf(event) === nodeLost.type &&
+  event.source !== sourceOf(runtime);
 
 /** An incident, and whether its machine was seen healthy since it was opened. */
 export interface Loss {
@@ -63,7 +67,7 @@ export async function reportLosses(runtime: RuntimeContext, runs: Runs, losses: 
     again.set(incident.machine, returned && (await begun(runtime, incident)));
   }
   // Read last, because a run that acts is in the index before it starts.
-  const recovers = (run: RunSummary) => isRecovery(run.event.type) && acts(runtime, run) && !isHintThatWaits(runtime, run);
+  const recovers = (run: RunSummary) => isRecovery(builtinTypeOf(run.event)) && acts(runtime, run) && !isHintThatWaits(runtime, run);
   const open = await Promise.all(losses.map(({ incident }) => runs.open(incident.machine)));
   const underWay = new Set(open.flatMap((about) => about.filter(recovers).map(({ key }) => key)));
   const reported = new Set<string>();
@@ -160,7 +164,7 @@ export async function nextRounds(runtime: RuntimeContext, runs: Runs, which: Sel
     if (want === "off" || oldEtcd || quarantine) return;
     const hasRun = await begun(runtime, incident);
     // Read last, because a run that acts is in the index before it starts.
-    const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(run.event.type));
+    const about = (await runs.since(incident.openedAt - maxClockSkewMs, machine)).filter((run) => isRecovery(builtinTypeOf(run.event)));
     if (about.some((run) => run.status !== "finished" && !isHintThatWaits(runtime, run))) return;
     if (await isBeingReinstalled(runtime, runs, incident)) return;
     if (which.withoutEvent && !(await isWorthRetrying(runtime, incident, hasRun, about))) return;

@@ -1,7 +1,9 @@
+import type { CloudEvent, EventDefinition } from "./define-event.ts";
 import { LightsoutError } from "./errors.ts";
 import type { Obligation } from "./journal.ts";
 import type { Json } from "./json.ts";
 import { createRecords, followBucket } from "./records.ts";
+import { shadowsBuiltin } from "./shadowing.ts";
 import { decodeToken, type EventStore, encodeToken, type Kv, type KvEntry, type Log, type LogRecord, type Stream } from "./store.ts";
 
 /** A run as lists show it. It is derived from the run's journal, so it may lag behind and can be rebuilt. */
@@ -11,7 +13,8 @@ export interface RunSummary {
   readonly key: string;
   /** The subject of the run's journal. */
   readonly subject: string;
-  readonly event: { readonly type: string; readonly id: string; readonly source: string };
+  /** `lsowner` is set if it is a site's own event with the name of a built-in one. */
+  readonly event: { readonly type: string; readonly id: string; readonly source: string; readonly lsowner?: "site" };
   readonly worker: string;
   readonly status: "queued" | "running" | "waiting" | "asking" | "parked" | "finished";
   readonly reason: string;
@@ -27,6 +30,12 @@ export interface RunSummary {
   readonly obligations: readonly Obligation[];
   /** The number of journal entries from which this was made (default 0). A late write by an earlier owner has fewer and is ignored. */
   readonly entries?: number;
+}
+
+/** What the summary of a run says of its event. The function decides whose it is, because an event may be older than the built-in name. */
+export function eventInSummary({ id, lsowner, source, type }: CloudEvent<unknown>, on: EventDefinition | undefined): RunSummary["event"] {
+  const isSites = on?.type === type ? shadowsBuiltin(on) : lsowner === "site";
+  return { type, id, source, ...(isSites && { lsowner: "site" }) };
 }
 
 /** The largest expected difference between two workers' clocks. Subtract it when you compare one worker's time with runs of others. */

@@ -1,4 +1,5 @@
 import {
+  builtinTypeOf,
   createBus,
   createIncidents,
   createLedger,
@@ -62,7 +63,7 @@ export function createHistory(store: EventStore, now: () => number): History {
       );
     },
     async repairs(machine) {
-      const lately = (await runs.since(now() - 86_400_000, machine)).filter(({ event }) => event.type === driftFound.type);
+      const lately = (await runs.since(now() - 86_400_000, machine)).filter(({ event }) => builtinTypeOf(event) === driftFound.type);
       const journals = await Promise.all(lately.map(async ({ subject }) => (await readJournal(store, subject)).entries));
       const ends = journals.map((entries) => entries.at(-1));
       return {

@@ -1,12 +1,16 @@
 import {
+  builtinTypeOf,
   type Contender,
+  driftFound,
   type Entry,
+  type FunctionSpec,
   hasActed,
   hasCut,
   isGpuRepair,
   lastDisruption,
   openObligations,
   type Precedence,
+  servingRequested,
   waitsFor,
 } from "#events";
 import { incidentOf, isPlanned, obeysQuietHours } from "./rules/acts.ts";
@@ -15,7 +19,11 @@ import { incidentOf, isPlanned, obeysQuietHours } from "./rules/acts.ts";
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
  * any time, even while they wait for a person.
  */
-export const clusterOnly = ["csr-approver", "drift-repair"];
+const clusterOnly = ["csr-approver", "drift-repair"];
+
+/** Whether a function is one of those, and not only a site's function with the same id. */
+export const isClusterOnly = ({ id, on }: FunctionSpec): boolean =>
+  clusterOnly.includes(id) && [servingRequested.type, driftFound.type].some((type) => type === builtinTypeOf(on));
 
 /**
  * Which functions may take a machine over from which others, whatever the other run is doing: the newer order says the opposite, or is
@@ -63,7 +71,7 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
-  if (isGpuRepair(holder.event.type) && interruptsRepair(by, holder)) return true;
+  if (isGpuRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
@@ -124,7 +132,7 @@ function interruptsRepair(by: Contender, holder: Contender): boolean {
   const isDown = lastDisruption(holder.entries) !== undefined;
   if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
   if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
-  if (isGpuRepair(by.event.type) && holder.event.lsactor !== undefined) return false;
+  if (isGpuRepair(builtinTypeOf(by.event)) && holder.event.lsactor !== undefined) return false;
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
 }
 
@@ -148,7 +156,7 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
 /** Whether a run is a recovery, a repair of GPUs, a wake, or an order that does not wait for the end of quiet hours itself. */
 function cannotWait(by: Contender): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
-  if (isGpuRepair(by.event.type)) return true;
+  if (isGpuRepair(builtinTypeOf(by.event))) return true;
   return by.function === "wake" || (by.event.lsactor !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
 }
 

@@ -1,4 +1,4 @@
-import { covers, cut, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
+import { builtinTypeOf, covers, cut, frozenByLightsout, type Hold, isDecidedByPerson, isRecovery, listed, type RunSummary } from "#events";
 import { approvedFor, leftAlone } from "./alarm.ts";
 import type { NotifierContext } from "./context.ts";
 import type { Item } from "./grouping.ts";
@@ -69,7 +69,7 @@ async function readDecision(
 /** The unfinished runs that a matter follows to their end: those that have asked, and the recoveries of its machines. */
 export function runsOf(matter: Matter, unfinished: Iterable<RunSummary>): RunSummary[] {
   const [runs, machines] = [new Set(matter.runs), new Set(matter.machines)];
-  return [...unfinished].filter(({ event, key, run }) => runs.has(run) || (isRecovery(event.type) && machines.has(key)));
+  return [...unfinished].filter(({ event, key, run }) => runs.has(run) || (isRecovery(builtinTypeOf(event)) && machines.has(key)));
 }
 
 /** What a message says while Lightsout works. It names no steps, because services limit the number of edits. */

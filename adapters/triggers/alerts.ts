@@ -1,4 +1,14 @@
-import { canonical, createPause, explain, forEachConcurrently, LightsoutError, nodeLost, type RuntimeContext, stableId } from "#events";
+import {
+  builtinTypeOf,
+  canonical,
+  createPause,
+  explain,
+  forEachConcurrently,
+  LightsoutError,
+  nodeLost,
+  type RuntimeContext,
+  stableId,
+} from "#events";
 import { shown } from "../values.ts";
 import { ignored, type SendHint } from "./hints.ts";
 import { isMatch, labelOf, type MachineLabels } from "./labels.ts";
@@ -27,7 +37,7 @@ export function createAlertReceiver(
   const rules = Object.entries(config.alerts).map(([name, rule]) => {
     const event = runtime.bus.known.get(rule.event);
     if (!event) throw new TypeError(`the rule ${name} was not checked: ${rule.event} is not an event`);
-    return { type: event.type, match: { alertname: [name], ...rule.match }, dataOf: createDataOf(rule, event, machines) };
+    return { event, type: event.type, match: { alertname: [name], ...rule.match }, dataOf: createDataOf(rule, event, machines) };
   });
 
   /** @param lost the machines that other alerts of the group have reported as lost */
@@ -37,7 +47,7 @@ export function createAlertReceiver(
     const rule = rules.find(({ match }) => isMatch(match, labels));
     if (!rule) return ignored("no rule matches it");
     const data = rule.dataOf(labels);
-    if (rule.type === nodeLost.type) {
+    if (builtinTypeOf(rule.event) === nodeLost.type) {
       if (lost.has(data.machine)) return ignored("another alert of the group reports the same loss");
       lost.add(data.machine);
     }

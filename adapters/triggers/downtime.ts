@@ -1,6 +1,7 @@
 import {
   batteryBackRequested,
   batteryOffRequested,
+  builtinTypeOf,
   type Claim,
   encodeToken,
   type FunctionSpec,
@@ -24,8 +25,10 @@ import type { ReadinessOf } from "./port.ts";
 /** A machine that is still away this long after its run's last act is no longer away as planned. */
 const longestMs = 3_600_000;
 
-const isPlanned = ({ on: { type }, recovery }: FunctionSpec) =>
-  !recovery && !isRecovery(type) && type !== batteryOffRequested.type && type !== batteryBackRequested.type;
+const isPlanned = ({ on, recovery }: FunctionSpec): boolean => {
+  const type = builtinTypeOf(on);
+  return !recovery && !isRecovery(type) && type !== batteryOffRequested.type && type !== batteryBackRequested.type;
+};
 
 /** The run that switched the machine off, unless its BMC has shown it on since. A recent power-off may not have been read yet. */
 function lastingCut(entry: LedgerEntry, power: PowerSeen | undefined, now: number): LedgerEntry["cut"] {

@@ -1,4 +1,4 @@
-import { isAsleep, nodeLost, refuseReserved, scaleUpRequested, type Worker } from "#events";
+import { builtinTypeOf, isAsleep, nodeLost, refuseReserved, scaleUpRequested, type Worker } from "#events";
 import type { Inventory } from "../inventory/port.ts";
 import type { Handled, ReadinessOf } from "./port.ts";
 
@@ -21,7 +21,7 @@ export const ignored = (why: string): Handled => ({ result: "ignored", why });
 /** Hints are `external` events without an actor, whoever has delivered them. So every guard judges their runs. */
 export function createHintSender(options: { worker: Worker; inventory: Inventory; readinessOf: ReadinessOf; ingress: string }): SendHint {
   const { ingress, inventory, readinessOf, worker } = options;
-  const { claims, clock, incidents, ledger, settings } = worker.runtime;
+  const { bus, claims, clock, incidents, ledger, settings } = worker.runtime;
 
   /** A needless recovery would not act, but it would claim its machine, and use up the waiting time of a real loss. */
   const explainLoss = async (machine: string, since = Number.POSITIVE_INFINITY): Promise<Handled | undefined> => {
@@ -35,7 +35,8 @@ export function createHintSender(options: { worker: Worker; inventory: Inventory
     return ready === "unknown" ? undefined : ignored(`the Node of ${machine} is ${ready === "true" ? "Ready" : "sick, but not lost"}`);
   };
 
-  const explain = async ({ data: { machine }, since, type }: Hint): Promise<Handled | undefined> => {
+  const explain = async ({ data: { machine }, since, type: name }: Hint): Promise<Handled | undefined> => {
+    const type = builtinTypeOf(bus.known.get(name) ?? { type: name });
     if (typeof machine !== "string" || !inventory.has(machine) || type === scaleUpRequested.type) return undefined;
     const entry = await ledger.of(machine);
     if (isAsleep(entry)) return ignored(`${machine} is asleep`);

@@ -2,6 +2,7 @@ import { isRecovery } from "../incidents.ts";
 import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
+import { builtinTypeOf } from "../shadowing.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
 import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -30,7 +31,7 @@ export function entriesOfMachines(site: SiteRecords): Found[] {
  * entry of its own.
  */
 function isHandling({ event, function: name, status }: RunSummary, { specs }: SiteRecords): boolean {
-  if (isRecovery(event.type)) return true;
+  if (isRecovery(builtinTypeOf(event))) return true;
   return status !== "asking" && status !== "parked" && specs.some(({ aim, id }) => id === name && aim !== undefined);
 }
 
@@ -232,7 +233,7 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
 
 /** Lost control planes that no equally urgent entry names. People must know of them, because etcd may not survive another loss. */
 export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): Found[] {
-  const recoveries = site.runs.filter(({ event, key }) => isRecovery(event.type) && site.placeOf(key)?.role === "control-plane");
+  const recoveries = site.runs.filter(({ event, key }) => isRecovery(builtinTypeOf(event)) && site.placeOf(key)?.role === "control-plane");
   return recoveries.flatMap(({ key: machine, run }) => {
     const severity = severityOfDown([machine], site);
     const namesIt = (other: Found) => [severity, "urgent"].includes(other.severity) && other.machines.includes(machine);

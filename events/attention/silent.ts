@@ -1,5 +1,7 @@
+import { reviveRequested } from "../catalogue/mod.ts";
 import { isRecovery } from "../incidents.ts";
 import { failedRevival } from "../ledger.ts";
+import { builtinTypeOf } from "../shadowing.ts";
 import { byPlace, type Found, isDown, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
 type Silent = { readonly machine: string; readonly since: string; readonly why: string };
@@ -16,7 +18,7 @@ export function silentBmcs(site: SiteRecords): Found[] {
   const kindOf = ({ machine }: Silent) => {
     const { bmc, mains } = site.placeOf(machine) ?? {};
     if (!bmc) return mains ? "outlets" : "nothing";
-    if (mains && site.runs.some(({ function: name, key }) => key === machine && name === "revive")) return "nothing";
+    if (mains && site.runs.some(({ event, key }) => key === machine && builtinTypeOf(event) === reviveRequested.type)) return "nothing";
     return failedRevival(site.ledger.get(machine), site.power.get(machine)) ? "failedRevivals" : "bmc";
   };
   const { bmc = [], failedRevivals = [], outlets = [] } = Object.groupBy(silent, kindOf);
@@ -31,7 +33,8 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
   // Without its BMC, a lost machine stays lost, and one that a recovery has just switched off stays off.
   const stuck = silent.filter(({ machine }) => isDown(machine, site));
   const others = silent.filter(({ machine }) => !isDown(machine, site));
-  const recoveryOf = (machines: readonly string[]) => site.runs.find(({ event, key }) => isRecovery(event.type) && machines.includes(key));
+  const recoveryOf = (machines: readonly string[]) =>
+    site.runs.find(({ event, key }) => isRecovery(builtinTypeOf(event)) && machines.includes(key));
   // Several BMCs that fall silent together have lost their network, and cutting their mains does not help.
   const revive = ([machine, other]: readonly string[]) =>
     machine !== undefined && other === undefined && hasBmcAndOutlets(machine, site) ? [`lightsout revive ${machine}`] : [];

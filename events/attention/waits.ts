@@ -3,6 +3,7 @@ import { nodeLost } from "../catalogue/node.ts";
 import { reviveRequested } from "../catalogue/power.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
+import { builtinTypeOf } from "../shadowing.ts";
 import type { AttentionEntry } from "./list.ts";
 import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
 
@@ -106,7 +107,9 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = id.startsWith("held/budget");
       const isForPerson = spent || id === "held/gpu-storm";
-      const next = isForPerson ? [orderInstead(root.event.type, root.key)] : machines.slice(0, 1).map((one) => `lightsout why ${one}`);
+      const next = isForPerson
+        ? [orderInstead(builtinTypeOf(root.event), root.key)]
+        : machines.slice(0, 1).map((one) => `lightsout why ${one}`);
       return [{ ...about, ...why, what, commands: [...next, cancel], afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:

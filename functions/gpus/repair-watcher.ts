@@ -1,5 +1,6 @@
 import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
 import {
+  builtinTypeOf,
   type Claim,
   createRuns,
   type EventDefinition,
@@ -24,7 +25,7 @@ import {
   whileLeading,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { clusterOnly } from "../precedence.ts";
+import { isClusterOnly } from "../precedence.ts";
 import { trustNow } from "../restrictions.ts";
 import { faultsText, repairsGpus, setAside, unknownCard } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
@@ -69,6 +70,7 @@ export function watchGpuRepairs(runtime: RuntimeContext, ports: Watching, everyM
 
 function createRound(runtime: RuntimeContext, ports: Watching) {
   const { clock, picture } = runtime;
+  const clusterOnly = runtime.specs.filter(isClusterOnly).map(({ id }) => id);
   /** A need that lasts is judged once a minute, because that asks the store and the cluster. */
   const judged = new Map<string, { readonly about: string; readonly at: number }>();
   return async (signal: AbortSignal): Promise<void> => {
@@ -147,9 +149,15 @@ async function begin(need: Need, runtime: RuntimeContext, { inventory }: Watchin
   const now = clock.now();
   if (await settings.holdOn(inventory.machine(machine), now)) return;
   const runs = await createRuns(store).since(since, machine);
-  if (runs.some((run) => run.status !== "finished" && (isGpuRepair(run.event.type) || run.event.type === gpuReleaseRequested.type))) return;
+  if (
+    runs.some(
+      (run) =>
+        run.status !== "finished" && (isGpuRepair(builtinTypeOf(run.event)) || builtinTypeOf(run.event) === gpuReleaseRequested.type),
+    )
+  )
+    return;
   const types = event === gpuRepairDue ? [event.type, gpuRepairRequested.type] : [event.type];
-  const earlier = runs.filter((run) => types.includes(run.event.type));
+  const earlier = runs.filter((run) => types.includes(builtinTypeOf(run.event)));
   const [last] = earlier;
   // If the last repair was refused and a person has restarted the machine since, its GPUs are checked at once.
   const isOvertaken = last?.reason.startsWith("refused") && Date.parse(last.updatedAt) < bootAt;

@@ -1,5 +1,6 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
 import {
+  builtinTypeOf,
   createRecords,
   createRuns,
   type EventStore,
@@ -47,7 +48,7 @@ export function createGpuRepairs(store: EventStore): GpuRepairs {
     request: (machine, seen) => requests.change(requestKey(machine), (known) => (known ? undefined : seen)),
     endRequest: async (machine) => void (await requests.change(requestKey(machine), () => null)),
     async cycledSince(machine, since) {
-      const others = (await createRuns(store).since(since, machine)).filter(({ event }) => !isGpuRepair(event.type));
+      const others = (await createRuns(store).since(since, machine)).filter(({ event }) => !isGpuRepair(builtinTypeOf(event)));
       const found = others.map(async ({ run, subject }) => {
         const { entries } = await readJournal(store, subject);
         const act = lastAct(entries, (verb) => verb === "mains-on") ?? lastAct(entries, (verb) => verb === "power-on");

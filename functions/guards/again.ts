@@ -1,5 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
+  builtinTypeOf,
   cutsPower,
   type Entry,
   type EventStore,
@@ -44,7 +45,7 @@ export function againGuard(options: {
       const since = ids.length === 1 && now !== undefined && ids[0] === now.id ? now.openedAt - maxClockSkewMs : 0;
       const others = (await options.runs.since(since, machine)).filter((other) => {
         if (other.run === run) return false;
-        return isRecovery(other.event.type) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);
+        return isRecovery(builtinTypeOf(other.event)) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);
       });
       for (const other of others) {
         const { entries } = await readJournal(options.store, other.subject);

@@ -1,4 +1,4 @@
-import { type ActIntent, cutsPower, type Guard, hasCut, lastAct, orderInstead, type Reservations } from "#events";
+import { type ActIntent, builtinTypeOf, cutsPower, type Guard, hasCut, lastAct, orderInstead, type Reservations } from "#events";
 import { takesDown } from "../rules/acts.ts";
 import { budgetKeysOf, budgetsOf, freeAgain, ownBudgetKey, usesBudget } from "../rules/budget.ts";
 import { type Answer, allow, wait } from "../rules/verdict.ts";
@@ -29,7 +29,7 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     if (!last) return undefined;
     const { free, whose } = last;
     const by = free.by.map((use) => use.run.slice(0, 12)).join(", ");
-    const sooner = orderInstead(spec.on.type, machine);
+    const sooner = orderInstead(builtinTypeOf(spec.on), machine);
     return wait(
       `${whose} is used up (${free.rate}, by runs ${by}); free again at ${new Date(free.at).toISOString()}. To do it now: ${sooner}`,
     );

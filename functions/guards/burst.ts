@@ -1,5 +1,6 @@
 import {
   type ActIntent,
+  builtinTypeOf,
   type Clock,
   cutsPower,
   type EventStore,
@@ -103,7 +104,10 @@ export function burstGuard(options: {
   };
 
   const begins = (intent: ActIntent) =>
-    intent.function.recovery && !isGpuRepair(intent.event.type) && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
+    intent.function.recovery &&
+    !isGpuRepair(builtinTypeOf(intent.function.on)) &&
+    mayStopWork(intent) &&
+    !options.cannotBeCut(intent.machine);
   return {
     name: "burst",
     reserves: true,

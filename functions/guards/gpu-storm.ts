@@ -1,4 +1,4 @@
-import { type Clock, cached, type Guard, isGpuRepair } from "#events";
+import { builtinTypeOf, type Clock, cached, type Guard, isGpuRepair } from "#events";
 import type { Ports } from "../define.ts";
 import { gpuStormText, inGpuSeries, inGpuStorms, type Trouble, troublesNow } from "../rules/gpu-storms.ts";
 import { allow, wait } from "../rules/verdict.ts";
@@ -32,7 +32,8 @@ export function gpuStormGuard(ports: Pick<Ports, "inventory" | "gpus" | "gpuRepa
   return {
     name: "gpu-storm",
     async check({ event, function: spec, machine, verb }) {
-      if (!spec.recovery || !isGpuRepair(event.type) || !["settle-node", "cordon"].includes(verb)) return allow("no new repair of a GPU");
+      if (!spec.recovery || !isGpuRepair(builtinTypeOf(event)) || !["settle-node", "cordon"].includes(verb))
+        return allow("no new repair of a GPU");
       const { machines, text } = await stormNow();
       if (!machines.has(machine)) return allow("few other machines have GPU faults");
       return wait(`${text}: suspect what they share. To repair machines anyway: lightsout gpus repair <machines>`);

@@ -1,5 +1,6 @@
 import {
   type ActIntent,
+  builtinTypeOf,
   createSlot,
   type Guard,
   powerCycle,
@@ -93,7 +94,9 @@ export function quorumGuard(options: QuorumOptions): Guard {
  * control plane back.
  */
 function hardPowerHint({ event, machine }: ActIntent): string {
-  const command = { [powerCycle.type]: "power cycle", [powerOffRequested.type]: "power off", [reviveRequested.type]: "revive" }[event.type];
+  const command = { [powerCycle.type]: "power cycle", [powerOffRequested.type]: "power off", [reviveRequested.type]: "revive" }[
+    builtinTypeOf(event)
+  ];
   return command === undefined ? "" : `. To cut its power anyway: lightsout ${command} ${machine} --hard --confirm ${machine}`;
 }
 

@@ -1,6 +1,8 @@
 import {
   type ActIntent,
   batteryOffRequested,
+  builtinTypeOf,
+  type CloudEvent,
   componentUpgradeRequested,
   drillRequested,
   isBuiltinThat,
@@ -82,5 +84,5 @@ export const incidentOf = ({ data }: { readonly data?: unknown }): string | unde
 const heldInQuietHours: readonly string[] = [drillRequested.type, upgradeRequested.type, componentUpgradeRequested.type];
 
 /** Whether the run of this event begins only outside quiet hours. */
-export const obeysQuietHours = ({ type, data }: { readonly type: string; readonly data?: unknown }): boolean =>
-  heldInQuietHours.includes(type) && (data as { now?: boolean } | undefined)?.now !== true;
+export const obeysQuietHours = (event: Pick<CloudEvent<unknown>, "type" | "lsowner"> & { readonly data?: unknown }): boolean =>
+  heldInQuietHours.includes(builtinTypeOf(event)) && (event.data as { now?: boolean } | undefined)?.now !== true;

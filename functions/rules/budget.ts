@@ -1,4 +1,4 @@
-import { type ActIntent, isGpuRepair, parseRate, type Rate, type Use } from "#events";
+import { type ActIntent, builtinTypeOf, isGpuRepair, parseRate, type Rate, type Use } from "#events";
 import { isNameConfirmed, mayStopWork, revives } from "./acts.ts";
 
 /**
@@ -23,7 +23,7 @@ export const budgetKeysOf = (machine: string): string[] => [ownBudgetKey(machine
 /** The two budgets that an act counts against: its machine's and the fleet's. */
 export const budgetsOf = ({ machine, function: { limit = {}, on } }: ActIntent) => [
   { key: ownBudgetKey(machine), whose: `${machine}'s budget`, rates: limit.perMachine ?? [] },
-  { ...(isGpuRepair(on.type) ? ofGpus : ofRecoveries), rates: [limit.fleet ?? [], limit.siteFleet ?? []].flat() },
+  { ...(isGpuRepair(builtinTypeOf(on)) ? ofGpus : ofRecoveries), rates: [limit.fleet ?? [], limit.siteFleet ?? []].flat() },
 ];
 
 /**

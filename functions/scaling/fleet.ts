@@ -1,6 +1,15 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { Load, NodeLoad } from "#adapters/scheduling/port.ts";
-import { type Drill, type LedgerEntry, type PowerSeen, RefusedError, type RunSummary, sleepRequested, type Watts } from "#events";
+import {
+  builtinTypeOf,
+  type Drill,
+  type LedgerEntry,
+  type PowerSeen,
+  RefusedError,
+  type RunSummary,
+  sleepRequested,
+  type Watts,
+} from "#events";
 import type { Scale } from "../policy.ts";
 import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "./records.ts";
 
@@ -57,7 +66,7 @@ export interface Pool {
   readonly minimum: number;
 }
 
-export const isSleep = (run: RunSummary | undefined): boolean => run?.event.type === sleepRequested.type;
+export const isSleep = (run: RunSummary | undefined): boolean => run !== undefined && builtinTypeOf(run.event) === sleepRequested.type;
 export const waitsForPerson = (run: RunSummary | undefined): boolean => run?.status === "asking" || run?.status === "parked";
 export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?.ready === true && !node.cordoned;
 

@@ -4,6 +4,7 @@ import type { Scheduling, Template } from "#adapters/scheduling/port.ts";
 import {
   activeSettings,
   batteryBackRequested,
+  builtinTypeOf,
   createPause,
   createRuns,
   encodeToken,
@@ -46,7 +47,7 @@ export interface ScalingSources {
 /** Pods wait for a machine that is being restarted, but only this much longer than its boot takes. */
 const returnMs = 10 * 60_000;
 
-const isWake = ({ event }: RunSummary): boolean => event.type === wakeRequested.type;
+const isWake = ({ event }: RunSummary): boolean => builtinTypeOf(event) === wakeRequested.type;
 
 /**
  * Reads the fleet from memory. It asks no device and no API.
@@ -94,7 +95,7 @@ async function readSite({ runtime: { clock, picture, specs }, ports, stopFile }:
     wakes: planned ?? ((records.get(wakesKey)?.value ?? {}) as PlannedWakes),
     open: new Set(open.map(({ run }) => run)),
     switchingRuns: Map.groupBy(switching, ({ key }) => key),
-    batteryBackRuns: new Map(open.filter(({ event }) => event.type === batteryBackRequested.type).map((run) => [run.key, run])),
+    batteryBackRuns: new Map(open.filter(({ event }) => builtinTypeOf(event) === batteryBackRequested.type).map((run) => [run.key, run])),
   };
 }
 

@@ -1,4 +1,4 @@
-import { type EventDefinition, type RunSummary, runIdOf, stableId, type Worker } from "#events";
+import { builtinTypeOf, type EventDefinition, type RunSummary, runIdOf, stableId, type Worker } from "#events";
 
 /** The run that was last ordered for a machine. */
 export interface Order {
@@ -57,7 +57,8 @@ export function createOrders<Data extends { machine: string }>(
       if (causes.size === 0) return;
       const open = await picture.records<RunSummary>("runs");
       for (const { value } of open.values()) {
-        const cause = value.function === name && !orders.has(value.key) ? causes.get(value.key) : undefined;
+        const isOurs = value.function === name && builtinTypeOf(value.event) === event.type;
+        const cause = isOurs && !orders.has(value.key) ? causes.get(value.key) : undefined;
         if (cause !== undefined) orders.set(value.key, { run: value.run, cause, attempt: 0, at: clock.mono() });
       }
       for (const [machine, order] of orders) {

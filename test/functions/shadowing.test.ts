@@ -1,10 +1,28 @@
 import { expect, test } from "vitest";
 import { addressed } from "#adapters/operator/submit.ts";
 import { shadowedBy, withoutNamesakes } from "#config/functions.ts";
-import { builtinEvents, createBus, createMemoryStore, defineEvent, type EventDefinition, powerCycle, sleepRequested } from "#events";
+import {
+  builtinEvents,
+  builtinTypeOf,
+  createBus,
+  createMemoryStore,
+  defineEvent,
+  type EventDefinition,
+  gpuRepairDue,
+  isGpuRepair,
+  isRecovery,
+  powerCycle,
+  sleepRequested,
+  summaryFromJournal,
+} from "#events";
+import csrApprover from "#functions/csr-approver.ts";
+import driftRepair from "#functions/drift-repair.ts";
 import { defineFunction, z } from "#functions/mod.ts";
 import builtinCycle from "#functions/power-cycle.ts";
-import { sleeps } from "#functions/rules/acts.ts";
+import { isClusterOnly } from "#functions/precedence.ts";
+import { obeysQuietHours, sleeps } from "#functions/rules/acts.ts";
+import { budgetsOf } from "#functions/rules/budget.ts";
+import { isSleep } from "#functions/scaling/fleet.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
 import { startRig } from "./rig.ts";
 
@@ -71,4 +89,29 @@ test("a namesake gets none of the rights of the built-in function", () => {
   const precedence = withoutNamesakes((by) => ["battery-off", "power-cycle"].includes(by.function), [spec, builtinCycle]);
   const run = (id: string) => ({ function: id }) as never;
   expect([precedence(run("battery-off"), run("x")), precedence(run("power-cycle"), run("x"))]).toEqual([false, true]);
+});
+
+test("the run of a site's event is not taken for a sleep, a repair or a recovery", async () => {
+  const own = ["sleep-requested", "gpu-repair-due", "node-lost"].map((type) => listening(`own-${type}`, namesakeOf(type)));
+  const rig = await startRig({ machines: ["a", "b"], functions: [builtinCycle, ...own] });
+  for (const { on } of own) await rig.ended(await rig.say(on.type, { machine: "a" }, { origin: "external" }));
+  await rig.until("all are listed", async () => (await rig.runsOf("a")).length === 3);
+  const listed = await rig.runsOf("a");
+  const rebuilt = await Promise.all(listed.map(({ subject }) => summaryFromJournal(rig.runtime, subject)));
+  expect(rebuilt.map(({ event }) => event)).toEqual(listed.map(({ event }) => event));
+  const types = listed.map(({ event }) => builtinTypeOf(event));
+  expect([listed.some(isSleep), types.some(isGpuRepair), types.some(isRecovery)]).toEqual([false, false, false]);
+  expect(isSleep({ event: { type: "sleep-requested" } })).toBe(true);
+});
+
+test("a site's function is not given a built-in one's budget, quiet hours or way of yielding", () => {
+  const own = { ...listening("drift-repair", namesakeOf("gpu-repair-due")), limit: { fleet: "1/1h" } };
+  const budgets = (on) => budgetsOf({ machine: "a", function: { ...own, on } });
+  expect(budgets(own.on)).toEqual(budgets(powerCycle));
+  expect(budgets(gpuRepairDue)).not.toEqual(budgets(powerCycle));
+  expect([isClusterOnly(own), isClusterOnly(driftRepair), isClusterOnly(csrApprover)]).toEqual([false, true, true]);
+  expect([obeysQuietHours({ type: "drill-requested", lsowner: "site" }), obeysQuietHours({ type: "drill-requested" })]).toEqual([
+    false,
+    true,
+  ]);
 });

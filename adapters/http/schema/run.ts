@@ -67,7 +67,12 @@ export const runSummary = component<RunSummary>()(
       function: z.string(),
       key: z.string().describe("what it is about, usually a machine"),
       subject: z.string(),
-      event: z.strictObject({ type: z.string(), id: z.string(), source: z.string() }),
+      event: z.strictObject({
+        type: z.string(),
+        id: z.string(),
+        source: z.string(),
+        lsowner: z.literal("site").exactOptional().describe("set if it is the site's own event with the name of a built-in one"),
+      }),
       worker: z.string(),
       status: z.enum(["queued", "running", "waiting", "asking", "parked", "finished"]),
       reason: z.string(),

@@ -2,6 +2,7 @@ import type { StoredEvent } from "../../bus.ts";
 import type { Lane } from "../../define-event.ts";
 import { createJournal, type Entry, journalSubject, RunLostError, runIdOf } from "../../journal.ts";
 import type { Json } from "../../json.ts";
+import { eventInSummary } from "../../runs.ts";
 import { isEventOf } from "../../shadowing.ts";
 import { encodeToken, type LogRecord, type Stop } from "../../store.ts";
 import type { FunctionSpec } from "../function.ts";
@@ -66,8 +67,7 @@ async function begin(parts: WorkerParts, spec: FunctionSpec, item: StoredEvent):
   const subject = journalSubject(spec.id, run);
   const list = () => {
     const at = new Date(clock.now()).toISOString();
-    const { type, id, source } = item.event;
-    const name = { run, function: spec.id, key, subject, event: { type, id, source }, worker };
+    const name = { run, function: spec.id, key, subject, event: eventInSummary(item.event, spec.on), worker };
     return runs.begin({ ...name, status: "queued", reason: "accepted", nextWake: at, startedAt: at, updatedAt: at, obligations: [] });
   };
   // Operators' events are processed one by one, so the next event must not wait until this run has ended.

@@ -2,7 +2,8 @@ import { runFinished } from "../../catalogue/run.ts";
 import { RunLostError, readJournal } from "../../journal.ts";
 import { openObligations, ownerOf } from "../../journal-queries.ts";
 import { forEachConcurrently } from "../../loops.ts";
-import type { RunSummary, Runs } from "../../runs.ts";
+import { eventInSummary, type RunSummary, type Runs } from "../../runs.ts";
+import { definitionOf } from "../../shadowing.ts";
 import type { RunContext, RunState, RuntimeContext } from "../context.ts";
 
 /** Writes what one run is doing to the index. */
@@ -36,7 +37,7 @@ export function createIndexWriter(runs: Runs, context: Omit<RunContext, "show">,
     function: name.function,
     key: name.key,
     subject: journal.subject,
-    event: { type: event.type, id: event.id, source: event.source },
+    event: eventInSummary(event, context.spec.on),
     worker: runtime.worker(),
     status: state.status,
     reason: state.reason,
@@ -142,13 +143,12 @@ export async function summaryFromJournal(
   const last = entries.at(-1);
   if (started?.is !== "started" || !last) return undefined;
   const run = subject.split(".")[1] ?? "";
-  const { type, id, source } = started.event;
   return {
     run,
     function: started.function,
     key: started.key,
     subject,
-    event: { type, id, source },
+    event: eventInSummary(started.event, definitionOf(runtime.bus.known, started.event)),
     worker: ownerOf(entries) ?? "",
     ...(last.is === "finished" && (await isEpilogueDone(runtime, run, started))
       ? { status: "finished", reason: `${last.status}${last.reason ? `: ${last.reason}` : ""}` }

@@ -1,5 +1,15 @@
 import type { Evidence, QuestionCard } from "#adapters/operator/port.ts";
-import { type Drill, type Entry, type FunctionSpec, isGpuRepair, isObject, isSameJson, type RunSummary, waitsFor } from "#events";
+import {
+  builtinTypeOf,
+  type Drill,
+  type Entry,
+  type FunctionSpec,
+  isGpuRepair,
+  isObject,
+  isSameJson,
+  type RunSummary,
+  waitsFor,
+} from "#events";
 import type { Member } from "../../scaling/fleet.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */
@@ -27,7 +37,7 @@ export function cardOf(
     machine: member?.name,
     // A question from an older version does not say whether it wipes.
     mustType: wipes === false ? undefined : (member?.name ?? site),
-    usualMs: drill && spec?.recovery && !isGpuRepair(spec.on.type) ? drill.offMs + drill.bootMs : undefined,
+    usualMs: drill && spec?.recovery && !isGpuRepair(builtinTypeOf(spec.on)) ? drill.offMs + drill.bootMs : undefined,
     evidence: evidenceOf(journal),
     details: Object.keys(fields).length === 0 ? plan : Object.fromEntries(rest),
   };
