@@ -44,7 +44,7 @@ export async function checkOpenRuns(config: Config, running: Running | undefined
 }
 
 /** A warning for each run that would not simply go on, the worst first. */
-export function judgeOpenRuns(runs: readonly OpenRun[], functions: readonly FunctionSpec[]): Finding[] {
+function judgeOpenRuns(runs: readonly OpenRun[], functions: readonly FunctionSpec[]): Finding[] {
   const specs = new Map(functions.map((spec) => [spec.id, spec]));
   const open = runs.filter(({ journal }) => journal.length > 0 && !isFinished(journal));
   const groups = Map.groupBy(open, ({ function: id, journal }) => {

@@ -63,7 +63,7 @@ interface How {
   meanwhile?(played: Played): unknown;
 }
 
-export const nextRevision = (spec: FunctionSpec): FunctionSpec => ({ ...spec, revision: (spec.revision ?? 0) + 1 });
+const nextRevision = (spec: FunctionSpec): FunctionSpec => ({ ...spec, revision: (spec.revision ?? 0) + 1 });
 
 /** Plays a story with all functions and guards. Where its worker is hit, one with other revisions takes over. */
 export async function play(story: Story, { freezes, hits = [], meanwhile, revise = nextRevision }: How = {}): Promise<Played> {
