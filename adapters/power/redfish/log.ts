@@ -1,4 +1,4 @@
-import { UnsupportedError } from "#events";
+import { DeviceError, UnsupportedError } from "#events";
 import { type Fields, fields, link, text, texts } from "../fields.ts";
 import type { LogEntry } from "../port.ts";
 import { type Client, isAboutResource, optional } from "./client.ts";
@@ -42,6 +42,10 @@ export async function readLog(machine: string, client: Client, service: Service,
   }
   // An empty answer would say that nothing has happened.
   if (refusals.length > 0 && logs.every(({ length }) => length === 0)) throw refusals[0];
+  if (logs.length === 0 && service.isPartial) {
+    const about = { target: machine, operation: "read event log", effect: "none" } as const;
+    throw new DeviceError("LO_BMC_BUSY", about, "the part of the BMC that has its logs failed", { hint: "Try again in five minutes" });
+  }
   if (logs.length === 0) throw new UnsupportedError(machine, "event-log", "the BMC reports no event log");
   return newestOf(logs, limit);
 }

@@ -88,6 +88,7 @@ test("what a failing manager hid is found later", async () => {
   const { bmc, pass, power } = await replayed(sample({ Links: { ManagedBy: [ref("Managers/1")] } }));
   bmc.intercept = ({ url }) => (url.pathname.endsWith("Managers/1") ? problem(500, "InternalError") : undefined);
   expect(await power.capabilities()).not.toContain("event-log");
+  await expect(power.eventLog()).rejects.toMatchObject({ code: "LO_BMC_BUSY" });
   bmc.intercept = undefined;
   pass(6 * 60_000);
   expect(await power.capabilities()).toContain("event-log");
