@@ -1,4 +1,4 @@
-import { type Clock, DeviceError } from "#events";
+import { type Clock, DeviceError, isSameJson } from "#events";
 import { type Fields, pathWithin } from "../fields.ts";
 import type { Governor } from "../governor.ts";
 import { brokeOff } from "../http.ts";
@@ -16,6 +16,8 @@ interface Change {
   readonly signal?: AbortSignal | undefined;
 }
 
+type Proof = string | (() => string | undefined);
+
 /** Logged-in requests to one BMC, one at a time. */
 export interface Client {
   readonly machine: string;
@@ -28,11 +30,21 @@ export interface Client {
   poll(path: string, signal?: AbortSignal): Promise<Reply>;
   /** Sends exactly one request and returns the response, whatever its status. Never retries, follows a redirect or logs in again. */
   change(change: Change): Promise<Reply>;
+  /**
+   * The same client, for resources that a BMC may deny with 401 instead of 403. The login counts as refused only if the resource `proof` is
+   * denied too. Otherwise a read that nothing depends on could stop all acts.
+   *
+   * @param proof its path, or a function that returns the path once it is known
+   */
+  withProof(proof: Proof): Client;
   close(): Promise<void>;
 }
 
 /** Combines a connection, the shared session and the BMC's governor. */
-export function createClient(options: { machine: string; http: Http; auth: Auth; governor: Governor; clock: Clock }): Client {
+export function createClient(
+  options: { machine: string; http: Http; auth: Auth; governor: Governor; clock: Clock },
+  proof?: Proof,
+): Client {
   const { machine, http, auth, governor, clock } = options;
 
   const poll = async (path: string, signal?: AbortSignal): Promise<Reply> => {
@@ -50,7 +62,13 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
         continue;
       }
       const target = redirect(reply, http.origin, machine, operation);
-      if (isUnauthorized(reply) && auth.rejected(headers) && left.login > 0) left.login -= 1;
+      const proofAt = typeof proof === "function" ? proof() : proof;
+      if (isUnauthorized(reply) && proofAt !== undefined) {
+        await createClient(options).get(proofAt, signal);
+        // The proof has logged in again if the session had ended.
+        if (left.login === 0 || isSameJson(headers, await auth.headers(http, signal))) return { ...reply, status: 403 };
+        left.login -= 1;
+      } else if (isUnauthorized(reply) && auth.rejected(headers) && left.login > 0) left.login -= 1;
       else if (target !== undefined && left.redirects > 0) {
         left.redirects -= 1;
         where = target;
@@ -75,6 +93,7 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
       if (isUnauthorized(reply)) auth.rejected(login);
       return reply;
     },
+    withProof: (path) => createClient(options, path),
     close: () => http.close(),
   };
 }
@@ -82,6 +101,15 @@ export function createClient(options: { machine: string; http: Http; auth: Auth;
 /** Whether the BMC has answered, but not with the resource. */
 export const isRefusal = (error: unknown): boolean =>
   error instanceof DeviceError && (error.code === "LO_BMC_REFUSED" || error.code === "LO_BMC_PROTOCOL");
+
+/** Whether the BMC answers, but not with this resource. Many are busy for their drives and memory during POST. */
+export const isAboutResource = (error: unknown): boolean =>
+  isRefusal(error) || (error instanceof DeviceError && error.code === "LO_BMC_BUSY");
+
+/** Handles the error of a reading that nothing depends on: it becomes `undefined`, unless the BMC as a whole has failed. */
+export function doWithout(error: unknown): undefined {
+  if (!isAboutResource(error)) throw error;
+}
 
 /**
  * Reads a resource that may be missing although it is linked. Returns an empty object if the BMC refuses the request or sends no valid

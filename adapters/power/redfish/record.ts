@@ -1,10 +1,10 @@
 import { DeviceError, explain, isObject } from "#events";
 import { at, type Fields, fields, link, pathOf } from "../fields.ts";
 import type { Recording, RecordingOptions } from "../port.ts";
-import type { Client } from "./client.ts";
+import { type Client, isAboutResource } from "./client.ts";
 import { pagesOf } from "./collection.ts";
 import { accepted, objectOf } from "./reply.ts";
-import { isAboutResource, isLinkOnly } from "./resources.ts";
+import { isLinkOnly } from "./resources.ts";
 import { scrubbed } from "./scrub.ts";
 
 /** The largest service that we know, that of a DGX H100, has 3,900 resources. */
@@ -52,7 +52,8 @@ export async function recordService(client: Client, { onProgress, secrets, names
     const about = { target: client.machine, operation: `GET ${path}` };
     spent.requests += 1;
     onProgress({ read: spent.requests, left: waiting() });
-    const reply = await client.poll(path, signal);
+    const systems = link(bodies.get(root), "Systems");
+    const reply = await (systems === undefined ? client : client.withProof(systems)).poll(path, signal);
     spent.silences = 0;
     const body = reply.status === 404 && keyOf(path) !== root ? missing : objectOf(accepted(reply, { ...about, changes: false }), about);
     const kept = fields(shallow(body, maxDepth));
