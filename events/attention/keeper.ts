@@ -137,7 +137,7 @@ function createDelayFilter(clock: Clock) {
 
 /** Reads the records of the site from the fleet picture. */
 async function readSite(
-  { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
+  { clock, picture, restored, specs }: Pick<RuntimeContext, "clock" | "picture" | "restored" | "specs">,
   placeOf: SiteRecords["placeOf"],
   raised: SiteRecords["raised"],
 ): Promise<SiteRecords> {
@@ -162,6 +162,7 @@ async function readSite(
     specs,
     placeOf,
     raised,
+    restored: restored(),
     ...activeSettings(settings, now),
   };
 }

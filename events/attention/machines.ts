@@ -3,6 +3,7 @@ import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
+import { onSinceBackup } from "./restored.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
 import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
 
@@ -13,11 +14,13 @@ export function entriesOfMachines(site: SiteRecords): Found[] {
     const entry = site.ledger.get(machine);
     return isDown(machine, site) && !busy.has(machine) && !entry?.quarantine && !entry?.oldEtcd;
   };
+  const stopped = new Set(site.runs.filter((run) => isStoppedMidway(run, site)).map(({ key }) => key));
   return [
     ...quarantined(site),
     ...withOldEtcd(site),
     ...removedAsleep(site),
-    ...foundOff(site, unattended),
+    ...foundOff(site, (machine) => unattended(machine) && !stopped.has(machine)),
+    ...onSinceBackup(site),
     ...lost(site, unattended),
     ...silentBmcs(site),
     ...partlyCarriedOut(site),
@@ -34,6 +37,10 @@ function isHandling({ event, function: name, status }: RunSummary, { specs }: Si
   if (isRecovery(builtinTypeOf(event))) return true;
   return status !== "asking" && status !== "parked" && specs.some(({ aim, id }) => id === name && aim !== undefined);
 }
+
+/** Whether the run waits for a person and may have switched its machine off. Its own entry has the commands: orders wait behind it. */
+const isStoppedMidway = ({ function: name, obligations = [], status }: RunSummary, { specs }: SiteRecords): boolean =>
+  (status === "parked" || (status === "asking" && obligations.length > 0)) && specs.some(({ aim, id }) => id === name && aim !== undefined);
 
 const quarantined = (site: SiteRecords): Found[] =>
   [...site.ledger.values()].flatMap(({ machine, quarantine }) => {

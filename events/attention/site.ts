@@ -1,6 +1,7 @@
 import type { Incident } from "../incidents.ts";
 import type { LedgerEntry } from "../ledger.ts";
 import type { PowerSeen } from "../power-seen.ts";
+import type { Restored } from "../restored.ts";
 import type { RunSummary } from "../runs.ts";
 import type { FunctionSpec } from "../runtime/function.ts";
 import { type Hold, holdsCovering } from "../settings.ts";
@@ -39,6 +40,8 @@ export interface SiteRecords {
   readonly holds: readonly Hold[];
   /** Machines that a person has attested to be off. */
   readonly attested: ReadonlySet<string>;
+  /** Absent if the store was never restored. */
+  readonly restored?: Restored | undefined;
   /** Machines whose work is done by others while they are down. */
   readonly covered?: ReadonlySet<string>;
   readonly specs: readonly Pick<FunctionSpec, "id" | "aim">[];

@@ -57,3 +57,30 @@ test("a sleeper that was removed from the inventory is listed, but not for ever"
   expect(entriesOfMachines(after)).toMatchObject([{ id: "removed-asleep", machines: ["removed"] }]);
   expect(entriesOfMachines({ ...after, now: Date.parse("2026-04-01") })).toEqual([]);
 });
+
+const withPower = (state: "on" | "off") => {
+  const seen = ["gpu-01", "gpu-02"].map((machine) => ({ machine, state, since }));
+  const power = new Map(seen.map((one) => [one.machine, one]));
+  return { ...site, runs: [], incidents: new Map(), power, offOrSilent: state === "off" ? seen : [] } as unknown as SiteRecords;
+};
+
+test.for([
+  ["parked", [], ["gpu-02"]],
+  ["asking", [{ kind: "cordon", machine: "gpu-01", undo: "" }], ["gpu-02"]],
+  ["asking", [], ["gpu-01", "gpu-02"]],
+] as const)("a run that is %s with the marks %j leaves %j as switched off by a stranger", ([status, obligations, machines]) => {
+  const run = { run: "r1", function: "rebuild", key: "gpu-01", event: { type: "rebuild-requested" }, status, obligations };
+  const stopped = { ...withPower("off"), runs: [run], specs: [{ id: "rebuild", aim: "on" }] } as unknown as SiteRecords;
+  expect(entriesOfMachines(stopped)).toMatchObject([{ what: expect.stringContaining("nobody requested it"), machines }]);
+});
+
+test("a machine that is on although a restored backup wants it off is listed until a person gives a new order", () => {
+  const restored = { position: 1, backupAt: "2026-01-01T00:05:00.000Z" };
+  const listedWith = (more: object, state: "on" | "off" = "on") => {
+    const ledger = new Map([["gpu-01", { machine: "gpu-01", want: "off" as const, since, ...more }]]);
+    return entriesOfMachines({ ...withPower(state), offOrSilent: [], ledger, restored });
+  };
+  expect(listedWith({})).toMatchObject([{ machines: ["gpu-01"], commands: ["lightsout power on gpu-01", "lightsout power off gpu-01"] }]);
+  expect(listedWith({}, "off")).toEqual([]);
+  for (const more of [{ want: "on" }, { asleep: true }, { since: "2026-01-01T00:06:00.000Z" }]) expect(listedWith(more)).toEqual([]);
+});

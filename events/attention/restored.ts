@@ -1,0 +1,34 @@
+import { isAsleep, type LedgerEntry } from "../ledger.ts";
+import { type Found, listed, type SiteRecords } from "./site.ts";
+
+/**
+ * Machines that are on although a restored backup wants them off. The order that switched them on may be lost, and nothing recovers or
+ * reports a machine that is meant to be off. Sleep and battery end without a person, and the other cases left out have entries of their own.
+ */
+export function onSinceBackup({ ledger, placeOf, power, restored, runs }: SiteRecords): Found[] {
+  if (!restored) return [];
+  const busy = new Set(runs.map(({ key }) => key));
+  const isFromBackup = (entry: LedgerEntry): boolean =>
+    entry.want === "off" &&
+    !isAsleep(entry) &&
+    !entry.shed &&
+    !entry.oldEtcd &&
+    !entry.partly &&
+    Date.parse(entry.since ?? "") <= Date.parse(restored.backupAt);
+  const machines = [...ledger.values()]
+    .filter(isFromBackup)
+    .map(({ machine }) => machine)
+    .filter((machine) => placeOf(machine) && !busy.has(machine) && power.get(machine)?.state === "on")
+    .toSorted();
+  if (machines.length === 0) return [];
+  return [
+    {
+      id: "on-since-backup",
+      severity: "normal",
+      what: `${listed(machines)} ${machines.length === 1 ? "is" : "are"} on, but meant to be off in the backup of ${restored.backupAt}`,
+      why: "A machine that is meant to be off is not recovered when it is lost. Say for each which is right",
+      machines,
+      commands: [`lightsout power on ${machines[0]}`, `lightsout power off ${machines[0]}`],
+    },
+  ];
+}
