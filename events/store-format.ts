@@ -18,7 +18,7 @@ export function checkFormat(where: string, format: number): void {
   if (format <= storeFormat) return;
   throw new LightsoutError(
     "LO_STORE_NEWER",
-    `${where} was written by a newer Lightsout: its schema is ${format}, this one knows up to ${storeFormat}`,
+    `${where} was written by a newer Lightsout: its format is ${format}, this one knows up to ${storeFormat}`,
     { hint: "Run the newer version, or restore a backup made before the upgrade (docs/backup.md)" },
   );
 }

@@ -18,7 +18,7 @@ import { clearNextStart } from "./fragments/boot.ts";
 import { bringBack, lastSwitch, takingDown } from "./fragments/bring-back.ts";
 import { observePast } from "./fragments/past-acts.ts";
 import { proveReturned, uncordon } from "./fragments/service.ts";
-import { prefixed } from "./fragments/steps.ts";
+import { prefixed, untilItAnswers } from "./fragments/steps.ts";
 import { askBmc } from "./mains.ts";
 
 type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
@@ -154,9 +154,13 @@ async function concludeParent(run: Run): Promise<Sequel> {
 async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
   if (spec.acts.length === 0 || spec.aim === "off") return;
   await clearNextStart(machine, step, ports);
-  if (step.self.marks.some((kind) => kind === "cordon" || kind === "out-of-service-taint")) {
+  const isMarked = step.self.marks.some((kind) => kind === "cordon" || kind === "out-of-service-taint");
+  const mayHaveCordoned = spec.aim === "on" && spec.acts.includes("cordon") && !ports.cluster.absent;
+  if (isMarked || mayHaveCordoned) {
     await proveReturned(machine, step, ports, null);
-    await uncordon(machine, step, ports);
+    // A restored journal lacks a cordon from after the backup, but the Node names the run that has set it.
+    const release = (signal: AbortSignal) => ports.cluster.uncordon(machine, step.self, signal);
+    await step.run("uncordon", release, { attempts: untilItAnswers, ...(step.self.marks.includes("cordon") && { clears: "cordon" }) });
   }
   for (const clears of ["half-installed", "pending-upgrade"] as const) await step.run(`it is not ${clears}`, () => undefined, { clears });
 }

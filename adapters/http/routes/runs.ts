@@ -1,5 +1,14 @@
 import { z } from "zod";
-import { type Entry, lastAct, type RunSummary, runCancelRequested, runResumeRequested, switchesOff, switchesOn } from "#events";
+import {
+  type Entry,
+  interruptionOf,
+  lastAct,
+  type RunSummary,
+  runCancelRequested,
+  runResumeRequested,
+  switchesOff,
+  switchesOn,
+} from "#events";
 import { isIn } from "../../inventory/port.ts";
 import { findParked, findRun } from "../../operator/submit.ts";
 import { ProblemError } from "../problem.ts";
@@ -111,8 +120,9 @@ export const runRoutes: readonly Route[] = [
   }),
 ];
 
-/** The machine that a run has switched off and not on again. */
+/** The machine that a run has switched off and not on again. A journal from a backup cannot show that. */
 function leftOff(journal: readonly Entry[]): string | undefined {
+  if (interruptionOf(journal)?.cause === "restored") return undefined;
   const last = lastAct(journal, (verb) => switchesOff(verb) || switchesOn(verb));
   return last && switchesOn(last.verb) ? undefined : last?.machine;
 }

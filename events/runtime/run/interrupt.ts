@@ -28,7 +28,7 @@ const causes: Readonly<Record<InterruptionCause, { readonly isWhole: boolean; wh
   revision: {
     isWhole: true,
     why: ({ journal, spec }) =>
-      `revision ${revisionOf(journal.entries)} of ${spec.id} began it, and this is revision ${spec.revision ?? 0}`,
+      `the steps of ${spec.id} have changed since it began (from revision ${revisionOf(journal.entries)} to ${spec.revision ?? 0})`,
   },
   restored: {
     isWhole: false,
@@ -147,16 +147,18 @@ function parkWithCommands(context: RunContext, why: string | undefined): Promise
   const { journal, name } = context;
   const verbs = [...new Set(pastActs(journal.entries).map(({ verb }) => verb))];
   const resume = `lightsout resume ${name.run}`;
+  const isHalfInstalled = openObligations(journal.entries).some(({ kind }) => kind === "half-installed");
+  const undo = [`lightsout cancel ${name.run}${isHalfInstalled ? ` --confirm ${name.key}` : ""}`, ...switchOnCommands(context)];
   const reason = [
     `it cannot go on where it was, because ${interruptionOf(journal.entries)?.reason}`,
-    ...(verbs.length > 0 ? [`Its acts so far: ${verbs.join(", ")}`] : []),
+    ...(verbs.length > 0 ? [`Its acts ${isWhole(context) ? "so far" : "until then"}: ${verbs.join(", ")}`] : []),
     ...(why === undefined ? [] : [why]),
+    ...(isWhole(context) ? [] : ["It may have done all its work since, so look first"]),
     `To finish it, let it begin anew: ${resume} did-not-happen`,
     `If its work is complete: ${resume} happened`,
+    `To give it up: ${undo.join(", then ")}`,
   ].join(". ");
-  const isHalfInstalled = openObligations(journal.entries).some(({ kind }) => kind === "half-installed");
-  const cancel = `lightsout cancel ${name.run}${isHalfInstalled ? ` --confirm ${name.key}` : ""}`;
-  return park(context, restOfWork, reason, [cancel, ...switchOnCommands(context)]);
+  return park(context, restOfWork, reason, undo);
 }
 
 /** The command that brings the machine back, if the run may have left it off. */

@@ -84,6 +84,9 @@ describe("what is sent", () => {
     expect((await run("cancel", "parked-1")).out).toContain("r740-01 stays off. To switch it on: lightsout power on r740-01");
     operator.write("parked-1", { is: "intent", ...off, step: "on", verb: "power-on" });
     expect((await run("cancel", "parked-1")).out).not.toContain("stays off");
+    operator.write("parked-1", { is: "intent", ...off, step: "off again" });
+    operator.write("parked-1", { is: "interrupted", cause: "restored", reason: "the store was restored", position: 1 });
+    expect((await run("cancel", "parked-1")).out).not.toContain("stays off");
   });
 
   it("identify starts and stops the light", async () => {

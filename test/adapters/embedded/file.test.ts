@@ -19,7 +19,7 @@ test("refuses a file of a newer version and leaves it unchanged", async () => {
   const path = await newPlace();
   await (await openAt(path)).close();
   edit(path, "PRAGMA user_version = 99");
-  await expect(openAt(path)).rejects.toMatchObject({ code: "LO_STORE_NEWER", message: expect.stringMatching(/store\.db.*schema is 99/) });
+  await expect(openAt(path)).rejects.toMatchObject({ code: "LO_STORE_NEWER", message: expect.stringMatching(/store\.db.*format is 99/) });
   edit(path, "PRAGMA user_version = 3");
   await (await openAt(path)).close();
 });

@@ -49,7 +49,7 @@ test("a backup is refused wherever it is cut or changed, and if anything follows
 test.for([
   ["cut off", (file, bytes) => writeFileSync(file, bytes.subarray(0, -20)), "LO_BACKUP_DAMAGED", /is cut off/],
   ["another file", (file) => writeFileSync(file, "SQLite format 3\0"), "LO_BACKUP_DAMAGED", /is not a backup of Lightsout/],
-  ["newer", (file) => withHeader(file, { format: 99 }), "LO_STORE_NEWER", /schema is 99/],
+  ["newer", (file) => withHeader(file, { format: 99 }), "LO_STORE_NEWER", /format is 99/],
   ["of another site", (file) => withHeader(file, { site: "hall" }), "LO_STORE_SITE", /site hall, not home/],
   ["of workers elsewhere", (file) => withHeader(file, { workers: [{ host: "rack-b" }] }), "LO_STORE_SERVING", /may still run: on rack-b/],
   [

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { z } from "zod";
-import { defineEvent, type Entry, type FunctionSpec, readJournal, waitsFor } from "#events";
+import { defineEvent, type Entry, type FunctionSpec, noteRestored, readJournal, waitsFor } from "#events";
 import { createJournal } from "#events/journal.ts";
 import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";
@@ -211,6 +211,7 @@ describe("a rebuild that is armed and off", () => {
       ),
       undo: expect.arrayContaining([`lightsout cancel ${run} --confirm gpu-02`, "lightsout power on gpu-02", "kubectl uncordon gpu-02"]),
     });
+    expect((await first()).reason).toContain(`To give it up: lightsout cancel ${run} --confirm gpu-02, then lightsout power on gpu-02`);
     box.press("on");
     await world.ports.cluster.nodes();
     expect([box.did.wipe, world.netboot.isArmed(machine)]).toEqual([0, false]);
@@ -250,6 +251,26 @@ describe("a rebuild that has gone further", () => {
     expect([(await resume("happened")).reason, serves(box), box.did.wipe]).toEqual(["ok: alice says that its work is complete", true, 1]);
     const { left, quarantine } = await worker.runtime.ledger.of(machine);
     expect(left ?? quarantine).toBeUndefined();
+  });
+});
+
+describe("a recovery from a backup that has none of its acts, which a person reports as complete", () => {
+  const meanwhile = async ({ store }: Played) =>
+    noteRestored(store, { position: await store.log.position("events"), backupAt: "2026-01-01T00:00:00.000Z" });
+  const restored = () => hit(stories["node-lost"], once("started"), { meanwhile });
+
+  test("removes the cordon that it has set after the backup", async () => {
+    const { box, clock, first, resume, sent } = await restored();
+    Object.assign(box.node, { unschedulable: true, cordonedBy: `test/${(await first()).run}` });
+    box.press("off");
+    await clock.sleep(60_000);
+    box.press("on");
+    expect([(await resume("happened")).reason, serves(box), sent]).toEqual(["ok: alice says that its work is complete", true, []]);
+  });
+
+  test("does not end ok while its machine is still lost", async () => {
+    const { resume } = await restored();
+    expect((await resume("happened")).reason).toMatch(/^failed/);
   });
 });
 
