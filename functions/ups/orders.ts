@@ -1,4 +1,13 @@
-import { builtinTypeOf, type EventDefinition, outcomeOfRun, type RunStatus, type RunSummary, runIdOf, stableId, type Worker } from "#events";
+import {
+  builtinTypeOf,
+  type EventDefinition,
+  outcomeOfRun,
+  type RunStatus,
+  type RunSummary,
+  runIdOf,
+  stableId,
+  type Worker,
+} from "#events";
 
 /** The run that was last ordered for a machine. */
 export interface Order {

@@ -100,15 +100,13 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
     const worker = await site.start();
     const event = { type: "gpu-fault", data: { machine: "gpu", xid: 79 } };
     const { plan } = await worker.call<{ plan: unknown[] }>("POST", "/v1/events?plan=true", event);
-    context
-      .expect(plan)
-      .toEqual([
-        {
-          ...(plan[0] as object),
-          function: "gpu-fault",
-          steps: [{ step: "count its GPUs", what: context.expect.stringMatching(/^reads /) }],
-        },
-      ]);
+    context.expect(plan).toEqual([
+      {
+        ...(plan[0] as object),
+        function: "gpu-fault",
+        steps: [{ step: "count its GPUs", what: context.expect.stringMatching(/^reads /) }],
+      },
+    ]);
     await worker.call("POST", "/v1/events", event);
     await worker.call("POST", "/v1/events", { type: "walk-requested", data: { machine: "gpu" } });
     const { journal, summary } = await site.ended(worker, "gpu-fault");

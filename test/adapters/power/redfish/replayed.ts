@@ -1,11 +1,11 @@
 import { onTestFinished } from "vitest";
 import { createRedfishPower } from "#adapters/power/redfish/power.ts";
-import { systemClock } from "#events";
-import { mintPermit } from "#events/runtime/permit.ts";
-import { replayLogin, startReplay } from "#test/lab/redfish-replay.ts";
-import type { Recording } from "#test/lab/redfish-replay.ts";
 import type { RedfishOptions } from "#adapters/power/redfish/session.ts";
 import type { ActVerb } from "#events";
+import { systemClock } from "#events";
+import { mintPermit } from "#events/runtime/permit.ts";
+import type { Recording } from "#test/lab/redfish-replay.ts";
+import { replayLogin, startReplay } from "#test/lab/redfish-replay.ts";
 
 /** A replay and a client of it, which end with the test. `pass` moves the client's clock, and its waits take no time. */
 export async function replayed(recording: Recording, options: Partial<RedfishOptions> = {}, atEnd = onTestFinished) {
