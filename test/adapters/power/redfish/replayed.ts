@@ -11,7 +11,9 @@ import { replayLogin, startReplay } from "#test/lab/redfish-replay.ts";
 export async function replayed(recording: Recording, options: Partial<RedfishOptions> = {}, atEnd = onTestFinished) {
   const bmc = await startReplay(recording);
   let passed = 0;
-  const pass = (ms: number) => void (passed += ms);
+  const pass = (ms: number) => {
+    passed += ms;
+  };
   const power = createRedfishPower({
     machine: "m",
     address: `127.0.0.1:${bmc.port}`,
