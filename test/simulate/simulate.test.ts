@@ -24,7 +24,7 @@ test.each([301, 313, 2012, 30_058])("seed %i: a bad day breaks no promise", { ti
 test("a bad day on which Lightsout is upgraded again and again breaks no promise", { timeout }, async () => {
   const { story, violations } = await simulate(withUpgrades(historyOf(900_000, 1)));
   expect(violations, story.join("\n")).toEqual([]);
-  expect(story.join("\n")).toContain("interrupted: revision");
+  expect(story.join("\n")).toContain("interrupted: the steps of");
 });
 
 test("the same seed is the same story, to the second", { timeout }, async () => {
