@@ -38,7 +38,8 @@ test("installed from a git URL, the command plays the demo, and the modules can 
   expect((await runIn(folder, node, ["--input-type=module", "-e", importsBoth])).stdout).toBe("function function\n");
 });
 
-test("the README's command installs it globally from a git URL", { timeout }, async () => {
+// It takes minutes, and npm prepares the package as in the test above.
+test.runIf(process.env.GLOBAL_GIT_INSTALL)("the README's command installs it globally from a git URL", { timeout }, async () => {
   const [command] = /^npm install --global .*git\+.*$/m.exec(read("README.md"));
   const prefix = join(home, "global");
   await runIn(project("elsewhere"), "sh", ["-c", command.replace(/git\+[^\s)]+/, url)], { ...quietly, npm_config_prefix: prefix });

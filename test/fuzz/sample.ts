@@ -62,7 +62,8 @@ function sampleObject(schema: Schema, dice: Dice, deeper: (inner: unknown, field
 }
 
 function sampleText({ format, maxLength, minLength, pattern }: Schema, dice: Dice, words: readonly string[]): string {
-  if (format === "date-time") return new Date(1_800_000_000_000 + dice(1_000_000_000)).toISOString();
+  // Within a day, because an attestation may not last longer, and the document cannot say so.
+  if (format === "date-time") return new Date(Date.now() + 3_600_000 + dice(80_000_000)).toISOString();
   if (words.length > 0 && dice(4) > 0) return pick(words, dice);
   if (typeof pattern !== "string") return pick([...odd, ...(minLength === undefined ? [""] : [])], dice).slice(0, Number(maxLength ?? 1e6));
   const fit = [...words, "v1.13.9", "7", "90s", "0123456789ab", "ab".repeat(32), ...odd].filter((text) =>

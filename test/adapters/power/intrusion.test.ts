@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { readEvent } from "#adapters/power/ipmi/commands/sel-events.ts";
-import { entryOf } from "#adapters/power/redfish/log.ts";
+import { entryOf } from "#adapters/power/redfish/log-entry.ts";
 
 test.each([
   [{ Message: "The chassis is open while the power is off." }, true],
