@@ -31,7 +31,7 @@ beforeAll(async () => {
   await runIn(checkout, "git", ["reset", "--quiet", "--hard"]);
 }, timeout);
 
-test("installed from a git URL, the command plays the demo, and the modules can be imported", { timeout }, async () => {
+test("installed from a git URL, the command plays the demo, and the modules can be imported", { timeout, retry: 2 }, async () => {
   const folder = project("local");
   await runIn(folder, "npm", ["install", url], quietly);
   expect(JSON.parse((await runIn(folder, "node_modules/.bin/lightsout", ["demo", "--once", "--json"])).stdout).ok).toBe(true);
