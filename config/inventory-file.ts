@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import { dirname, join } from "node:path";
 import { shown } from "#adapters/values.ts";
-import { isPipe, readTrusted } from "./file-access.ts";
 import { type Document, isRawMap, type Raw } from "./schema/document.ts";
+import { isPipe, readTrusted } from "./schema/file-access.ts";
 import { readMachinesCsv } from "./schema/machines-csv.ts";
 import type { Finding, Problem } from "./schema/problem.ts";
-import { absolute, type Environment } from "./secret.ts";
+import { absolute, type Environment } from "./schema/secret.ts";
 
 /** The machines as they are written, and the pools that they may need. Secrets are still references. */
 export interface WrittenInventory {

@@ -1,15 +1,15 @@
 import { dirname, resolve } from "node:path";
-import { readTrusted } from "./file-access.ts";
 import { type InventoryFile, readInventory, type WrittenInventory } from "./inventory-file.ts";
 import { isRawMap, type Raw, readDocument } from "./schema/document.ts";
 import { findDuplicates } from "./schema/duplicates.ts";
+import { readTrusted } from "./schema/file-access.ts";
 import { findings } from "./schema/findings.ts";
 import type { MachineConfig } from "./schema/merge.ts";
 import { fileProblems, withPaths } from "./schema/paths.ts";
 import { ConfigError, type Finding, type Problem } from "./schema/problem.ts";
+import { type Config, configSchema } from "./schema/schema.ts";
+import { absolute, type Environment, readReference, referredFile, Secret } from "./schema/secret.ts";
 import { createTexts } from "./schema/texts.ts";
-import { type Config, configSchema } from "./schema.ts";
-import { absolute, type Environment, readReference, referredFile, Secret } from "./secret.ts";
 
 export { ConfigError } from "./schema/problem.ts";
 

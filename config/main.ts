@@ -1,7 +1,7 @@
 import { format } from "node:util";
 import { createCli, createPrinter } from "#adapters/cli/mod.ts";
 import { explain } from "#events";
-import { limitHeap } from "./heap.ts";
+import { limitHeap } from "./serve/heap.ts";
 
 // Files that Lightsout writes contain tokens, people's plans and the cluster's secrets, so only this user may read them.
 process.umask(0o077);
@@ -37,13 +37,13 @@ const cli = createCli({
   async serve({ accept, config }) {
     // The server runs for months and shares its host with other programs.
     limitHeap();
-    const [{ serve }, { jsonLog, terminalLog }] = await Promise.all([import("./serve.ts"), import("./logging.ts")]);
+    const [{ serve }, { jsonLog, terminalLog }] = await Promise.all([import("./serve/serve.ts"), import("./serve/logging.ts")]);
     // A person at a terminal reads lines, a log collector reads JSON.
     const log = process.stdout.isTTY ? terminalLog(out) : jsonLog();
     return serve({ log, out, accept, config, listen: process.env.LIGHTSOUT_LISTEN });
   },
   async demo(asked) {
-    const [{ demo }, { terminalLog }] = await Promise.all([import("./demo/demo.ts"), import("./logging.ts")]);
+    const [{ demo }, { terminalLog }] = await Promise.all([import("./demo/demo.ts"), import("./serve/logging.ts")]);
     return demo({ ...asked, log: asked.json ? quiet : terminalLog(out), out, listen: process.env.LIGHTSOUT_LISTEN });
   },
   async schema() {

@@ -2,9 +2,9 @@ import { createClient, segment } from "#adapters/cli/client.ts";
 import type { Link } from "#adapters/http/routes/session.ts";
 import { LightsoutError } from "#events";
 import { findRunning, listenOf } from "./doctor/server.ts";
-import { withProof } from "./host-proof.ts";
 import { loadConfig } from "./load.ts";
-import type { Environment } from "./secret.ts";
+import type { Environment } from "./schema/secret.ts";
+import { withProof } from "./wire/host-proof.ts";
 
 /** `lightsout login --browser --as`: asks the Lightsout of this host for a one-time link in a person's name. */
 export async function personLink({ config: file, person }: { config: string; person: string }, env: Environment): Promise<Link> {

@@ -9,7 +9,7 @@ import { forceOff, gracefulOff } from "./fragments/power.ts";
 import { scales } from "./fragments/sleeper.ts";
 import { haltOs, lacksAgent, shutdownTime, whoShutsDown } from "./fragments/switch-off.ts";
 import { shutdownOs } from "./fragments/talos.ts";
-import { unprovenNow } from "./mains.ts";
+import { unprovenNow } from "./probes/mains.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "./rules/mains.ts";
 import { needsAgent, wakesOnly } from "./rules/ways.ts";
 

@@ -25,18 +25,18 @@ import type {
   Step,
 } from "#events";
 import { LightsoutError } from "#events";
-import type { ChildRuns } from "./child-runs.ts";
-import type { OldPorts } from "./deprecated.ts";
-import type { Drills } from "./drills.ts";
+import type { OldPorts } from "./compat/deprecated.ts";
+import { withOldResult } from "./compat/old-result.ts";
+import type { ChildRuns } from "./fleet/child-runs.ts";
+import type { Drills } from "./fleet/drills.ts";
+import type { History } from "./fleet/history.ts";
+import type { MachineRestrictions } from "./fleet/restrictions.ts";
+import type { Shed } from "./fleet/shed.ts";
+import type { Supply } from "./fleet/supplies.ts";
 import type { Gpus } from "./gpus/port.ts";
 import type { GpuRepairs } from "./gpus/repairs.ts";
-import type { History } from "./history.ts";
-import { withOldResult } from "./old-result.ts";
-import type { Policy } from "./policy.ts";
-import type { MachineRestrictions } from "./restrictions.ts";
+import type { Policy } from "./rules/policy.ts";
 import type { Capacity } from "./scaling/capacity.ts";
-import type { Shed } from "./ups/shed.ts";
-import type { Supply } from "./ups/supplies.ts";
 
 /** What functions may use. A function gets only the ports that it lists in `uses`. */
 export interface Ports {

@@ -1,10 +1,10 @@
 import { isIn, machinesNamed } from "#adapters/inventory/port.ts";
 import { canonical, driftCheckRequested, driftFound, driftGone, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
+import type { Drift } from "./fleet/history.ts";
 import { compare } from "./fragments/drift.ts";
 import { sleepNow } from "./fragments/sleeper.ts";
 import { readAhead } from "./fragments/steps.ts";
-import type { Drift } from "./history.ts";
 
 /** How many machines are asked at the same time. */
 const atOnce = 16;

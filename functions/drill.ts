@@ -1,6 +1,6 @@
 import { drillPassed, drillRequested, RefusedError, TerminalError } from "#events";
 import { defineFunction } from "./define.ts";
-import { hardwareOf } from "./drills.ts";
+import { hardwareOf } from "./fleet/drills.ts";
 import { probeWhileOff, proveAlive, requireSignOfLife } from "./fragments/alive.ts";
 import { clearNextStart } from "./fragments/boot.ts";
 import { finishRestart, takingDown } from "./fragments/bring-back.ts";

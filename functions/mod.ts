@@ -10,17 +10,17 @@
  * const schema = z.strictObject({ machine: z.string().min(1) });
  */
 export { z } from "zod";
-export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
 export {
   createWorker, createWorkerOn, keepLooking, type LeaseTimes, nextRounds, type Precedence, type StoredEventOf, spread, tellLoss,
   type Word, type WorkerOptions,
-} from "./deprecated.ts";
+} from "./compat/deprecated.ts";
+export { defineFunction, type FunctionOptions, type GivenPorts as Ports } from "./define.ts";
 export { fence } from "./fragments/fence.ts";
 export { collectEvidence } from "./fragments/lost.ts";
 export { forceOff, gracefulOff, powerOn, stayOff } from "./fragments/power.ts";
 export { takeOutOfService } from "./fragments/public-service.ts";
 export { cordon, proveReturned, uncordon } from "./fragments/service.ts";
-export { confirmLost } from "./lost.ts";
+export { confirmLost } from "./probes/lost.ts";
 
 // Events, steps and acts.
 

@@ -17,7 +17,7 @@ import {
 import { restoreIfAsleep } from "./fragments/sleeper.ts";
 import { halt } from "./fragments/switch-off.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
-import { revivalFailed } from "./mains.ts";
+import { revivalFailed } from "./probes/mains.ts";
 
 /**
  * After a person has agreed, revive a silent BMC: switch the machine's outlets off and on again, once. A machine that runs is drained and

@@ -1,7 +1,7 @@
 import { listed, milliseconds, RefusedError, scaleUpRequested, wakeRequested } from "#events";
 import { defineFunction } from "./define.ts";
+import { airingCause, requestCause } from "./fleet/records.ts";
 import { wakeStep } from "./scaling/planner.ts";
-import { airingCause, requestCause } from "./scaling/records.ts";
 import type { Wake } from "./scaling/up.ts";
 
 const orderFor = ({ causes, machine, why }: Wake) => ({

@@ -1,5 +1,6 @@
 import { sleepRequested } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
+import { staysAwake } from "./fleet/fleet.ts";
 import { completeCut } from "./fragments/bring-back.ts";
 import { untilDetached } from "./fragments/detached.ts";
 import { evict, finishSleep, noteOff, orStayAwake, requireMaySleep, requireUnneeded, save, shutDown } from "./fragments/falling-asleep.ts";
@@ -8,7 +9,6 @@ import { cordon, uncordon } from "./fragments/service.ts";
 import { untilItAnswers } from "./fragments/steps.ts";
 import { shutdownTime } from "./fragments/switch-off.ts";
 import { hasOnlyOutlets } from "./rules/mains.ts";
-import { staysAwake } from "./scaling/fleet.ts";
 
 const isAsleep = async (machine: string, { capacity }: Pick<Ports, "capacity">): Promise<boolean> =>
   (await capacity.of(machine)).entry.asleep === true;

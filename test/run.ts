@@ -43,7 +43,7 @@ const checks = [
 const quickChecks = [["format", "biome", ["format", "."]] as const, ...checks.filter(([, command]) => command === "tsc")];
 const chosen = named.length > 0 ? [] : values.quick ? quickChecks : checks;
 // Node writes the cache when a process exits, and most that tests start are killed. So this one fills it.
-const loaded = ["#config/serve.ts", "#config/demo/demo.ts", "#functions/testing/mod.ts"];
+const loaded = ["#config/serve/serve.ts", "#config/demo/demo.ts", "#functions/testing/mod.ts"];
 if (positionals.length === 0) execFile(process.execPath, ["--eval", loaded.map((name) => `import "${name}";`).join("")], { env });
 const statics = await Promise.all(chosen.map(([name, command, args]) => check(name, command, args)));
 

@@ -1,8 +1,8 @@
 import { notSetHere } from "../load.ts";
-import type { Config } from "../schema.ts";
-import type { Environment } from "../secret.ts";
-import { loadAny } from "../start.ts";
-import { natsAddress } from "../stores.ts";
+import type { Config } from "../schema/schema.ts";
+import type { Environment } from "../schema/secret.ts";
+import { loadAny } from "../serve/start.ts";
+import { natsAddress } from "../wire/stores.ts";
 
 /** Loads a configuration to reach its store. Of the secrets in the environment, only those of the store must be set. */
 export function loadForStore(file: string, env: Environment): Config {

@@ -2,8 +2,8 @@ import { hostname } from "node:os";
 import { ownerOf } from "#adapters/embedded/lock.ts";
 import { LightsoutError, listed } from "#events";
 import { findRunning, listenOf, servesSite } from "../doctor/server.ts";
-import type { Config } from "../schema.ts";
-import type { Environment } from "../secret.ts";
+import type { Config } from "../schema/schema.ts";
+import type { Environment } from "../schema/secret.ts";
 import type { Header } from "./format.ts";
 
 /**

@@ -16,9 +16,9 @@ import {
   signedEvent,
   systemClock,
 } from "#events";
-import { signedInventory } from "../last-inventory.ts";
-import type { Environment } from "../secret.ts";
-import { openFiller } from "../stores.ts";
+import type { Environment } from "../schema/secret.ts";
+import { signedInventory } from "../serve/last-inventory.ts";
+import { openFiller } from "../wire/stores.ts";
 import { distrust } from "./distrust.ts";
 import { checkBackup, decodeBackup, type Item } from "./format.ts";
 import { loadForStore } from "./load.ts";

@@ -1,6 +1,6 @@
 import { drillRequested, type Entry } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
-import { type Lab, labSpeed } from "../lab.ts";
+import { type Lab, labSpeed } from "./lab.ts";
 import { approve, followAndApprove, followed, person } from "./ordered.ts";
 import { hasBooted, until } from "./scale.ts";
 

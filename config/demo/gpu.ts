@@ -1,6 +1,6 @@
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { RackMachine } from "#test/lab/rack.ts";
-import type { Lab } from "../lab.ts";
+import type { Lab } from "./lab.ts";
 import { until } from "./scale.ts";
 
 /** The result of `lightsout demo gpu`. */

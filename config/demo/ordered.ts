@@ -1,7 +1,7 @@
 import type { DemoOptions } from "#adapters/cli/mod.ts";
 import { type Entry, type RunSummary, readJournal } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
-import type { Lab } from "../lab.ts";
+import type { Lab } from "./lab.ts";
 
 /** A story of `lightsout demo` that is one run, which a person requests. */
 export type Story = Exclude<DemoOptions["story"], "closet" | "scale" | "people" | "gpu" | undefined>;

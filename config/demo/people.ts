@@ -1,5 +1,5 @@
 import { type LabNtfy, startNtfy } from "#test/lab/ntfy.ts";
-import type { Lab } from "../lab.ts";
+import type { Lab } from "./lab.ts";
 import { hasBooted, until } from "./scale.ts";
 
 /** The result of `lightsout demo people`. */

@@ -1,6 +1,6 @@
 import { humanDuration } from "#events";
 import type { Rack, RackMachine } from "#test/lab/rack.ts";
-import { type Lab, labSpeed } from "../lab.ts";
+import { type Lab, labSpeed } from "./lab.ts";
 
 /** The result of `lightsout demo scale`. Milliseconds are in the lab's time. */
 export interface ScaleResult {

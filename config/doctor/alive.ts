@@ -1,6 +1,6 @@
 import { probeAlive } from "#adapters/os/alive.ts";
 import { driverAtMachine } from "../schema/bmc.ts";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import { broken, type Finding, ok, warning } from "./check.ts";
 
 const name = "sign of life";

@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { listed } from "#events";
-import { readMutualTls } from "../autoscaler-tls.ts";
 import { type AutoscalerConfig, scalerOf } from "../schema/autoscaler.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
+import { readMutualTls } from "../wire/autoscaler-tls.ts";
 import { broken, type Finding, judgeExpiry, ok, warning } from "./check.ts";
 
 /** Checks the certificates for cluster-autoscaler, and the pools that it scales. */

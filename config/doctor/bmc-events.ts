@@ -3,8 +3,8 @@ import type { Power } from "#adapters/power/port.ts";
 import { undeliverable } from "#adapters/triggers/bmc/subscriptions.ts";
 import { isLoopback } from "#adapters/url-host.ts";
 import { UnsupportedError } from "#events";
-import { destinationsOf, prepareReceiver, receiverUrl } from "../bmc-events.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
+import { destinationsOf, prepareReceiver, receiverUrl } from "../wire/bmc-events.ts";
 import { type Finding, failure, judgeExpiry, ok, warning } from "./check.ts";
 import { bindable, listenHint } from "./server.ts";
 

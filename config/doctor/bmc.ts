@@ -4,7 +4,7 @@ import type { BmcAbout, BmcIdentity, Capability } from "#adapters/power/port.ts"
 import { isPlaceholderSerial, isPlaceholderUuid } from "#events";
 import { judgeIdentity, vouchedSerials } from "#functions/rules/identity.ts";
 import { waysOf } from "#functions/rules/ways.ts";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import type { SubscriptionCheck } from "./bmc-events.ts";
 import { type BmcContext, checkCertificate, unanswered } from "./certificate.ts";
 import { broken, type Finding, failure, findings, judgeClock, ok, tryWithin, warning } from "./check.ts";

@@ -4,7 +4,7 @@ import type { PowerStatus } from "#adapters/power/port.ts";
 import { fetchBmcCertificate } from "#adapters/power/tls.ts";
 import { DeviceError } from "#events";
 import { driverOf, probe } from "../init/probe.ts";
-import type { OpenPowers } from "../powers.ts";
+import type { OpenPowers } from "../wire/powers.ts";
 import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
 type WithTls = Extract<AnyBmc, { readonly tls: unknown }>;

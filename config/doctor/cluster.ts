@@ -9,7 +9,7 @@ import {
 } from "#adapters/cluster/kubernetes/mod.ts";
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { systemClock } from "#events";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
 import { broken, type Finding, failure, judgeClock, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 
 /** The state of the cluster. `nodes` is absent if the cluster did not answer. */

@@ -1,13 +1,13 @@
 import { accessSync } from "node:fs";
 import type { Check } from "#adapters/cli/mod.ts";
 import { listed } from "#events";
-import { isBuiltin, loadFunctions, shadowedBy } from "../functions.ts";
 import { type LoadedConfig, loadConfig } from "../load.ts";
-import { stopFile } from "../policy.ts";
 import { ConfigError } from "../schema/problem.ts";
+import type { Config } from "../schema/schema.ts";
 import { extensionForm } from "../schema/schematic.ts";
-import type { Config } from "../schema.ts";
-import type { Environment } from "../secret.ts";
+import type { Environment } from "../schema/secret.ts";
+import { isBuiltin, loadFunctions, shadowedBy } from "../wire/functions.ts";
+import { stopFile } from "../wire/policy.ts";
 import { type Finding, findings, ok, warning } from "./check.ts";
 import { checkFiles, checkStop } from "./files.ts";
 

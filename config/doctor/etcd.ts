@@ -1,8 +1,8 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
-import { controlPlanesOf } from "#functions/etcd-picture.ts";
+import { controlPlanesOf } from "#functions/probes/etcd-picture.ts";
 import { memberNameOf } from "#functions/rules/etcd.ts";
-import { addressesOf, openEtcd } from "../os.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
+import { addressesOf, openEtcd } from "../wire/os.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 

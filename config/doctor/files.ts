@@ -1,6 +1,6 @@
 import { accessSync, constants, existsSync, statSync } from "node:fs";
-import { readableByAll } from "../file-access.ts";
 import type { LoadedConfig } from "../load.ts";
+import { readableByAll } from "../schema/file-access.ts";
 import { type NamedFile, namedFiles } from "../schema/paths.ts";
 import { type Finding, failure, ok, warning } from "./check.ts";
 

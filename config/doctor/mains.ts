@@ -4,7 +4,7 @@ import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import type { OutletAbout } from "#adapters/power/mains/port.ts";
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { waysOf } from "#functions/rules/ways.ts";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import { broken, type Finding, failure, ok, tryWithin, warning } from "./check.ts";
 
 /** A machine that runs draws more than `leastOn` watts, and one that is off less than `mostOff`. */

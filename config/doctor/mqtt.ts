@@ -1,6 +1,6 @@
 import { topicsOf } from "#adapters/triggers/mqtt/topics.ts";
 import { hostOf, isLoopback } from "#adapters/url-host.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
 import { type Finding, ok, warning } from "./check.ts";
 
 /** Logs in to the broker and tries the right to publish. Retains nothing, and does not disturb a running Lightsout. */

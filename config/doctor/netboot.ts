@@ -5,8 +5,8 @@ import { dirname } from "node:path";
 import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
 import { createAssets } from "#adapters/netboot/mod.ts";
 import { isLoopback } from "#adapters/url-host.ts";
-import { declarationsOf } from "../machines.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
+import { declarationsOf } from "../wire/machines.ts";
 import { type Finding, failure, ok, warning } from "./check.ts";
 import { bindable, listenHint, type Running, servesSite } from "./server.ts";
 

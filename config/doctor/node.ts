@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { isPlaceholderUuid, sameUuid } from "#events";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import { type Finding, failure, ok, warning } from "./check.ts";
 
 /** Checks that a machine's Node exists, runs on this machine, and is alive. */

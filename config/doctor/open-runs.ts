@@ -8,10 +8,10 @@ import {
   type RunSummary,
   type StoreReader,
 } from "#events";
-import { type Outlook, outlookOf } from "#functions/make-safe.ts";
-import { loadFunctions } from "../functions.ts";
-import type { Config } from "../schema.ts";
-import { openReader } from "../stores.ts";
+import { type Outlook, outlookOf } from "#functions/fragments/make-safe.ts";
+import type { Config } from "../schema/schema.ts";
+import { loadFunctions } from "../wire/functions.ts";
+import { openReader } from "../wire/stores.ts";
 import { type Finding, ok, warning } from "./check.ts";
 import { type Running, readJson, servesSite } from "./server.ts";
 

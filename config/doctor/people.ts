@@ -1,9 +1,9 @@
 import type { Chat } from "#adapters/chat/port.ts";
 import { type Recipient, recipientsOf } from "#adapters/notify/audience.ts";
 import { listed } from "#events";
-import { notifyPolicyOf } from "../notifier.ts";
-import { openChats } from "../people.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
+import { notifyPolicyOf } from "../wire/notifier.ts";
+import { openChats } from "../wire/people.ts";
 import { type Finding, failure, findings, ok, warning } from "./check.ts";
 
 /** Checks that somebody is told and may answer, and that the services know the addresses. Sends no message and no heartbeat. */

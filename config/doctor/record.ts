@@ -7,10 +7,10 @@ import { drivers } from "#adapters/power/drivers.ts";
 import type { Recording } from "#adapters/power/port.ts";
 import { explain, LightsoutError, systemClock, UnsupportedError } from "#events";
 import { loadConfig } from "../load.ts";
-import { machinesOf, patienceOf } from "../machines.ts";
-import { createPowers } from "../powers.ts";
-import type { MachineConfig } from "../schema.ts";
-import type { Environment } from "../secret.ts";
+import type { MachineConfig } from "../schema/schema.ts";
+import type { Environment } from "../schema/secret.ts";
+import { machinesOf, patienceOf } from "../wire/machines.ts";
+import { createPowers } from "../wire/powers.ts";
 import { checkCertificate } from "./certificate.ts";
 import { pinsOf } from "./doctor.ts";
 

@@ -1,10 +1,10 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { isLoopback } from "#adapters/url-host.ts";
 import { listed } from "#events";
-import { neverSleeps } from "#functions/scaling/fleet.ts";
-import { hasTls } from "../api-certificate.ts";
-import { policyOf } from "../policy.ts";
-import type { Config } from "../schema.ts";
+import { neverSleeps } from "#functions/fleet/fleet.ts";
+import type { Config } from "../schema/schema.ts";
+import { hasTls } from "../wire/api-certificate.ts";
+import { policyOf } from "../wire/policy.ts";
 import { type Finding, failure, ok, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 import { bindable, listenHint } from "./server.ts";

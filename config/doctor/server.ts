@@ -4,11 +4,11 @@ import { fingerprintOf } from "#adapters/http/certificate.ts";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
 import type { CapacityRow, MachineRow } from "#adapters/operator/port.ts";
 import { hostInUrl, isLoopback } from "#adapters/url-host.ts";
-import { hasTls, readCertificate } from "../api-certificate.ts";
 import { type Listen, listen } from "../schema/address.ts";
 import type { ApiTls } from "../schema/http.ts";
 import { impossibleApprovals } from "../schema/policy.ts";
-import type { Config } from "../schema.ts";
+import type { Config } from "../schema/schema.ts";
+import { hasTls, readCertificate } from "../wire/api-certificate.ts";
 import { type Finding, failure, judgeExpiry, ok, warning } from "./check.ts";
 
 /** A running Lightsout that answers at the configured address. */

@@ -1,7 +1,7 @@
 import { isOfSite } from "#adapters/snapshots/mod.ts";
 import { systemClock } from "#events";
-import type { Config } from "../schema.ts";
-import { openSnapshots } from "../snapshots.ts";
+import type { Config } from "../schema/schema.ts";
+import { openSnapshots } from "../wire/snapshots.ts";
 import { type Finding, failure, ok } from "./check.ts";
 import { notWritable } from "./netboot.ts";
 

@@ -2,8 +2,8 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import { clientsOf, isInitiator } from "#adapters/storage/mod.ts";
 import { LightsoutError } from "#events";
-import type { Config } from "../schema.ts";
-import { knownAs, openGates } from "../storage.ts";
+import type { Config } from "../schema/schema.ts";
+import { knownAs, openGates } from "../wire/storage.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";
 
 const some = (names: readonly string[]) => `${names.slice(0, 5).join(", ")}${names.length > 5 ? ` and ${names.length - 5} more` : ""}`;

@@ -2,9 +2,9 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import type { SystemInformation, TalosMachines } from "#adapters/os/port.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { compareIdentity, withSerials } from "#events";
-import { machinesOf } from "../machines.ts";
-import { addressesOf, openTalos } from "../os.ts";
-import type { Config, MachineConfig } from "../schema.ts";
+import type { Config, MachineConfig } from "../schema/schema.ts";
+import { machinesOf } from "../wire/machines.ts";
+import { addressesOf, openTalos } from "../wire/os.ts";
 import { broken, type Finding, failure, judgeExpiry, ok, tryWithin, warning } from "./check.ts";
 import type { ClusterSeen } from "./cluster.ts";
 

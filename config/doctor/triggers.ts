@@ -1,7 +1,7 @@
 import { builtinEvents, byName, listed } from "#events";
-import { loadFunctions } from "../functions.ts";
-import type { Config } from "../schema.ts";
-import { openSilences, triggerProblems } from "../triggers.ts";
+import type { Config } from "../schema/schema.ts";
+import { loadFunctions } from "../wire/functions.ts";
+import { openSilences, triggerProblems } from "../wire/triggers.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";
 
 /** Checks the rules for alerts and the senders of webhooks, and that Alertmanager lists its silences. It creates none. */

@@ -1,10 +1,10 @@
 import type { UpsReading } from "#adapters/ups/port.ts";
 import { listed, milliseconds } from "#events";
+import type { Supply } from "#functions/fleet/supplies.ts";
 import { readingText } from "#functions/rules/battery.ts";
 import { dischargeRemedy, dischargesOnMains, doubtOf, supplyOf } from "#functions/rules/ups-status.ts";
-import type { Supply } from "#functions/ups/supplies.ts";
-import { openSupplies } from "../powers.ts";
-import type { Config, MachineConfig } from "../schema.ts";
+import type { Config, MachineConfig } from "../schema/schema.ts";
+import { openSupplies } from "../wire/powers.ts";
 import { broken, type Finding, failure, ok, warning } from "./check.ts";
 
 /** Checks that each UPS can be read, that it reports what its stages need, and that the stages fit the machines. */

@@ -5,7 +5,7 @@ import { noPins } from "#adapters/power/tls.ts";
 import { Secret } from "#adapters/values.ts";
 import { type Clock, isPlaceholderSerial, isPlaceholderUuid, listed, present } from "#events";
 import { notSetHere } from "../load.ts";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import { keysOf, machinesIn, type Setup, settingsOf, withinMs } from "./device.ts";
 import { candidatesOf, findMachine, type Reported, withoutShared } from "./match.ts";
 import type { Answer } from "./probe.ts";

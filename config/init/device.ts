@@ -1,7 +1,7 @@
 import { Failure, type InitOptions } from "#adapters/cli/mod.ts";
 import type { Misfit } from "#adapters/power/driver.ts";
 import type { Clock } from "#events";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import type { Draft } from "./file.ts";
 import type { Logins } from "./logins.ts";
 import { type Answer, defaultPort, driverOf, isPlain } from "./probe.ts";

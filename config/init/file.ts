@@ -5,8 +5,8 @@ import { writeFresh } from "#adapters/private-file.ts";
 import { LightsoutError } from "#events";
 import { parseConfig } from "../load.ts";
 import { withMachineCsv } from "../schema/machines-csv.ts";
-import type { Config } from "../schema.ts";
-import { absolute, type Environment } from "../secret.ts";
+import type { Config } from "../schema/schema.ts";
+import { absolute, type Environment } from "../schema/secret.ts";
 import { type Entry, parseWritten, withEntry } from "./edit.ts";
 
 /** A configuration that is being written. It is valid after every change. */

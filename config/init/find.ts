@@ -4,7 +4,7 @@ import type { PowerDriver } from "#adapters/power/driver.ts";
 import { bmcKinds, drivers, kindCalled, portOf, unitOf } from "#adapters/power/drivers.ts";
 import { shown } from "#adapters/values.ts";
 import { humanDuration, LightsoutError, listed } from "#events";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 import { isAt, isIdentified } from "./bmc.ts";
 import { machinesIn, type Task } from "./device.ts";
 import type { Draft } from "./file.ts";

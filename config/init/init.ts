@@ -1,7 +1,7 @@
 import type { InitMachine, InitOptions, InitResult, SkippedDevice } from "#adapters/cli/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { type Clock, LightsoutError, present, systemClock } from "#events";
-import type { Environment } from "../secret.ts";
+import type { Environment } from "../schema/secret.ts";
 import { completeThroughBmc, enterBmc } from "./bmc.ts";
 import { machinesIn, type Setup, type Task } from "./device.ts";
 import { openDraft } from "./file.ts";

@@ -3,7 +3,7 @@ import type { PowerDriver } from "#adapters/power/driver.ts";
 import { drivers } from "#adapters/power/drivers.ts";
 import { Secret } from "#adapters/values.ts";
 import { LightsoutError } from "#events";
-import type { Environment } from "../secret.ts";
+import type { Environment } from "../schema/secret.ts";
 import { type Answer, driverOf, isBmcKind } from "./probe.ts";
 import { askFor, noTerminal } from "./questions.ts";
 

@@ -1,6 +1,6 @@
 import { Failure } from "#adapters/cli/mod.ts";
 import { compareIdentity, type Identity } from "#events";
-import type { MachineConfig } from "../schema.ts";
+import type { MachineConfig } from "../schema/schema.ts";
 
 /** What a device has reported about a machine. */
 export interface Reported extends Identity {

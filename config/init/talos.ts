@@ -2,7 +2,7 @@ import type { InitMachine, SkippedDevice } from "#adapters/cli/mod.ts";
 import { createInventory } from "#adapters/inventory/mod.ts";
 import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
 import { explain, isPlaceholderSerial, isPlaceholderUuid, present } from "#events";
-import { machinesOf } from "../machines.ts";
+import { machinesOf } from "../wire/machines.ts";
 import { isIdentified } from "./bmc.ts";
 import type { Task } from "./device.ts";
 import { scan } from "./scan.ts";
@@ -19,7 +19,7 @@ export async function completeThroughTalos(
   const { config } = draft;
   const open = config?.machines.flatMap((one) => (isIdentified(one) || one.address === undefined ? [] : { ...one, address: one.address }));
   if (config?.talos?.talosconfig === undefined || !open?.length) return done;
-  const { addressesOf, openTalos } = await import("../os.ts");
+  const { addressesOf, openTalos } = await import("../wire/os.ts");
   const inventory = createInventory({ site: config.site, machines: machinesOf(config) });
   let talos: Awaited<ReturnType<typeof openTalos>>;
   try {

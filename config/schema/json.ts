@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { writtenConfig } from "../schema.ts";
+import { writtenConfig } from "./schema.ts";
 
 /** A part of a JSON Schema, with the keywords that are used here. */
 interface Part {

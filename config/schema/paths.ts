@@ -4,11 +4,11 @@ import type { AnyBmc } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
 import type { BmcTls } from "#adapters/power/tls.ts";
 import { present } from "#events";
-import { hasTls } from "../api-certificate.ts";
-import { type AccessTrouble, writableByOthers, writableInside } from "../file-access.ts";
-import type { Config } from "../schema.ts";
+import { hasTls } from "../wire/api-certificate.ts";
+import { type AccessTrouble, writableByOthers, writableInside } from "./file-access.ts";
 import type { ApiTls } from "./http.ts";
 import type { Finding } from "./problem.ts";
+import type { Config } from "./schema.ts";
 import type { SnapshotsConfig } from "./snapshots.ts";
 import type { MachineTalos } from "./talos-merge.ts";
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { like, Refused, value } from "#adapters/values.ts";
-import { isTimezone, readCron } from "../cron.ts";
-import { isAlwaysQuiet, readQuiet } from "../quiet.ts";
+import { isTimezone, readCron } from "./cron.ts";
+import { isAlwaysQuiet, readQuiet } from "./quiet.ts";
 
 /** A schedule as a cron expression. */
 export const cron = value(

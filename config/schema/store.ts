@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { like, path, Refused, secret, section, user, value } from "#adapters/values.ts";
 import { present } from "#events";
-import type { Secret } from "../secret.ts";
+import type { Secret } from "./secret.ts";
 
 // Accepts the schemes in upper and lower case. JSON Schema patterns have no flag for this.
 const url = /([Nn][Aa][Tt][Ss]|[Tt][Ll][Ss]|[Ww][Ss][Ss]?):\/\/[^\s@/,]+\/?/.source;

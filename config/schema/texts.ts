@@ -1,8 +1,8 @@
 import { nearest } from "#adapters/inventory/mod.ts";
 import { shown } from "#adapters/values.ts";
-import { isReference, type Referenced, Secret } from "../secret.ts";
 import { isRawMap, type Raw } from "./document.ts";
 import type { Finding } from "./problem.ts";
+import { isReference, type Referenced, Secret } from "./secret.ts";
 
 type Path = readonly (string | number)[];
 

@@ -1,8 +1,8 @@
 import type { NodeName } from "#adapters/autoscaler/port.ts";
 import { listed, RefusedError, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
+import { type Member, neverSleeps, type Pool, staysAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { whyLapsed } from "../rules/drill.ts";
-import { type Member, neverSleeps, type Pool, staysAwake, whyNotWoken } from "../scaling/fleet.ts";
 import { isInGroup, type Order, type PoolState, providerIdOf, statusOf, wakeable } from "./group.ts";
 
 /** The ports that the calls of cluster-autoscaler use. */

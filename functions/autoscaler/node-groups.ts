@@ -1,6 +1,6 @@
 import type { GroupsView, NodeGroups } from "#adapters/autoscaler/port.ts";
 import { cached, createControl, explain, RefusedError, type RuntimeContext, type Stop } from "#events";
-import type { Pool } from "../scaling/fleet.ts";
+import type { Pool } from "../fleet/fleet.ts";
 import { clusterUnknownError } from "../scaling/planner.ts";
 import { addWakes, type Edit, removeNodes, type Scaling, withdrawWakes } from "./changes.ts";
 import { groupOf, poolsOf } from "./group.ts";

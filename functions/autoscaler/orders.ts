@@ -13,8 +13,8 @@ import {
   wakeRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { type Fleet, type Member, waitsForPerson } from "../scaling/fleet.ts";
-import { createScaleRecords } from "../scaling/records.ts";
+import { type Fleet, type Member, waitsForPerson } from "../fleet/fleet.ts";
+import { createScaleRecords } from "../fleet/records.ts";
 import { isInGroup, type Order, poolsOf, providerIdOf } from "./group.ts";
 
 /** Sends an event as an operator. */

@@ -21,8 +21,8 @@ import {
 } from "#events";
 import type { Ports } from "../define.ts";
 import { annotationText } from "../rules/holds.ts";
-import { waitsForPerson } from "../scaling/fleet.ts";
-import { readPhases } from "../scaling/read-fleet.ts";
+import { waitsForPerson } from "./fleet.ts";
+import { readPhases } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";
 
 /** What the caller has read already. */

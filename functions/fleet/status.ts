@@ -15,7 +15,7 @@ import {
   type RunSummary,
 } from "#events";
 import { judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
-import { type MachineState, waitsForPerson } from "../scaling/fleet.ts";
+import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
 export interface MachineFacts {

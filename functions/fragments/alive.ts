@@ -1,6 +1,6 @@
 import { explain, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 
 // Without a cluster there is no Node to show that a machine has gone or returned. Its configured sign of life (`alive`) is probed instead.
 

@@ -1,7 +1,7 @@
 import { type ActVerb, type Duration, type IfInterrupted, milliseconds, type PastAct, type Sequel, switchesOff, switchesOn } from "#events";
 import type { Unfinished } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
-import { askBmc, bmcAnswers, outletStates, whatAnswersOn } from "../mains.ts";
+import { bootTimeout } from "../probes/lost.ts";
+import { askBmc, bmcAnswers, outletStates, whatAnswersOn } from "../probes/mains.ts";
 import { bootIdIn, systemIn, witnessesIn } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { probeWhileOff, proveAlive, type WhileOff } from "./alive.ts";

@@ -12,8 +12,8 @@ import {
   wakeRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { canAskEtcd } from "../etcd-picture.ts";
-import { bootTimeout } from "../lost.ts";
+import { canAskEtcd } from "../probes/etcd-picture.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import type { EtcdHealth } from "../rules/etcd.ts";
 import { type Stage, stagesOf } from "../rules/stages.ts";
 import { hasNoProofOfBoot } from "./alive.ts";

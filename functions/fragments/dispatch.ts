@@ -8,8 +8,8 @@ import {
   TerminalError,
   upgradeRequested,
 } from "#events";
-import type { Ended, Queue } from "../child-runs.ts";
 import type { Ports } from "../define.ts";
+import type { Ended, Queue } from "../fleet/child-runs.ts";
 
 /** A run that another run starts for one machine. */
 export interface ChildRun<Data> {

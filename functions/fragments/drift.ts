@@ -2,7 +2,7 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
 import { DeviceError, explain, LightsoutError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
-import type { Drift } from "../history.ts";
+import type { Drift } from "../fleet/history.ts";
 
 type Comparing = Pick<Ports, "inventory" | "cluster" | "talos" | "configs" | "power" | "netboot" | "history">;
 type Aspect = Drift["of"];

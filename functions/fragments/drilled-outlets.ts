@@ -1,6 +1,6 @@
 import { type Approval, type Drill, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bmcAnswers, requireOutlets } from "../mains.ts";
+import { bmcAnswers, requireOutlets } from "../probes/mains.ts";
 import { isCutByOutlets, type OutletIds, whyUnproven } from "../rules/mains.ts";
 import { agreeToCut, type Cut, type Cutting, cutMains } from "./mains.ts";
 import { restoreMains } from "./outlets.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { DeviceError, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../etcd-picture.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isOlder } from "../rules/upgrade-path.ts";
 import { type DiskPlan, targetOf } from "./disks.ts";
 

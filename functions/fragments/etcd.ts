@@ -1,7 +1,7 @@
 import type { EtcdMember } from "#adapters/os/port.ts";
 import { type Act, DeviceError, explain, LightsoutError, type Observation, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf, etcdOf, pictureOf } from "../etcd-picture.ts";
+import { controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
 import { type EtcdHealth, judgeEtcd, memberNameOf } from "../rules/etcd.ts";
 import { mustBeOff } from "./off.ts";
 

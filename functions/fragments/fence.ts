@@ -10,8 +10,8 @@ import {
   TerminalError,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { answerOrReason } from "../lost.ts";
-import { askBmc, bmcAnswers, hasNoMains, requireOutlets, unprovenNow } from "../mains.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { askBmc, bmcAnswers, hasNoMains, requireOutlets, unprovenNow } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { mustBeOff, offUnlessUnproven } from "./off.ts";

@@ -3,7 +3,7 @@ import { type Duration, listed, type Step } from "#events";
 import type { Ports } from "../define.ts";
 import { nodeWithGpus } from "../gpus/offered.ts";
 import type { GpusNow } from "../gpus/port.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { faultsText } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
 import { withoutTaint } from "./gpu-pods.ts";

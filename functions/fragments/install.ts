@@ -1,7 +1,7 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import { type Act, DeviceError, explain, type Json, type Observation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { endArm, whileArmed } from "./arm.ts";
 import { clearOverride, requireBootOnce } from "./boot.ts";
 import { type DiskPlan, isDisk, mustBe, requireAgreed, targetOf } from "./disks.ts";

@@ -1,6 +1,6 @@
 import { type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { proveReturned } from "./service.ts";
 import { untilItAnswers } from "./steps.ts";

@@ -1,7 +1,7 @@
 import { explain, type Json, nodeReady, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
-import type { ProbePorts } from "../lost.ts";
-import { answerOrReason, confirmLost } from "../lost.ts";
+import type { ProbePorts } from "../probes/lost.ts";
+import { answerOrReason, confirmLost } from "../probes/lost.ts";
 
 /**
  * Waits until nothing on the machine answers, or until it has come back. If something still answers after half an hour, or the machine

@@ -12,7 +12,7 @@ import {
   withTimeout,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { askBmc, outletIds, requireOutlets, unprovenNow, whatAnswersOn } from "../mains.ts";
+import { askBmc, outletIds, requireOutlets, unprovenNow, whatAnswersOn } from "../probes/mains.ts";
 import { cutQuestion } from "../rules/journals.ts";
 import { concernsOf, isCutByOutlets } from "../rules/mains.ts";
 import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";

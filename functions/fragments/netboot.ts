@@ -1,7 +1,7 @@
 import type { Arm, BootProfile, BootWay, Evidence } from "#adapters/netboot/port.ts";
 import { type Act, type Duration, type Obligation, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { arm, armOf } from "./arm.ts";
 import { bootOnce, type NextBoot } from "./boot.ts";
 import { powerOn } from "./power.ts";

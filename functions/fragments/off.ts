@@ -1,6 +1,6 @@
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { answerOrReason, nobodyToAsk } from "../lost.ts";
+import { answerOrReason, nobodyToAsk } from "../probes/lost.ts";
 
 /**
  * Throws unless the machine reads Off and nothing on it answers. Only then may its storage or its etcd membership be taken from it. Call

@@ -1,7 +1,7 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
-import { bmcAnswers, outletStates } from "../mains.ts";
+import { bmcAnswers, outletStates } from "../probes/mains.ts";
 import { isFulfilled } from "../rules/journals.ts";
 import type { Adapt } from "./steps.ts";
 

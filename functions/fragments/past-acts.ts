@@ -1,7 +1,7 @@
 import type { ActVerb, Entry, Observation, PastAct } from "#events";
 import { openObligations } from "#events";
 import type { Ports } from "../define.ts";
-import { outletStates } from "../mains.ts";
+import { outletStates } from "../probes/mains.ts";
 import { bootIdIn } from "../rules/journals.ts";
 import { hasOnlyOutlets } from "../rules/mains.ts";
 import { etcdAnywhere, findMember } from "./etcd.ts";

@@ -1,7 +1,7 @@
 import type { PowerStatus } from "#adapters/power/port.ts";
 import { type Act, type Duration, humanDuration, milliseconds, type Observation, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { wakesOnly } from "../rules/ways.ts";
 
 type Power = Pick<Ports, "power">;

@@ -1,4 +1,4 @@
-import { wantsOldResult } from "../old-result.ts";
+import { wantsOldResult } from "../compat/old-result.ts";
 import { takeOutOfService as present } from "./service.ts";
 
 /**

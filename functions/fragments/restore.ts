@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { filterAsync, type Json, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../etcd-picture.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { identityOf } from "./disks.ts";
 import { etcdAnywhere } from "./etcd.ts";
 

@@ -1,6 +1,6 @@
 import { type Act, DeviceError, explain, RefusedError, type Step, withTimeout } from "#events";
-import { bootTimeout } from "../lost.ts";
-import { bmcAnswers, requireOutlets, revivalFailed, whatAnswersOn } from "../mains.ts";
+import { bootTimeout } from "../probes/lost.ts";
+import { bmcAnswers, requireOutlets, revivalFailed, whatAnswersOn } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { finishSleep } from "./falling-asleep.ts";
 import type { Cutting } from "./mains.ts";

@@ -1,7 +1,7 @@
 import { type Duration, explain, filterAsync, milliseconds, RefusedError, type Step, TerminalError, upgradeRequested } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../etcd-picture.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { notStartedCold } from "../rules/journals.ts";
 import { type Placed, wavesOf } from "../rules/waves.ts";
 import { dispatch, quietPause, untilQuietHoursEnd } from "./dispatch.ts";

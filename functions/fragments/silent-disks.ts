@@ -1,7 +1,7 @@
 import type { BootProfile } from "#adapters/netboot/port.ts";
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { armOf, endArm, whileArmed } from "./arm.ts";
 import { type DiskPlan, requireAgreed } from "./disks.ts";
 import { startFromNetwork } from "./netboot.ts";

@@ -1,7 +1,7 @@
 import type { LogEntry } from "#adapters/power/port.ts";
 import { DeviceError, isAsleep, type Step, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
-import type { Sleep } from "../scaling/records.ts";
+import type { Sleep } from "../fleet/records.ts";
 import type { Running } from "./talos.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy">;

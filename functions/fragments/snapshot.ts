@@ -1,6 +1,6 @@
 import { messageOf, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../etcd-picture.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
 
 type Copying = Pick<Ports, "inventory" | "talos" | "snapshots" | "history">;
 

@@ -1,7 +1,7 @@
 import { type Act, type ActOutcome, type Duration, LightsoutError, RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { answerOrReason } from "../lost.ts";
-import { hasNoMains, requireOutlets, whatAnswersOn } from "../mains.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { hasNoMains, requireOutlets, whatAnswersOn } from "../probes/mains.ts";
 import { isFulfilled } from "../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { needsAgent } from "../rules/ways.ts";

@@ -1,7 +1,7 @@
 import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRolledBack } from "#events";
 import type { Ports } from "../define.ts";
+import type { Sleep } from "../fleet/records.ts";
 import { upgradeObstacle } from "../rules/upgrade-path.ts";
-import type { Sleep } from "../scaling/records.ts";
 import { untilItServes } from "./service.ts";
 import { type Running, runningNow } from "./talos.ts";
 

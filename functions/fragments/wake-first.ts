@@ -1,6 +1,6 @@
 import type { Step } from "#events";
+import type { Sleep } from "../fleet/records.ts";
 import { wakePrefix } from "../rules/journals.ts";
-import type { Sleep } from "../scaling/records.ts";
 import { uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
 import { disturbedQuestion, type Waking, wakeSleeper } from "./waking.ts";

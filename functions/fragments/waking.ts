@@ -12,14 +12,14 @@ import {
   TerminalError,
 } from "#events";
 import type { Ports } from "../define.ts";
+import type { Sleep } from "../fleet/records.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
-import { bootTimeout } from "../lost.ts";
-import { hasNoMains } from "../mains.ts";
+import { bootTimeout } from "../probes/lost.ts";
+import { hasNoMains } from "../probes/mains.ts";
 import { unneeded } from "../rules/journals.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { turnStep } from "../scaling/planner.ts";
-import type { Sleep } from "../scaling/records.ts";
 import { clearNextStart } from "./boot.ts";
 import { approveServing } from "./kubelet-certificates.ts";
 import { stayOffSince } from "./power.ts";

@@ -27,10 +27,10 @@ import {
   whileLeading,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { isClusterOnly } from "../precedence.ts";
-import { trustNow } from "../restrictions.ts";
+import { trustNow } from "../fleet/restrictions.ts";
 import { faultsText, repairsGpus, setAside } from "../rules/gpu-repair.ts";
 import { seriousFaults } from "../rules/gpu-storms.ts";
+import { isClusterOnly } from "../rules/precedence.ts";
 import { type RebootRequest, requestKey } from "./repairs.ts";
 
 type Watching = Pick<Ports, "inventory" | "cluster" | "gpus" | "gpuRepairs" | "policy">;

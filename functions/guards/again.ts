@@ -16,7 +16,7 @@ import {
   recoveryRequested,
   switchesOn,
 } from "#events";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
 import { allow, ask, wait } from "../rules/verdict.ts";
 

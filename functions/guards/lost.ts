@@ -1,6 +1,6 @@
 import { type ActIntent, cutsPower, type Guard, type Incident, recoveryRequested } from "#events";
 import type { Ports } from "../define.ts";
-import { confirmLost } from "../lost.ts";
+import { confirmLost } from "../probes/lost.ts";
 import { recovers } from "../rules/acts.ts";
 import { allow, ask, refuse, wait } from "../rules/verdict.ts";
 

@@ -1,7 +1,7 @@
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard } from "#events";
 import type { Ports } from "../define.ts";
-import { bmcAnswers, outletIds, revivalFailed } from "../mains.ts";
+import { bmcAnswers, outletIds, revivalFailed } from "../probes/mains.ts";
 import { isHardOrder, recovers, sleeps } from "../rules/acts.ts";
 import { concernsOf, hasOnlyOutlets, isCutByOutlets, type OutletIds, replacedDevice } from "../rules/mains.ts";
 import { type Answer, allow, ask, refuse } from "../rules/verdict.ts";

@@ -1,6 +1,6 @@
 import { type Clock, cached, createStorms, type Guard, type GuardSources, type PowerSeen, powerKey } from "#events";
 import type { Ports } from "../define.ts";
-import { drillLapsed } from "../drills.ts";
+import { drillLapsed } from "../fleet/drills.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";

@@ -14,7 +14,7 @@ import {
   switchesOff,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../etcd-picture.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isNameConfirmed, wakesFirst } from "../rules/acts.ts";
 import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";
 

@@ -1,6 +1,6 @@
 import type { Guard } from "#events";
-import type { Policy } from "../policy.ts";
 import { obeysQuietHours } from "../rules/acts.ts";
+import type { Policy } from "../rules/policy.ts";
 import { allow, wait } from "../rules/verdict.ts";
 
 /**

@@ -10,7 +10,7 @@ import {
   reviveRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../etcd-picture.ts";
+import { canAskEtcd, controlPlanesOf, etcdOf, pictureOf } from "../probes/etcd-picture.ts";
 import { byOperator, isHardOrder, isNameConfirmed, mayStopWork } from "../rules/acts.ts";
 import { judgeQuorum, memberNameOf } from "../rules/etcd.ts";
 import { type Answer, allow, refuse, wait } from "../rules/verdict.ts";

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type Clock, cached, type Guard, type Storm } from "#events";
-import { type OutageSources, readStorms } from "../outage.ts";
+import { type OutageSources, readStorms } from "../recovery/outage.ts";
 import { mayStopWork } from "../rules/acts.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { fleet, nextStorms } from "../rules/storms.ts";

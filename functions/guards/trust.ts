@@ -1,6 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { Guard, Settings } from "#events";
-import { type Lapsed, trustNow } from "../restrictions.ts";
+import { type Lapsed, trustNow } from "../fleet/restrictions.ts";
 import { byOperator, disrupts, sleeps, wakes } from "../rules/acts.ts";
 import { allow, ask } from "../rules/verdict.ts";
 

@@ -1,7 +1,7 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type LedgerEntry, listed } from "#events";
 import type { Ports } from "../define.ts";
-import { controlPlanesOf } from "../etcd-picture.ts";
+import { controlPlanesOf } from "../probes/etcd-picture.ts";
 import { isNameConfirmed } from "../rules/acts.ts";
 import { type Answer, allow, ask, wait } from "../rules/verdict.ts";
 

@@ -1,12 +1,12 @@
 import type { CapacityRow, CapacityView, CauseRow, OperatorApi, Saving, SleepShadow, WhyPod } from "#adapters/operator/port.ts";
 import { type EventStore, LightsoutError, listed, type RuntimeContext } from "#events";
 import type { Ports } from "../define.ts";
+import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../fleet/fleet.ts";
+import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../fleet/records.ts";
+import { upsSeen } from "../fleet/supplies.ts";
 import { peakWatts } from "../rules/watts.ts";
-import { type Fleet, isAwake, type Member, otherScaler, whyNotWoken } from "../scaling/fleet.ts";
-import { airingCause, type Demand, dayMs, minimumCause, savingOf } from "../scaling/records.ts";
 import { airingAt, cheapestFirst, countsAsOn, heldCauses, planWakes } from "../scaling/up.ts";
 import { progressOf, whyAway, whyPod } from "../scaling/why-pod.ts";
-import { upsSeen } from "../ups/supplies.ts";
 
 const unread = "Lightsout cannot read the cluster's pods, so no machine wakes or sleeps. Next: lightsout doctor";
 const iso = (at: number) => new Date(at).toISOString();

@@ -9,9 +9,9 @@ import {
   wordFor,
 } from "#adapters/operator/port.ts";
 import { activeSettings, cached, createAttention, createRuns, explain, powerReadSince } from "#events";
+import type { Member } from "../fleet/fleet.ts";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
-import type { Member } from "../scaling/fleet.ts";
 import { drawOf, savedBy, sum, upsRows } from "./capacity.ts";
 import { type FleetSources, nodesSeen } from "./fleet-view.ts";
 import { listGpus } from "./gpus.ts";

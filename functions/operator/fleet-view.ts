@@ -21,7 +21,7 @@ import {
   recordsIn,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { canAskEtcd, etcdOf } from "../etcd-picture.ts";
+import { canAskEtcd, etcdOf } from "../probes/etcd-picture.ts";
 import { hardwareOf } from "./hardware.ts";
 
 /** The sources that guards and lists read: live, or as `viewFleet` returns them. */

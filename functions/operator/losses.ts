@@ -1,6 +1,6 @@
 import type { LostMachine, Outage } from "#adapters/operator/port.ts";
 import { createRuns, createStorms } from "#events";
-import { fromPicture, readCutOff, readOutage } from "../outage.ts";
+import { fromPicture, readCutOff, readOutage } from "../recovery/outage.ts";
 import { inCommon, nextStorms, type StormLimits, stormsIn } from "../rules/storms.ts";
 import type { FleetSources } from "./fleet-view.ts";
 

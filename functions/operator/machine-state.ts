@@ -2,9 +2,9 @@ import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Machine } from "#adapters/inventory/port.ts";
 import type { DrillRow, Held, Trusted, Way } from "#adapters/operator/port.ts";
 import { type Drill, holdsCovering } from "#events";
-import { drillLapsed } from "../drills.ts";
+import { drillLapsed } from "../fleet/drills.ts";
+import { trustNow } from "../fleet/restrictions.ts";
 import type { MachineFacts } from "../fleet/status.ts";
-import { trustNow } from "../restrictions.ts";
 import { annotationText, heldAsLastSeen, heldByNode, holdText } from "../rules/holds.ts";
 
 import { whyUnproven } from "../rules/mains.ts";

@@ -5,13 +5,13 @@ import type { BmcIdentity } from "#adapters/power/port.ts";
 import { createPause, type EventStore, explain, type Guard, isPlaceholderUuid, UnsupportedError } from "#events";
 import { readFacts } from "../fleet/read-facts.ts";
 import { type MachineFacts, statusOf } from "../fleet/status.ts";
-import { createPreflight, type Objection } from "../preflight.ts";
 import { judgeIdentity, judgeNode, witnessesThatAgree } from "../rules/identity.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../rules/mains.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 import { gpuCountText } from "./gpus.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysWith } from "./machine-state.ts";
+import { createPreflight, type Objection } from "./preflight.ts";
 
 /** How many machines are judged at the same time. */
 const atOnce = 25;

@@ -1,8 +1,8 @@
 import type { Inventory, Machine } from "#adapters/inventory/port.ts";
 import { faultsOfGpu, type GpuFault, type GpuRepair, listed, type MachineGpus, parseRate, type Rate } from "#events";
-import type { Policy } from "../policy.ts";
 import { seriousFaults } from "./gpu-storms.ts";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
+import type { Policy } from "./policy.ts";
 import { wakesOnly } from "./ways.ts";
 
 /** The ways to restart a machine for its GPUs, from the weakest to the strongest. */

@@ -1,8 +1,8 @@
 import { byPlace, type Found, patienceMs } from "#events";
 import type { Ports } from "../define.ts";
+import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
+import { isRecent, wornBy } from "../fleet/records.ts";
 import { whyNot } from "../rules/fit.ts";
-import { type Fleet, isAwake, whyNotWoken } from "./fleet.ts";
-import { isRecent, wornBy } from "./records.ts";
 import { heldCauses, wattsBudgetOf } from "./up.ts";
 
 type Judging = Pick<Ports, "policy" | "scheduling">;

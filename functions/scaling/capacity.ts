@@ -13,10 +13,9 @@ import {
   type Watts,
   wattsKey,
 } from "#events";
-import { drillLapsed } from "../drills.ts";
-import type { Fleet } from "./fleet.ts";
-import { createPlanner, type Planner, type PlannerSources } from "./planner.ts";
-import { readFleet } from "./read-fleet.ts";
+import { drillLapsed } from "../fleet/drills.ts";
+import type { Fleet } from "../fleet/fleet.ts";
+import { readFleet } from "../fleet/read-fleet.ts";
 import {
   createScaleRecords,
   dayMs,
@@ -28,7 +27,8 @@ import {
   savingOf,
   withKeptAwake,
   withTemplate,
-} from "./records.ts";
+} from "../fleet/records.ts";
+import { createPlanner, type Planner, type PlannerSources } from "./planner.ts";
 
 /** What the store knows about sleeping machines, and about the causes that wake them. Every change may be repeated. */
 export interface Capacity extends Planner {

@@ -1,8 +1,8 @@
 import type { Load, PendingPod, Room, Scheduling, Template } from "#adapters/scheduling/port.ts";
 import { type Ages, type Clock, createAges, forEachConcurrently, isSameJson } from "#events";
+import { type Fleet, isAwake, type Member, takesPods } from "../fleet/fleet.ts";
+import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "../fleet/records.ts";
 import { whyNot } from "../rules/fit.ts";
-import { type Fleet, isAwake, type Member, takesPods } from "./fleet.ts";
-import { airingCause, type Demand, dayMs, minimumCause, type ScaleRecords } from "./records.ts";
 import { airingAt, type Plan } from "./up.ts";
 
 /** A cause must last this long before it wakes a machine. Meanwhile the other pods of a workload arrive, and are planned together. */

@@ -1,9 +1,9 @@
 import type { Load, Scheduling } from "#adapters/scheduling/port.ts";
 import { type Clock, cached, createAges, explain, humanDuration, milliseconds } from "#events";
 import type { Ports } from "../define.ts";
+import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "../fleet/fleet.ts";
+import { backoffOf, openRequests, wornBy } from "../fleet/records.ts";
 import { whyLapsed } from "../rules/drill.ts";
-import { type Fleet, isSleep, type Member, neverSleeps, otherScaler, type Pool, waitsForPerson } from "./fleet.ts";
-import { backoffOf, openRequests, wornBy } from "./records.ts";
 import { cheapestFirst, placeOnServing } from "./up.ts";
 
 /** Why a machine stays awake, or in how many milliseconds it falls asleep. */

@@ -10,8 +10,8 @@ import {
   wakeRequested,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { type Backoff, createScaleRecords, dayMs, isRecent } from "../fleet/records.ts";
 import { isPlanned } from "../rules/acts.ts";
-import { type Backoff, createScaleRecords, dayMs, isRecent } from "./records.ts";
 
 /** After this many failed wakes in a row, the machines are unlikely to be at fault. */
 const maxFailures = 2;

@@ -9,10 +9,10 @@ import {
   type RuntimeContext,
   wakeRequested,
 } from "#events";
-import type { ChildRuns } from "../child-runs.ts";
-import { type Fleet, isAwake, type Member, whyNotWoken } from "./fleet.ts";
-import { readFleet, type ScalingSources } from "./read-fleet.ts";
-import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "./records.ts";
+import type { ChildRuns } from "../fleet/child-runs.ts";
+import { type Fleet, isAwake, type Member, whyNotWoken } from "../fleet/fleet.ts";
+import { readFleet, type ScalingSources } from "../fleet/read-fleet.ts";
+import { airingCause, type Demand, isAnonymous, isSameSize, type PlannedWake, type ScaleRecords } from "../fleet/records.ts";
 import { heldCauses, planWakes, type Wake } from "./up.ts";
 
 export interface Planner {

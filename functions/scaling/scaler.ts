@@ -12,11 +12,11 @@ import {
   stableId,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "../fleet/fleet.ts";
+import { backoffOf, createScaleRecords, type Learned } from "../fleet/records.ts";
 import { createDemandKeeper } from "./demands.ts";
 import { createIdleJudge, sleepsLeft } from "./down.ts";
-import { type Fleet, isSleepUnfinished, type Member, waitsForPerson } from "./fleet.ts";
 import { createLearner } from "./learner.ts";
-import { backoffOf, createScaleRecords, type Learned } from "./records.ts";
 import { type Plan, planWakes } from "./up.ts";
 
 type Scaling = Pick<Ports, "capacity" | "inventory" | "policy" | "scheduling" | "storage">;

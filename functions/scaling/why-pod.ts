@@ -1,9 +1,9 @@
 import type { WhyPod } from "#adapters/operator/port.ts";
 import type { Load, PendingPod } from "#adapters/scheduling/port.ts";
 import { humanDuration, listed, type RunSummary } from "#events";
+import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "../fleet/fleet.ts";
 import { whyNot } from "../rules/fit.ts";
 import { whyNotOthers } from "../rules/placement.ts";
-import { type Fleet, isAwake, type Member, otherScaler, waitsForPerson, whyNotWoken } from "./fleet.ts";
 import { asSleeper, heldCauses, type Plan } from "./up.ts";
 
 type Other = { readonly machine: string; readonly why: string; readonly is?: "blocked" | "full" };

@@ -2,7 +2,7 @@ import type { ServingRequest } from "#adapters/cluster/port.ts";
 import type { Activity, BmcIdentity, LogEntry, PowerStatus } from "#adapters/power/port.ts";
 import type { Load } from "#adapters/scheduling/port.ts";
 import type { ActVerb } from "#events";
-import type { OldFakeApi } from "../deprecated.ts";
+import type { OldFakeApi } from "../compat/deprecated.ts";
 
 /** The API of the fake cluster. Everything may be changed at any time. */
 export interface FakeApi extends OldFakeApi {

@@ -2,12 +2,12 @@ import { createHash } from "node:crypto";
 import type { SnapshotRecord, Snapshots } from "#adapters/snapshots/port.ts";
 import type { Storage } from "#adapters/storage/port.ts";
 import { type Clock, createMemoryStore, DeviceError, type Drill, LightsoutError } from "#events";
-import type { ChildRuns } from "../child-runs.ts";
-import type { OldDrills } from "../deprecated.ts";
-import { type Drills, withoutOutlets } from "../drills.ts";
-import type { Drift, History } from "../history.ts";
-import type { Policy } from "../policy.ts";
-import type { MachineRestrictions } from "../restrictions.ts";
+import type { OldDrills } from "../compat/deprecated.ts";
+import type { ChildRuns } from "../fleet/child-runs.ts";
+import { type Drills, withoutOutlets } from "../fleet/drills.ts";
+import type { Drift, History } from "../fleet/history.ts";
+import type { MachineRestrictions } from "../fleet/restrictions.ts";
+import type { Policy } from "../rules/policy.ts";
 import { type Capacity, createSleepRecords } from "../scaling/capacity.ts";
 import { isWholeSnapshot } from "./talos-etcd.ts";
 

@@ -11,7 +11,7 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
-import { bootTimeout } from "../lost.ts";
+import { bootTimeout } from "../probes/lost.ts";
 import { batteryReason, dueSince, type UpsSeen } from "../rules/battery.ts";
 import { stagesOf } from "../rules/stages.ts";
 import { createOrders, endedAs, hasEnded, isFrozen, type Order, obstacle, type Stuck, stuckOf } from "./orders.ts";

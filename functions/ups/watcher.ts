@@ -11,11 +11,11 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { feedsOf, type Supply, upsKey } from "../fleet/supplies.ts";
 import { nextSeen, type UpsSeen } from "../rules/battery.ts";
 import { supplyOf } from "../rules/ups-status.ts";
 import { entriesOfStuck, entriesOfUps } from "./attention.ts";
 import { createReturn, createShutdown } from "./sequences.ts";
-import { feedsOf, type Supply, upsKey } from "./supplies.ts";
 
 /** After a longer pause between two readings, nobody knows what happened in between. */
 const gapMs = 60_000;

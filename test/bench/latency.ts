@@ -2,7 +2,7 @@ import { z } from "zod";
 import { createIpmiPower } from "#adapters/power/ipmi/power.ts";
 import { createIpmiTransport, type IpmiTransport } from "#adapters/power/ipmi/transport.ts";
 import type { Powers } from "#adapters/power/port.ts";
-import { earlyLogin } from "#config/powers.ts";
+import { earlyLogin } from "#config/wire/powers.ts";
 import { createWorker, defineEvent, type EventStore, systemClock } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { powerOn } from "#functions/fragments/power.ts";

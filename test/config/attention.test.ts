@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { TalosMachines } from "#adapters/os/port.ts";
 import type { Snapshots } from "#adapters/snapshots/port.ts";
-import { expiringLogins, missingSnapshots, refusedConfiguration } from "#config/attention.ts";
+import { expiringLogins, missingSnapshots, refusedConfiguration } from "#config/wire/attention.ts";
 import { createFakeTime } from "#events/testing/mod.ts";
 
 const hourMs = 3_600_000;

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { checkAutoscaler } from "#config/doctor/autoscaler.ts";
 import { parseConfig } from "#config/load.ts";
-import { policyOf } from "#config/policy.ts";
+import { policyOf } from "#config/wire/policy.ts";
 import { writeCertificates } from "#test/adapters/autoscaler/scene.ts";
 
 const read = (text: string, folder = "/") => parseConfig(text, { file: "lightsout.yaml", folder, env: {} });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { changesOf, same } from "#config/changes.ts";
-import { Secret } from "#config/secret.ts";
+import { Secret } from "#config/schema/secret.ts";
+import { changesOf, same } from "#config/serve/changes.ts";
 
 test("secrets are compared by their values, and never shown", () => {
   expect(same({ password: new Secret("a") }, { password: new Secret("a") })).toBe(true);

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { parseConfig } from "#config/load.ts";
-import type { Config } from "#config/schema.ts";
+import type { Config } from "#config/schema/schema.ts";
 import { fill } from "#test/adapters/netboot/rig.ts";
 import { generated } from "#test/lab/generated-config.ts";
 import { editorErrors } from "./editor.ts";

@@ -2,9 +2,9 @@ import { chmodSync, chownSync, mkdirSync, mkdtempSync, rmSync, statSync, symlink
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type Accounts, type Host, readableByAll, writableByOthers } from "#config/file-access.ts";
 import { ConfigError, loadConfig } from "#config/load.ts";
-import { stopFile } from "#config/policy.ts";
+import { type Accounts, type Host, readableByAll, writableByOthers } from "#config/schema/file-access.ts";
+import { stopFile } from "#config/wire/policy.ts";
 
 /** A folder of this user alone, in the temporary folder that everybody may write to. */
 function place(): string {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { parseConfig } from "#config/load.ts";
-import { retentionOf } from "#config/stores.ts";
+import { retentionOf } from "#config/wire/stores.ts";
 import { systemClock } from "#events";
 import { createRig } from "#test/events/runtime/rig.ts";
 import { embedded, newSite } from "./backup/site.ts";

@@ -7,8 +7,8 @@ import { createInventory } from "#adapters/inventory/mod.ts";
 import { bmcKinds } from "#adapters/power/drivers.ts";
 import { kgBytes } from "#adapters/power/ipmi/driver.ts";
 import { ConfigError, loadConfig, parseConfig } from "#config/load.ts";
-import { machinesOf, patienceOf } from "#config/machines.ts";
-import { Secret } from "#config/secret.ts";
+import { Secret } from "#config/schema/secret.ts";
+import { machinesOf, patienceOf } from "#config/wire/machines.ts";
 import { editorErrors } from "./editor.ts";
 
 const env = { HOME: "/home/op", PW: "hunter2-in-env", KG: "k".repeat(21), HEX: `0x${"ab".repeat(20)}` };

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Writable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPrinter } from "#adapters/cli/mod.ts";
-import { jsonLog, terminalLog } from "#config/logging.ts";
+import { jsonLog, terminalLog } from "#config/serve/logging.ts";
 import type { Fact } from "#events";
 import { evil, foreign } from "#test/adapters/cli/evil.ts";
 import { temporaryFolder } from "#test/adapters/netboot/rig.ts";
@@ -103,7 +103,7 @@ test("only the printer that cleans each line writes to the terminal", () => {
     "adapters/cli/terminal.ts",
     "config/bin.js",
     "config/ensure.js",
-    "config/logging.ts",
+    "config/serve/logging.ts",
     "config/main.ts",
     "config/node.js",
     "config/prepare.js",

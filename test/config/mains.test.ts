@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { type ConfigError, parseConfig } from "#config/load.ts";
-import { machinesOf } from "#config/machines.ts";
 import { withMachineCsv } from "#config/schema/machines-csv.ts";
+import { machinesOf } from "#config/wire/machines.ts";
 
 const env = { PLUG: "of the plugs", A: "of PDU a", B: "of PDU b", SHORT: "short" };
 const ref = (name: string) => `"\${env:${name}}"`;

@@ -2,10 +2,10 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { judgeMissing, keepInventory } from "#config/last-inventory.ts";
-import { startServing } from "#config/live-reload.ts";
-import { loadForStart } from "#config/start.ts";
-import { noteVersions, watchConfig } from "#config/watch-config.ts";
+import { judgeMissing, keepInventory } from "#config/serve/last-inventory.ts";
+import { startServing } from "#config/serve/live-reload.ts";
+import { loadForStart } from "#config/serve/start.ts";
+import { noteVersions, watchConfig } from "#config/serve/watch-config.ts";
 import { builtinEvents, createBus, createMemoryStore, inventoryAccepted, systemClock } from "#events";
 import { eventually } from "#test/contracts/store/opened.ts";
 

@@ -5,10 +5,10 @@ import { expect, onTestFinished, test } from "vitest";
 import { createPinnedFetch } from "#adapters/http/pinned.ts";
 import { tokenDigest } from "#adapters/http/token.ts";
 import type { AuditPage, Question } from "#adapters/operator/port.ts";
-import { isFromHost, withProof } from "#config/host-proof.ts";
-import { startServing } from "#config/live-reload.ts";
 import { loadConfig } from "#config/load.ts";
 import { personLink } from "#config/person-link.ts";
+import { startServing } from "#config/serve/live-reload.ts";
+import { isFromHost, withProof } from "#config/wire/host-proof.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";
 import { tokens } from "#test/adapters/http/rig.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { checkWatts } from "#config/doctor/configuration.ts";
 import { parseConfig } from "#config/load.ts";
-import { policyOf } from "#config/policy.ts";
+import { policyOf } from "#config/wire/policy.ts";
 import { editorErrors } from "./editor.ts";
 
 const load = (text: string) => parseConfig(text, { file: "lightsout.yaml", folder: "/", env: {} });

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { readCron } from "#config/cron.ts";
 import { parseConfig } from "#config/load.ts";
-import { schedulesOf, startSchedules } from "#config/schedules.ts";
+import { readCron } from "#config/schema/cron.ts";
+import { schedulesOf, startSchedules } from "#config/wire/schedules.ts";
 import { createMemoryStore, createWorker, etcdSnapshotRequested, type Incoming, stableId } from "#events";
 import { createFakeTime, type FakeTime } from "#events/testing/mod.ts";
 import { defineFunction } from "#functions/define.ts";

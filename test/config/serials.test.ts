@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createSerialsOf } from "#config/serials.ts";
+import { createSerialsOf } from "#config/wire/serials.ts";
 import { powerKey } from "#events";
 import { mustBe } from "#functions/fragments/disks.ts";
 import { createRig } from "#test/adapters/os/talos/rig.ts";

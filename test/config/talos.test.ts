@@ -2,8 +2,8 @@ import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { checkExtensions } from "#config/doctor/configuration.ts";
 import { ConfigError, parseConfig } from "#config/load.ts";
-import { declarationsOf } from "#config/machines.ts";
-import { policyOf } from "#config/policy.ts";
+import { declarationsOf } from "#config/wire/machines.ts";
+import { policyOf } from "#config/wire/policy.ts";
 import { editorErrors } from "./editor.ts";
 
 const parse = (text: string) => {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { createTokenUses } from "#config/token-uses.ts";
+import { createTokenUses } from "#config/wire/token-uses.ts";
 import { createMemoryStore } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 

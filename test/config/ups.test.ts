@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { compose } from "#config/compose.ts";
 import { checkUps } from "#config/doctor/ups.ts";
 import { loadConfig } from "#config/load.ts";
+import { compose } from "#config/wire/compose.ts";
 import { startNut } from "#test/lab/nut.ts";
 
 async function load(status: string, off: string, domain = "ups:eaton", { isForced = false, ...variables } = {}) {

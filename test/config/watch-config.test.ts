@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { tooEarly } from "#config/live-reload.ts";
-import { watchConfig } from "#config/watch-config.ts";
+import { tooEarly } from "#config/serve/live-reload.ts";
+import { watchConfig } from "#config/serve/watch-config.ts";
 import { LightsoutError } from "#events";
 import { eventually } from "#test/contracts/store/opened.ts";
 

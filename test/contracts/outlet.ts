@@ -2,7 +2,7 @@ import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import type { OpenOutlet } from "#adapters/power/mains/outlets.ts";
 import { parseConfig } from "#config/load.ts";
-import { createMains } from "#config/powers.ts";
+import { createMains } from "#config/wire/powers.ts";
 import { type ActVerb, effectOf, GateClosedError, type Permit, systemClock } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
 import { permitFor } from "#test/adapters/power/ipmi/rig.ts";

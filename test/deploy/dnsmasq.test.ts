@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { dnsmasqOf } from "#config/declared.ts";
 import { loadConfig } from "#config/load.ts";
+import { dnsmasqOf } from "#config/wire/declared.ts";
 
 const at = (path: string) => new URL(`../../${path}`, import.meta.url);
 const secrets = { CP_01_BMC_PASSWORD: "a", R740_01_BMC_PASSWORD: "b", WS_01_BMC_PASSWORD: "c" };

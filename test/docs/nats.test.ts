@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { startServing } from "#config/live-reload.ts";
 import { parseConfig } from "#config/load.ts";
+import { startServing } from "#config/serve/live-reload.ts";
 import { startConfiguredNats } from "#test/peers/nats-server.ts";
 import { peer } from "#test/peers/peer.ts";
 

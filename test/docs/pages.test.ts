@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { startLab } from "#config/lab.ts";
+import { startLab } from "#config/demo/lab.ts";
 import { typePage } from "./typed.ts";
 
 test("the tutorial's commands print what it shows", { timeout: 600_000 }, async (context) => {

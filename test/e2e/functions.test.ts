@@ -137,7 +137,7 @@ describe.concurrent("a user's functions in their own folder", { timeout: 300_000
   test("are refused with file, line and advice for every other way in which a file can be wrong", async (context) => {
     const folders = broken.map(([files]) => folderOf(context, files));
     // In a process of its own, because loading a folder changes how the process resolves modules.
-    const code = `const { loadFunctions } = await import("${import.meta.resolve("#config/functions.ts")}");
+    const code = `const { loadFunctions } = await import("${import.meta.resolve("#config/wire/functions.ts")}");
       for (const folder of process.argv.slice(1))
         console.log(await loadFunctions(folder).then(() => "loaded", ({ code, message, hint }) => [code, message, hint].join(" ")));`;
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "--eval", code, ...folders]);

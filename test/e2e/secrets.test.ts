@@ -8,7 +8,7 @@ import { createKubernetesCluster } from "#adapters/cluster/kubernetes/mod.ts";
 import { createApp } from "#adapters/http/mod.ts";
 import type { OperatorApi } from "#adapters/operator/port.ts";
 import { parseConfig } from "#config/load.ts";
-import { openStore } from "#config/stores.ts";
+import { openStore } from "#config/wire/stores.ts";
 import { explain, systemClock } from "#events";
 import type { RackMachine } from "#test/lab/rack.ts";
 import type { RedfishBmc } from "#test/lab/redfish-bmc.ts";

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
 import { closetLine, closetRack, losses, playCloset } from "#config/demo/closet.ts";
 import { healthy } from "#config/demo/demo.ts";
+import { startLab } from "#config/demo/lab.ts";
 import { blank, playStory, type Story } from "#config/demo/ordered.ts";
-import { startLab } from "#config/lab.ts";
 
 /** One story of the demo, from its request to its end. */
 async function told(story: Story, options: { rollback?: boolean } = {}) {

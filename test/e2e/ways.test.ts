@@ -1,9 +1,9 @@
 import { describe, test } from "vitest";
 import { healthy } from "#config/demo/demo.ts";
+import { startLab } from "#config/demo/lab.ts";
 import { followAndApprove, person } from "#config/demo/ordered.ts";
-import { startLab } from "#config/lab.ts";
-import { createPins } from "#config/pins.ts";
-import { createPowers } from "#config/powers.ts";
+import { createPins } from "#config/wire/pins.ts";
+import { createPowers } from "#config/wire/powers.ts";
 import { systemClock } from "#events";
 import { createConsoles } from "#functions/operator/console.ts";
 import { backInService, recovered, scale, smallRack, startScene } from "./lab.ts";

@@ -3,9 +3,9 @@ import { flushCompileCache } from "node:module";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { createPrinter } from "#adapters/cli/mod.ts";
-import { compose } from "#config/compose.ts";
 import { loadConfig } from "#config/load.ts";
-import { jsonLog, terminalLog } from "#config/logging.ts";
+import { jsonLog, terminalLog } from "#config/serve/logging.ts";
+import { compose } from "#config/wire/compose.ts";
 import { type Clock, type RuntimeLog, systemClock } from "#events";
 
 // A worker of its own, to be killed and stopped: `worker.ts <lightsout.yaml>`. It says where it listens, and logs in both ways there are. On SIGUSR2

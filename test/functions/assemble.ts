@@ -13,19 +13,19 @@ import {
 } from "#events";
 import { createRuns } from "#events/runs.ts";
 import { createSettings } from "#events/settings.ts";
-import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
-import { createDrills } from "#functions/drills.ts";
+import { createChildRuns } from "#functions/fleet/child-runs.ts";
+import { createDrills } from "#functions/fleet/drills.ts";
+import { createHistory } from "#functions/fleet/history.ts";
+import { createRestrictions } from "#functions/fleet/restrictions.ts";
+import { createShed } from "#functions/fleet/shed.ts";
+import { createMakeSafe } from "#functions/fragments/make-safe.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
-import { createHistory } from "#functions/history.ts";
-import { createMakeSafe } from "#functions/make-safe.ts";
-import { precedence } from "#functions/precedence.ts";
-import { createRestrictions } from "#functions/restrictions.ts";
+import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { FakeWorld } from "#functions/testing/mod.ts";
-import { createShed } from "#functions/ups/shed.ts";
 
 export const storm = { share: 0.2, most: 10, windowMs: 600_000, cooldownMs: 600_000 };
 

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { findInCluster } from "#adapters/cluster/attention.ts";
 import { watchPower } from "#adapters/power/watcher.ts";
 import { type AttentionEntry, createMemoryStore, createWorker, keepAttention, type NewEntry } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
+import { findInCluster } from "#functions/recovery/attention.ts";
 import { lost, rack, startRig } from "./rig.ts";
 
 const minutes = 60_000;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { createArms } from "#adapters/netboot/arms.ts";
-import { withBudgets } from "#config/functions.ts";
+import { withBudgets } from "#config/wire/functions.ts";
 import { planEvent } from "#events";
-import { withImpliedPorts } from "#functions/deprecated.ts";
+import { withImpliedPorts } from "#functions/compat/deprecated.ts";
 import {
   type Act,
   createMemoryStore,

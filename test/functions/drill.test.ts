@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import type { FunctionSpec } from "#events";
 import drill from "#functions/drill.ts";
-import { drillLapsed } from "#functions/drills.ts";
+import { drillLapsed } from "#functions/fleet/drills.ts";
+import { trustNow } from "#functions/fleet/restrictions.ts";
 import nodeLost from "#functions/node-lost.ts";
-import { trustNow } from "#functions/restrictions.ts";
 import { lastOf, lost, type Rig, rack, shows, startRig, untouched } from "./rig.ts";
 
 const functions: readonly FunctionSpec[] = [drill, nodeLost];

@@ -5,7 +5,7 @@ import componentUpgrade from "#functions/component-upgrade.ts";
 import csrApprover from "#functions/csr-approver.ts";
 import driftCheck from "#functions/drift-check.ts";
 import driftRepair from "#functions/drift-repair.ts";
-import { createHistory } from "#functions/history.ts";
+import { createHistory } from "#functions/fleet/history.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type History } from "#functions/testing/mod.ts";
 import { notTheSameLookAgain } from "./everywhere.ts";
 import { guardsOf } from "./rig.ts";

@@ -9,8 +9,8 @@ import {
   recoveryRequested,
   stableId,
 } from "#events";
-import type { ChildRuns } from "#functions/child-runs.ts";
 import coldStart from "#functions/cold-start.ts";
+import type { ChildRuns } from "#functions/fleet/child-runs.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import recoverEach from "#functions/recover-each.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld, type History } from "#functions/testing/mod.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { createBus, type EventStore, stableId, upgradeRequested } from "#events";
-import type { ChildRuns } from "#functions/child-runs.ts";
+import type { ChildRuns } from "#functions/fleet/child-runs.ts";
 import rollout from "#functions/rollout.ts";
 import { crashEverywhere, createFakeWorld, type FakeWorld } from "#functions/testing/mod.ts";
 import { agreeing, notTheSameLookAgain } from "./everywhere.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { Machine } from "#adapters/inventory/port.ts";
-import { loadFunctions } from "#config/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { planEvent } from "#events";
-import { createPreflight } from "#functions/preflight.ts";
+import { createPreflight } from "#functions/operator/preflight.ts";
 import { type FedSite, machine, outletOf, outletsOf, pi, server, serves, startFed, startOnUps } from "./mains-site.ts";
 import { reload } from "./reload.ts";
 import { guardsOf, lost, rack, startRig } from "./rig.ts";

@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
-import { findInCluster } from "#adapters/cluster/attention.ts";
 import { keepAttention } from "#events";
 import { defineFunction, powerCycle, powerOn } from "#functions/mod.ts";
 import cycles from "#functions/power-cycle.ts";
 import switchesOff from "#functions/power-off.ts";
 import switchesOn from "#functions/power-on.ts";
 import rebuild from "#functions/rebuild.ts";
+import { findInCluster } from "#functions/recovery/attention.ts";
 import upgrade from "#functions/upgrade.ts";
 import { cluster, inService, story } from "./clusters.ts";
 import { lastOf, lost, type Rig, rack, startRig } from "./rig.ts";

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadFunctions } from "#config/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { leavesGateUnawaited } from "#events";
 import { defineEvent, defineFunction, z } from "#functions/mod.ts";
 import { startRig } from "./rig.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Contender, Entry } from "#events";
-import { precedence } from "#functions/precedence.ts";
+import { precedence } from "#functions/rules/precedence.ts";
 
 const waiting = (step: string): Entry => ({ is: "waiting", step, reason: "it is not there yet" }) as unknown as Entry;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createPreflight } from "#functions/preflight.ts";
+import { createPreflight } from "#functions/operator/preflight.ts";
 import { witnessesThatAgree } from "#functions/rules/identity.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createChildRuns } from "#functions/child-runs.ts";
 import componentUpgrade from "#functions/component-upgrade.ts";
+import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";

@@ -10,12 +10,12 @@ import {
   upgradeRequested,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
-import { createHistory } from "#functions/history.ts";
+import { createHistory } from "#functions/fleet/history.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { precedence } from "#functions/precedence.ts";
+import { precedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeWorld, createIncarnation, type FakeWorld } from "#functions/testing/mod.ts";
 import upgrade from "#functions/upgrade.ts";
 import { rebuild } from "./quorum-rebuild.ts";

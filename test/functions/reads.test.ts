@@ -5,9 +5,9 @@ import type { Inventory } from "#adapters/inventory/port.ts";
 import { createMemoryStore, createStorms, type EventStore, powerKey, recordsIn } from "#events";
 import { followLosses } from "#functions/guards/repeat.ts";
 import { readLosses } from "#functions/operator/losses.ts";
-import { readCutOff, readStorms } from "#functions/outage.ts";
+import { readCutOff, readStorms } from "#functions/recovery/outage.ts";
+import { createStormKeeper } from "#functions/recovery/storms.ts";
 import { fleet, stormsIn } from "#functions/rules/storms.ts";
-import { createStormKeeper } from "#functions/storms.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
 import { rack, startRig } from "./rig.ts";
 

@@ -2,12 +2,12 @@ import { onTestFinished } from "vitest";
 import { createWorker, type EventDefinition, type FunctionSpec } from "#events";
 import { createRuns } from "#events/runs.ts";
 import { createSettings } from "#events/settings.ts";
-import { createChildRuns } from "#functions/child-runs.ts";
 import type { Ports } from "#functions/define.ts";
-import { createDrills } from "#functions/drills.ts";
-import { createHistory } from "#functions/history.ts";
-import { precedence } from "#functions/precedence.ts";
-import { createRestrictions } from "#functions/restrictions.ts";
+import { createChildRuns } from "#functions/fleet/child-runs.ts";
+import { createDrills } from "#functions/fleet/drills.ts";
+import { createHistory } from "#functions/fleet/history.ts";
+import { createRestrictions } from "#functions/fleet/restrictions.ts";
+import { precedence } from "#functions/rules/precedence.ts";
 import { guardsOf, type Rig } from "./rig.ts";
 
 /**

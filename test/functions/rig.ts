@@ -1,6 +1,4 @@
 import { onTestFinished } from "vitest";
-import { findInCluster } from "#adapters/cluster/attention.ts";
-import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { finderOf } from "#adapters/inventory/mod.ts";
 import {
   type Approvals,
@@ -17,13 +15,15 @@ import {
 import type { Ports } from "#functions/define.ts";
 import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts";
 import nodeLost from "#functions/node-lost.ts";
-import type { Policy } from "#functions/policy.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
+import { findInCluster } from "#functions/recovery/attention.ts";
+import { createStormKeeper } from "#functions/recovery/storms.ts";
+import { watchCluster } from "#functions/recovery/watcher.ts";
+import type { Policy } from "#functions/rules/policy.ts";
 import { findInCapacity } from "#functions/scaling/attention.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
-import { createStormKeeper } from "#functions/storms.ts";
 import {
   createFakeTime,
   createFakeWorld,

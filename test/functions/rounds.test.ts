@@ -1,9 +1,9 @@
 import { expect, onTestFinished, test } from "vitest";
-import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { createMemoryStore, createWorker, type GuardSources, startRounds } from "#events";
-import { createHistory } from "#functions/history.ts";
+import { createHistory } from "#functions/fleet/history.ts";
 import nodeLost from "#functions/node-lost.ts";
-import { precedence } from "#functions/precedence.ts";
+import { watchCluster } from "#functions/recovery/watcher.ts";
+import { precedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { guardsOf, type Rig, rack, startRig, untouched } from "./rig.ts";
 

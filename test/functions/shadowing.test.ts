@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { addressed } from "#adapters/operator/submit.ts";
-import { shadowedBy, withoutNamesakes } from "#config/functions.ts";
+import { shadowedBy, withoutNamesakes } from "#config/wire/functions.ts";
 import {
   builtinEvents,
   builtinTypeOf,
@@ -17,12 +17,12 @@ import {
 } from "#events";
 import csrApprover from "#functions/csr-approver.ts";
 import driftRepair from "#functions/drift-repair.ts";
+import { isSleep } from "#functions/fleet/fleet.ts";
 import { defineFunction, z } from "#functions/mod.ts";
 import builtinCycle from "#functions/power-cycle.ts";
-import { isClusterOnly } from "#functions/precedence.ts";
 import { obeysQuietHours, sleeps } from "#functions/rules/acts.ts";
 import { budgetsOf } from "#functions/rules/budget.ts";
-import { isSleep } from "#functions/scaling/fleet.ts";
+import { isClusterOnly } from "#functions/rules/precedence.ts";
 import { createFakeTime } from "#functions/testing/mod.ts";
 import { startRig } from "./rig.ts";
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { wayText } from "#adapters/operator/machines.ts";
 import { attestedPowers } from "#adapters/power/attested.ts";
 import type { Capability } from "#adapters/power/port.ts";
-import { loadFunctions } from "#config/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { waysOf } from "#functions/rules/ways.ts";
 import type { FakeMachineOptions } from "#functions/testing/fakes.ts";
 import { lastOf, lost, type Rig, shows, startRig, untouched } from "./rig.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { clusterless } from "#config/clusterless.ts";
+import { clusterless } from "#adapters/cluster/clusterless.ts";
 import coldStart from "#functions/cold-start.ts";
 import drill from "#functions/drill.ts";
-import { drillLapsed } from "#functions/drills.ts";
+import { drillLapsed } from "#functions/fleet/drills.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { clusterless } from "#config/clusterless.ts";
+import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { parseConfig } from "#config/load.ts";
-import { openTalos } from "#config/os.ts";
+import { openTalos } from "#config/wire/os.ts";
 import coldStart from "#functions/cold-start.ts";
-import { etcdOf, pictureOf } from "#functions/etcd-picture.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
+import { etcdOf, pictureOf } from "#functions/probes/etcd-picture.ts";
 import { judgeQuorum } from "#functions/rules/etcd.ts";
 import { lastOf, lost, type Rig, rack, shows, startRig } from "./rig.ts";
 

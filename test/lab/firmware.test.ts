@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { parseConfig } from "#config/load.ts";
-import { createPowers } from "#config/powers.ts";
+import { createPowers } from "#config/wire/powers.ts";
 import { systemClock } from "#events";
 import { createSite, schematic } from "./boot-site.ts";
 import { servers } from "./rack.ts";

@@ -2,7 +2,7 @@ import type { Browser, BrowserContextOptions } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Question, Role } from "#adapters/operator/port.ts";
 import { healthy } from "#config/demo/demo.ts";
-import { type Lab, startLab } from "#config/lab.ts";
+import { type Lab, startLab } from "#config/demo/lab.ts";
 import { createReferee } from "#test/adapters/http/referee.ts";
 import { bearer, tokens } from "#test/adapters/http/rig.ts";
 import { scale, startScene } from "#test/e2e/lab.ts";

@@ -6,7 +6,7 @@ import { connect } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createNatsStore, inspectNats } from "#adapters/nats/mod.ts";
 import { doctor } from "#config/doctor/doctor.ts";
-import { createPins } from "#config/pins.ts";
+import { createPins } from "#config/wire/pins.ts";
 import { agreeOnKey } from "#events";
 import { one } from "#test/config/doctor/examined.ts";
 import { fromFile } from "./deployed-nats.ts";

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { field, items, textAt } from "#adapters/cluster/kubernetes/json.ts";
 import { workloadOf } from "#adapters/cluster/port.ts";
-import { type Lab, startLab } from "#config/lab.ts";
+import { type Lab, startLab } from "#config/demo/lab.ts";
 import { type RuntimeLog, readJournal } from "#events";
 import { createCsr, servingRequest } from "#test/lab/kube-csr.ts";
 import { OUT_OF_SERVICE, type SimNode } from "#test/lab/kube-objects.ts";

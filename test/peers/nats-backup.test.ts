@@ -3,7 +3,7 @@ import { jetstreamManager } from "@nats-io/jetstream";
 import { connect, nkeyAuthenticator } from "@nats-io/transport-node";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { inspectNats } from "#adapters/nats/mod.ts";
-import { natsAddress, openFiller } from "#config/stores.ts";
+import { natsAddress, openFiller } from "#config/wire/stores.ts";
 import { builtinEvents, createBus, powerCycle, storeFormat } from "#events";
 import { movesContract } from "#test/config/backup/moves.ts";
 import { embedded, newSite } from "#test/config/backup/site.ts";

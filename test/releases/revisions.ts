@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { loadFunctions } from "#config/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { fingerprints } from "./fingerprint.ts";
 
 /** The revision and the fingerprint of each built-in function, by its id. */

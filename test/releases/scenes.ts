@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { loadFunctions } from "#config/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import { defineEvent, type Entry, type FunctionSpec } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";

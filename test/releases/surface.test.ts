@@ -22,7 +22,7 @@ test.each(storedVersions())("the function in the manual of %s passes its own tes
   const files = readOwnFunction(version);
   for (const [name, text] of Object.entries({ ...files, "package.json": '{ "type": "module" }' })) writeFileSync(join(folder, name), text);
   // Loading the folder makes `lightsout` mean this checkout.
-  const code = `await (await import("${import.meta.resolve("#config/functions.ts")}")).loadFunctions(".");
+  const code = `await (await import("${import.meta.resolve("#config/wire/functions.ts")}")).loadFunctions(".");
     await import("./${Object.keys(files).find((name) => name.endsWith(".test.ts"))}");`;
   const { stdout } = await promisify(execFile)(process.execPath, ["--test-reporter=tap", "--input-type=module", "--eval", code], {
     cwd: folder,

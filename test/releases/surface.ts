@@ -16,7 +16,7 @@ export const parts = {
   openapi: async (root) => describeRoutes(await printed(root, "openapi")),
   configuration: async (root) => describeKeys((await load(root, "config/schema/json.ts")).jsonSchema()),
   events: async (root) => describeEvents((await load(root, "events/mod.ts")).builtinEvents),
-  functions: async (root) => describeFunctions(await (await load(root, "config/functions.ts")).loadFunctions(undefined)),
+  functions: async (root) => describeFunctions(await (await load(root, "config/wire/functions.ts")).loadFunctions(undefined)),
   metrics: async (root) => describeMetrics((await load(root, "adapters/http/metrics.ts")).exposition),
 } satisfies Record<string, (root: string) => Promise<Part>>;
 

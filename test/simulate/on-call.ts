@@ -1,5 +1,5 @@
 import type { Button, Message } from "#adapters/chat/port.ts";
-import type { Config } from "#config/schema.ts";
+import type { Config } from "#config/schema/schema.ts";
 import { type Clock, freezeReleased, holdReleased, isSameJson } from "#events";
 import { forDuration } from "./faults.ts";
 import type { Happening, Kind } from "./happenings.ts";

@@ -1,9 +1,9 @@
 import { rmSync } from "node:fs";
-import { machinesOf } from "#config/machines.ts";
-import { openSupplies } from "#config/powers.ts";
+import { machinesOf } from "#config/wire/machines.ts";
+import { openSupplies } from "#config/wire/powers.ts";
 import { createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
-import { hardwareOf } from "#functions/drills.ts";
-import { outletIds } from "#functions/mains.ts";
+import { hardwareOf } from "#functions/fleet/drills.ts";
+import { outletIds } from "#functions/probes/mains.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import { createDice } from "#test/fuzz/mutate.ts";
 import { diskInvariants, maintenanceInvariants } from "./agreed.ts";

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { machinesOf } from "#config/machines.ts";
+import { machinesOf } from "#config/wire/machines.ts";
 import { createIncidents, createMemoryStore, createRuns } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { configOf, paces, startProcess } from "./process.ts";

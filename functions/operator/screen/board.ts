@@ -12,9 +12,9 @@ import {
   readNewest,
   settingsOf,
 } from "#events";
+import type { Fleet } from "../../fleet/fleet.ts";
 import { readFacts } from "../../fleet/read-facts.ts";
 import { inCommon } from "../../rules/storms.ts";
-import type { Fleet } from "../../scaling/fleet.ts";
 import { type FleetSources, nodesSeen } from "../fleet-view.ts";
 import { siteHistory } from "./history.ts";
 import { cardOf } from "./question.ts";

@@ -19,7 +19,7 @@ import {
   switchesOn,
 } from "#events";
 import type { Ports } from "../../define.ts";
-import { dayMs } from "../../scaling/records.ts";
+import { dayMs } from "../../fleet/records.ts";
 import { drawOf, viewCapacity } from "../capacity.ts";
 
 const everyMs = 5 * 60_000;

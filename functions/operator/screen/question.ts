@@ -10,7 +10,7 @@ import {
   type RunSummary,
   waitsFor,
 } from "#events";
-import type { Member } from "../../scaling/fleet.ts";
+import type { Member } from "../../fleet/fleet.ts";
 
 /** The fields of a value from a journal; none if it is not an object. */
 export const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> => (isObject(value) ? { ...value } : {});

@@ -1,6 +1,6 @@
 import type { RunLine, ScreenApi } from "#adapters/operator/port.ts";
 import { cached, LightsoutError, type RunSummary, type RuntimeContext, readJournal } from "#events";
-import { dayMs } from "../../scaling/records.ts";
+import { dayMs } from "../../fleet/records.ts";
 import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
 import { machineHistory } from "./history.ts";

@@ -12,11 +12,11 @@ import {
   rebootLabelled,
 } from "#events";
 import type { Ports } from "../../define.ts";
+import type { Member } from "../../fleet/fleet.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/gpu-repair.ts";
 import { cutQuestion, isOfWake, takesPods } from "../../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
-import type { Member } from "../../scaling/fleet.ts";
 
 /** What each act does, in the order in which runbooks do them. */
 export const actWords: Readonly<Record<ActVerb, string>> = {

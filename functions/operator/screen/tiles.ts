@@ -1,8 +1,8 @@
 import { countsGpus } from "#adapters/cluster/port.ts";
 import { type Lamp, type MachineStatus, type Tile, type Words, wordFor } from "#adapters/operator/port.ts";
+import type { Member } from "../../fleet/fleet.ts";
 import { expectedGpus, gpuFaultOf, hasGpuDevices, type MachineFacts, missingGpus, statusOf } from "../../fleet/status.ts";
 import { judgeFault } from "../../rules/gpu-verdict.ts";
-import type { Member } from "../../scaling/fleet.ts";
 import { drawOf } from "../capacity.ts";
 
 /** Reads a time in ISO 8601, if there is one. */

@@ -1,8 +1,8 @@
 import { onTestFinished } from "vitest";
 import type { Chat, Message } from "#adapters/chat/port.ts";
 import { parseConfig } from "#config/load.ts";
-import { machinesOf } from "#config/machines.ts";
-import type { Config } from "#config/schema.ts";
+import type { Config } from "#config/schema/schema.ts";
+import { machinesOf } from "#config/wire/machines.ts";
 import { createAttention, createMemoryStore, createSettings, type EventStore, type NewEntry } from "#events";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";
 import { createPhones } from "#test/simulate/phones.ts";

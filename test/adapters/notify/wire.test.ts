@@ -5,7 +5,7 @@ import { createTestMessages } from "#adapters/notify/test-messages.ts";
 import { createHeartbeat, startWatchdog } from "#adapters/notify/watchdog.ts";
 import { Secret } from "#adapters/values.ts";
 import { parseConfig } from "#config/load.ts";
-import { openChats } from "#config/people.ts";
+import { openChats } from "#config/wire/people.ts";
 import { createMemoryStore } from "#events";
 import { createFakeTime } from "#events/testing/mod.ts";
 import { createRig } from "#test/adapters/cli/rig.ts";

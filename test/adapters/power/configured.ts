@@ -2,7 +2,7 @@ import { onTestFinished } from "vitest";
 import { stringify } from "yaml";
 import type { Os } from "#adapters/os/port.ts";
 import { parseConfig } from "#config/load.ts";
-import { createPowers } from "#config/powers.ts";
+import { createPowers } from "#config/wire/powers.ts";
 import type { ActVerb, Clock, Permit } from "#events";
 import { mintPermit } from "#events/runtime/permit.ts";
 import type { Host } from "#test/lab/host.ts";

@@ -4,7 +4,7 @@ import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type BmcKind, bmcKinds, drivers } from "#adapters/power/drivers.ts";
 import type { Capability } from "#adapters/power/port.ts";
 import { parseConfig } from "#config/load.ts";
-import { createPowers } from "#config/powers.ts";
+import { createPowers } from "#config/wire/powers.ts";
 import { type Clock, systemClock } from "#events";
 import { createAmtBmc } from "#test/lab/amt-bmc.ts";
 import { createHost, type Host } from "#test/lab/host.ts";

@@ -1,6 +1,6 @@
 import { onTestFinished } from "vitest";
+import { rememberCluster } from "#adapters/cluster/cluster-seen.ts";
 import type { Alert, Labels } from "#adapters/triggers/port.ts";
-import { rememberCluster } from "#config/cluster-seen.ts";
 import { parseConfig } from "#config/load.ts";
 import type { Rig } from "#test/functions/rig.ts";
 

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { onTestFinished, vi } from "vitest";
 import { stringify } from "yaml";
 import { createListeners } from "#adapters/http/mod.ts";
-import { compose } from "#config/compose.ts";
 import { doctor } from "#config/doctor/doctor.ts";
 import { loadConfig } from "#config/load.ts";
+import { compose } from "#config/wire/compose.ts";
 import { type Clock, createAttention, createMemoryStore } from "#events";
 
 /** Waits until the expectations in `check` hold. */

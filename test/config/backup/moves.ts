@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createArms } from "#adapters/netboot/arms.ts";
 import { dumpStore } from "#config/backup/dump.ts";
-import { keepInventory, lastInventory } from "#config/last-inventory.ts";
-import { openFiller } from "#config/stores.ts";
+import { keepInventory, lastInventory } from "#config/serve/last-inventory.ts";
+import { openFiller } from "#config/wire/stores.ts";
 import {
   allStreams,
   builtinEvents,

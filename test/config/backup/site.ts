@@ -5,7 +5,7 @@ import { createCli } from "#adapters/cli/mod.ts";
 import { backup } from "#config/backup/backup.ts";
 import { loadForStore } from "#config/backup/load.ts";
 import { restore } from "#config/backup/restore.ts";
-import { openStore } from "#config/stores.ts";
+import { openStore } from "#config/wire/stores.ts";
 import { systemClock } from "#events";
 import { newPlace } from "#test/adapters/embedded/place.ts";
 import { freePort } from "#test/peers/free-port.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createEmbeddedStore } from "#adapters/embedded/mod.ts";
-import { createPins } from "#config/pins.ts";
+import { createPins } from "#config/wire/pins.ts";
 import { systemClock } from "#events";
 import { commonName, keyPem, makeCertificate } from "#test/lab/certificate.ts";
 import { createIpmiBmc } from "#test/lab/ipmi-bmc.ts";

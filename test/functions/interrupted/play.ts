@@ -1,4 +1,4 @@
-import { loadFunctions } from "#config/functions.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
 import {
   createMemoryStore,
   type Entry,

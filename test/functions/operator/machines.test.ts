@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from "vitest";
-import { withAttestations } from "#config/attested.ts";
 import { parseConfig } from "#config/load.ts";
-import { createPowers } from "#config/powers.ts";
+import { withAttestations } from "#config/wire/attested.ts";
+import { createPowers } from "#config/wire/powers.ts";
 import { mainsGuard } from "#functions/guards/mains.ts";
 import { listMachines } from "#functions/operator/machines.ts";
 import { createRig } from "#test/adapters/power/redfish/rig.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clusterless } from "#config/clusterless.ts";
+import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { powerCycle } from "#events";
 import { defineFunction } from "#functions/define.ts";
 import { forceOff, powerOn } from "#functions/fragments/power.ts";

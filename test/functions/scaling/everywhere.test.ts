@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { createLedger, createMemoryStore, createRuns, createWorker, type EventStore, type FunctionSpec, type GuardSources } from "#events";
-import { createChildRuns } from "#functions/child-runs.ts";
+import { createChildRuns } from "#functions/fleet/child-runs.ts";
+import { createScaleRecords } from "#functions/fleet/records.ts";
 import scaleUp from "#functions/scale-up.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
-import { createScaleRecords } from "#functions/scaling/records.ts";
 import sleep from "#functions/sleep.ts";
 import { crashEverywhere, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
 import wake from "#functions/wake.ts";

@@ -1,4 +1,4 @@
-import { isBuiltin } from "#config/functions.ts";
+import { isBuiltin } from "#config/wire/functions.ts";
 import { createOperatorApi, type OperatorOptions } from "#functions/operator/operator.ts";
 import { createScreen } from "#functions/operator/screen/screen.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";

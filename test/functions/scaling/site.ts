@@ -1,7 +1,7 @@
 import { onTestFinished } from "vitest";
 import { watchPower } from "#adapters/power/watcher.ts";
-import { loadFunctions } from "#config/functions.ts";
-import type { Policy, Scale } from "#functions/policy.ts";
+import { loadFunctions } from "#config/wire/functions.ts";
+import type { Policy, Scale } from "#functions/rules/policy.ts";
 import { type Rig, startRig } from "../rig.ts";
 
 export const minutes = 60_000;

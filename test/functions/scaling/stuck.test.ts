@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { createScaleRecords } from "#functions/fleet/records.ts";
 import { createPlanner } from "#functions/scaling/planner.ts";
-import { createScaleRecords } from "#functions/scaling/records.ts";
 import { startScaler } from "#functions/scaling/scaler.ts";
 import { planWakes } from "#functions/scaling/up.ts";
 import { podsOf, shapeOf } from "../shapes.ts";

@@ -1,18 +1,18 @@
 import { onTestFinished } from "vitest";
-import { watchCluster } from "#adapters/cluster/watcher.ts";
 import { watchPower } from "#adapters/power/watcher.ts";
 import { createMemoryStore, createWorker } from "#events";
 import { createIncarnation } from "#events/testing/incarnation.ts";
 import batteryBack from "#functions/battery-back.ts";
 import batteryOff from "#functions/battery-off.ts";
 import type { Ports } from "#functions/define.ts";
+import { createShed } from "#functions/fleet/shed.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
 import powerOn from "#functions/power-on.ts";
-import { precedence } from "#functions/precedence.ts";
+import { watchCluster } from "#functions/recovery/watcher.ts";
 import { fedBy, type UpsPolicy } from "#functions/rules/battery.ts";
+import { precedence } from "#functions/rules/precedence.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeMachineOptions } from "#functions/testing/mod.ts";
-import { createShed } from "#functions/ups/shed.ts";
 import { watchUps } from "#functions/ups/watcher.ts";
 import { guardsOf } from "../rig.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clusterless } from "#config/clusterless.ts";
+import { clusterless } from "#adapters/cluster/clusterless.ts";
 import { createMemoryStore, systemClock } from "#events";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createFakeTime, createFakeWorld } from "#functions/testing/mod.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { parseConfig } from "#config/load.ts";
-import { createPowers } from "#config/powers.ts";
+import { createPowers } from "#config/wire/powers.ts";
 import { createFakeWorld } from "#functions/testing/mod.ts";
 import { createRig as createRedfishRig } from "#test/adapters/power/redfish/rig.ts";
 import { eventually } from "#test/eventually.ts";

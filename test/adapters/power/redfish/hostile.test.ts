@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { earlyLogin } from "#config/powers.ts";
+import { earlyLogin } from "#config/wire/powers.ts";
 import { hostileLog } from "#test/lab/redfish-hostile.ts";
 import { createRig, type Rig, rejection } from "./rig.ts";
 

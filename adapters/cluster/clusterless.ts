@@ -1,0 +1,55 @@
+import { DeviceError } from "#events";
+import type { Scheduling } from "../scheduling/port.ts";
+import type { Cluster } from "./port.ts";
+
+/** Always throws `LO_CLUSTER_UNREACHABLE`, because no cluster is configured. */
+export const noCluster = async (target: string): Promise<never> => {
+  throw new DeviceError("LO_CLUSTER_UNREACHABLE", { target, operation: "ask the cluster", effect: "none" }, "no cluster is configured", {
+    hint: "Write cluster.kubeconfig in lightsout.yaml",
+  });
+};
+
+/** Used if no cluster is configured: machines have no Nodes, and calls that need a cluster fail. */
+export const clusterless: Cluster = {
+  absent: true,
+  node: async () => undefined,
+  nodes: async () => [],
+  cordon: noCluster,
+  uncordon: async () => "theirs",
+  drain: noCluster,
+  pods: async () => [],
+  replicas: async () => new Map(),
+  attachments: async () => [],
+  taintOutOfService: noCluster,
+  untaintOutOfService: noCluster,
+  keepGpuPodsOff: noCluster,
+  liftGpuTaint: async () => undefined,
+  unlabel: async () => undefined,
+  report: async () => undefined,
+  settle: noCluster,
+  writersOf: async () => [],
+  load: () => noCluster("cluster"),
+  servingRequests: async () => [],
+  approveServing: ({ name }) => noCluster(name),
+  apply: () => noCluster("cluster"),
+  version: () => noCluster("cluster"),
+  components: async () => [],
+  gpuTaints: async () => [],
+  draGpus: async () => 0,
+  watchGpuTaints: async () => undefined,
+  watch: async () => async () => undefined,
+  seen: () => undefined,
+};
+
+/** Used if no cluster is configured: nothing is known about pods, and there is no Node to save. */
+export const noScheduling: Scheduling = {
+  watch: async () => async () => undefined,
+  seen: () => undefined,
+  pod: noCluster,
+  selects: () => false,
+  saveNode: async () => undefined,
+  deleteNode: noCluster,
+  setProviderId: noCluster,
+  undoAutoscaler: noCluster,
+  restoreNode: noCluster,
+};

@@ -1,0 +1,101 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { nvidiaModules } from "#adapters/machineconfig/mod.ts";
+import type { RuntimeLog } from "#events";
+import { steadyClock } from "#events/testing/mod.ts";
+import { type AdjustableClock, adjustableClock } from "#test/lab/adjustable-clock.ts";
+import { createRack, type Rack, type RackMachine } from "#test/lab/rack.ts";
+import { parseConfig } from "../load.ts";
+import { compose, type Lightsout } from "../wire/compose.ts";
+
+/** How much faster than real time the lab runs by default. */
+export const labSpeed = 20;
+
+/** Lightsout with a simulated rack of its own. */
+export interface Lab {
+  readonly clock: AdjustableClock;
+  readonly rack: Rack;
+  readonly lightsout: Lightsout;
+  close(): Promise<void>;
+}
+
+/**
+ * The configuration of Talos, netboot and the cluster that a person would write for this rack. It declares what the rack already runs, and
+ * the files that it needs are written to `folder`.
+ */
+function declared(rack: Rack, folder: string) {
+  const write = (name: string, text: string) => {
+    writeFileSync(join(folder, name), text, { mode: 0o600 });
+    return `./${name}`;
+  };
+  const network = { apiVersion: "apps/v1", kind: "DaemonSet", metadata: { name: "lab-cni", namespace: "kube-system" } };
+  return {
+    talos: {
+      talosconfig: write("talosconfig", rack.talosconfig),
+      base: { controlPlane: write("controlplane.yaml", rack.base("control-plane")), worker: write("worker.yaml", rack.base("worker")) },
+      version: "v1.13.9",
+      kubernetes: "v1.36.3",
+    },
+    netboot: { listen: "127.0.0.1:0", assets: "./assets", source: `${rack.assets.url}/image` },
+    snapshots: { to: "./snapshots" },
+    cluster: { kubeconfig: write("kubeconfig", rack.kubeconfig) },
+    cni: { manifests: [write("cni.yaml", JSON.stringify(network))] },
+    storage: "none",
+    serving: "approve",
+    upgrade: { soak: "1m", within: "15m" },
+  };
+}
+
+/**
+ * Starts the lab: simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from
+ * the start.
+ * @param store `embedded` (a temporary file; the default) or the URL of a NATS server
+ * @param scale how much faster than real time the machines and the runtime run; default 20
+ * @param stopFile default: a file in the lab's temporary folder
+ * @param machines default: seven servers, all installed
+ * @param more further keys of `lightsout.yaml`
+ * @param env the secrets that `more` refers to
+ * @param cluster starts another cluster for the rack, and returns its kubeconfig
+ */
+export async function startLab(options: {
+  log: RuntimeLog;
+  store?: string;
+  listen?: string;
+  scale?: number;
+  stopFile?: string;
+  machines?: readonly RackMachine[];
+  more?: Readonly<Record<string, unknown>>;
+  env?: Readonly<Record<string, string>>;
+  cluster?: (rack: Rack) => Promise<string>;
+}): Promise<Lab> {
+  const { log, store = "embedded", listen = "127.0.0.1:0", scale = labSpeed, stopFile = "./STOP" } = options;
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
+  const clock = adjustableClock(steadyClock(1), scale);
+  const rack = await createRack({ scale, clock, ...(options.machines && { machines: options.machines }) });
+  const written = store === "embedded" ? `{ embedded: { path: ${join(folder, "lab.db")} } }` : store;
+  try {
+    const moreOf = ({ gpus = 0, name }: RackMachine) => ({
+      talos: { ...rack.declared(name), ...(gpus > 0 && { modules: nvidiaModules }) },
+    });
+    const yaml = rack.yaml({ store: written, listen, more: { ...declared(rack, folder), stopFile, ...options.more }, moreOf });
+    const config = parseConfig(yaml, { file: "the lab's configuration", folder, env: { ...rack.env, ...options.env } });
+    const lightsout = await compose(config, {
+      log,
+      clock,
+      osAddress: rack.osAddress,
+      kubeconfigText: (await options.cluster?.(rack)) ?? rack.kubeconfig,
+    });
+    rack.bootFrom(lightsout.bootUrl);
+    const close = async () => {
+      await lightsout.close();
+      await rack.close();
+      rmSync(folder, { recursive: true, force: true });
+    };
+    return { clock, rack, lightsout, close };
+  } catch (error) {
+    await rack.close();
+    rmSync(folder, { recursive: true, force: true });
+    throw error;
+  }
+}

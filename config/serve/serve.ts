@@ -1,0 +1,116 @@
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { machineTable } from "#adapters/cli/mod.ts";
+import { createPause, explain, LightsoutError, listed, type RuntimeLog, type Trust } from "#events";
+import { viewFleet } from "#functions/operator/fleet-view.ts";
+import { trustedNow } from "#functions/operator/machine-state.ts";
+import type { Lightsout } from "../wire/compose.ts";
+import { startServing } from "./live-reload.ts";
+import { loadForStart } from "./start.ts";
+import { type FileVersions, fingerprintHint, noteVersions, watchConfig } from "./watch-config.ts";
+
+/** `lightsout serve`: serves a configuration until stopped, and reloads the file when it changes. */
+export async function serve(options: {
+  config: string;
+  /** The id of a file that a person accepts although it lacks machines. */
+  accept?: string | undefined;
+  log: RuntimeLog;
+  out: (line: string) => void;
+  /** Listen address that overrides the configured one. */
+  listen?: string | undefined;
+}): Promise<void> {
+  const { log, out, listen } = options;
+  if (!existsSync(options.config)) {
+    throw new LightsoutError("LO_CONFIG", `There is no configuration to serve: ${resolve(options.config)} does not exist`, {
+      hint: "Create one with: lightsout init; or name yours with --config. To try Lightsout on simulated machines: lightsout demo",
+    });
+  }
+  const stopping = stopSignal();
+  const read: FileVersions = new Map();
+  const { choose, first } = loadForStart(options.config, { env: process.env, onFile: noteVersions(read), log, accept: options.accept });
+  const serving = await startServing(first, { log, listen, drills: true, choose });
+  const stopFollowing = watchConfig(options.config, serving, { log, read });
+  printAddress(serving.lightsout, out);
+  const printed = printTrust(serving.lightsout, out)
+    .then(() => printFirstSteps(serving.lightsout, out))
+    .catch((error) => out(`The rack cannot be shown: ${explain(error)}`));
+  await Promise.race([printed, stopping]);
+  await stopping;
+  out("stopping after the acts in progress");
+  await stopFollowing();
+  await serving.close();
+  // Everything is stored by now. A connection that opened during the stop, or a timer of a site's function, must not keep the process.
+  setTimeout(() => {
+    log.note("warn", `ending with these still open: ${listed(process.getActiveResourcesInfo())}`);
+    process.exit();
+  }, 2000).unref();
+}
+
+const meanings: Readonly<Record<Trust, string>> = {
+  observe: "Lightsout shows what it would do, and does nothing",
+  ask: "Lightsout asks a person before it acts",
+  auto: "Lightsout acts by itself",
+};
+
+/** Prints the trust in force. It differs from the file after `lightsout trust`, and for `auto` without a valid drill. */
+async function printTrust({ inventory, ports, worker: { runs, runtime } }: Lightsout, out: (line: string) => void): Promise<void> {
+  const fleet = await viewFleet({ runtime, runs, ports }, []);
+  const pause = createPause();
+  const rows = [];
+  for (const machine of inventory.machines()) {
+    rows.push({ name: machine.name, ...(await trustedNow(machine, fleet, true)) });
+    await pause();
+  }
+  for (const [trust, meaning] of Object.entries(meanings)) {
+    const names = rows.flatMap(({ name, trustInForce }) => (trustInForce === trust ? name : []));
+    if (names.length > 0) out(`${trust}: ${listed(names)} (${meaning})`);
+  }
+  const lowered = rows.flatMap(({ name, trust, trustInForce }) => (trust === trustInForce ? [] : name));
+  if (lowered.length > 0) out(`auto is set for ${listed(lowered)}, but counts as ask without a valid drill`);
+}
+
+/**
+ * If all machines are still on trust `observe`, nobody has approved the rack yet. Then this prints the rack and the next steps for a
+ * person. Serving does not wait for it: if it fails, the caller prints the error and continues.
+ */
+async function printFirstSteps({ inventory, machines }: Lightsout, out: (line: string) => void): Promise<void> {
+  // A longer list would not be read.
+  if (inventory.machines().length > 50) return;
+  const rack = await machines();
+  if (rack.some(({ trustInForce }) => trustInForce !== "observe")) return;
+  for (const line of machineTable(rack, { columns: process.stdout.columns || 120 })) out(line);
+  for (const line of next) out(line);
+}
+
+const next = [
+  "",
+  "Lightsout does nothing to any of them until you allow it. Next steps:",
+  "  lightsout doctor                   what is wrong, and what to do about it",
+  "  lightsout identify <machine>       blink its light, to find it in the rack",
+  "  lightsout why <machine>            what Lightsout would do to it, and what each guard says",
+  "  lightsout trust pool <pool> ask    let Lightsout act after it has asked you",
+  "  lightsout drill <machine>          measure how it goes off and comes back; then set trust to auto",
+];
+
+/** Prints where Lightsout answers. */
+export function printAddress(lightsout: Lightsout, out: (line: string) => void): void {
+  out(`Lightsout ${lightsout.inventory.site} serves at ${lightsout.url}`);
+  if (lightsout.fingerprint !== undefined) out(fingerprintHint(lightsout.fingerprint));
+}
+
+/**
+ * Resolves at the first SIGINT or SIGTERM. A second one ends the process at once. Signals within 500 ms of the first count as the same one,
+ * because a terminal sends the signal to every process, and a launcher forwards it as well.
+ */
+export function stopSignal(): Promise<void> {
+  return new Promise((resolve) => {
+    let asked: number | undefined;
+    const stop = () => {
+      if (asked !== undefined && performance.now() - asked > 500) process.exit(130);
+      asked ??= performance.now();
+      resolve();
+    };
+    process.on("SIGINT", stop);
+    process.on("SIGTERM", stop);
+  });
+}

@@ -1,0 +1,112 @@
+import { createHash } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
+import { stat } from "node:fs/promises";
+import { resolve } from "node:path";
+import { explain, LightsoutError, type RuntimeLog, type Stop, startPolling, systemClock } from "#events";
+import { type LoadedConfig, loadConfig } from "../load.ts";
+import { machinesMissing } from "./last-inventory.ts";
+import { type Serving, tooEarly } from "./live-reload.ts";
+
+/** If machines are missing from a CSV file, it counts as half written until it is unchanged for this many checks. */
+const checksUntilComplete = 30;
+
+/**
+ * Reloads the configuration on SIGHUP, when a person accepts a refused file, and when the content, mode or owner of one of its files has
+ * changed: the configuration itself, or the CSV file with its machines. Reloads run one after another, and the last one wins. If the new
+ * configuration cannot be read or used, the reason is logged and the old one stays in use.
+ *
+ * @param options.everyMs how often to check the files; default 1 s. Unlike change notifications, polling works on every file system
+ * @param options.read the files of the configuration in use, as they were when they were read; default: `file` as it is now
+ */
+export function watchConfig(
+  file: string,
+  serving: Pick<Serving, "replace" | "outdated" | "accepted"> & { readonly lightsout: Pick<Serving["lightsout"], "fingerprint"> },
+  options: { log: Pick<RuntimeLog, "note">; everyMs?: number; read?: FileVersions },
+): Stop {
+  const { log, everyMs = 1000, read = new Map([[resolve(file), versionOf(file)]]) } = options;
+  let working: Promise<void> = Promise.resolve();
+  let stopped = false;
+  /** Timer that retries a configuration that could not be used yet. */
+  let again: NodeJS.Timeout | undefined;
+  let logged: string | undefined;
+  /** The last seen state of the files, and for how many checks it has been unchanged. */
+  let seen = "";
+  let checks = 0;
+
+  const reload = async (why: string): Promise<void> => {
+    if (stopped) return;
+    clearTimeout(again);
+    let loaded: LoadedConfig | undefined;
+    try {
+      loaded = loadConfig(file, { env: process.env, onFile: noteVersions(read) });
+      const before = serving.lightsout.fingerprint;
+      const { config, inventory } = loaded;
+      const changes = await serving.replace(config, { ...inventory, unfinished: inventory.file !== file && checks < checksUntilComplete });
+      log.note("info", `${why}: ${file} is in use${changes.length === 0 ? ", and changes nothing" : `: it ${changes.join("; ")}`}`);
+      const { fingerprint } = serving.lightsout;
+      if (fingerprint !== undefined && fingerprint !== before) log.note("warn", `The API has a new key. ${fingerprintHint(fingerprint)}`);
+    } catch (error) {
+      const code = error instanceof LightsoutError ? error.code : undefined;
+      if (code === tooEarly) again = setTimeout(() => queue("tried again"), 10 * everyMs).unref();
+      const reason = explain(error);
+      // Log the reason only once, not for every retry.
+      if (code !== tooEarly || reason !== logged) {
+        log.note(
+          code === tooEarly ? "warn" : "error",
+          `${why}: ${file} is not used, and the previous configuration stays in use: ${reason}`,
+        );
+      }
+      logged = reason;
+      serving.outdated({ why: reason, ...(code === machinesMissing && loaded && { accept: loaded.inventory.id }) });
+    }
+  };
+  const queue = (why: string) => {
+    working = working.then(() => reload(why));
+    return working;
+  };
+  const check = async () => {
+    const now = (await Promise.all([...read.keys()].map(fileVersion))).join("\n");
+    checks = now === seen ? checks + 1 : 0;
+    seen = now;
+    // A file that differs at each check is still being written.
+    if (checks === 1 && [...read].some(([path, version]) => versionOf(path) !== version)) await queue("changed");
+    else if (await serving.accepted().catch(() => false)) await queue("accepted");
+  };
+  const hangUp = () => void queue("SIGHUP");
+  process.on("SIGHUP", hangUp);
+  const stopPolling = startPolling(systemClock, check, () => everyMs);
+  return async () => {
+    stopped = true;
+    clearTimeout(again);
+    process.off("SIGHUP", hangUp);
+    await stopPolling();
+    await working;
+  };
+}
+
+/** The message that tells people which fingerprint to expect when they log in. */
+export const fingerprintHint = (fingerprint: string) => `Compare the fingerprint of its certificate at \`lightsout login\`: ${fingerprint}`;
+
+/** The files of a configuration by path, with the version of each. */
+export type FileVersions = Map<string, string | undefined>;
+
+/** For `loadConfig`: notes the version of each file before it is read, so that no later change is missed. */
+export const noteVersions = (versions: FileVersions) => (path: string) => void versions.set(path, versionOf(path));
+
+/** The mode, owner and content of a file. A change in any of them triggers a reload. `undefined` if the file cannot be read. */
+function versionOf(path: string): string | undefined {
+  try {
+    const found = statSync(path);
+    // A pipe can be read only once.
+    const content = found.isFile() ? createHash("sha256").update(readFileSync(path)).digest("hex") : "";
+    return `${found.mode}/${found.uid}/${found.gid} ${content}`;
+  } catch {
+    return undefined;
+  }
+}
+
+/** A value that changes whenever the file is written or replaced. */
+async function fileVersion(path: string): Promise<string> {
+  const found = await stat(path).catch(() => undefined);
+  return found ? [found.mtimeMs, found.ctimeMs, found.size, found.ino].join(" ") : "";
+}

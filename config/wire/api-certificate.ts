@@ -1,0 +1,135 @@
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { isIP } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
+import { createKey, fingerprintOf, type KeyPair, readPair } from "#adapters/http/certificate.ts";
+import { writePrivate } from "#adapters/private-file.ts";
+import { isLoopback } from "#adapters/url-host.ts";
+import { type Clock, explain, jittered, LightsoutError, type RuntimeLog, type Stop, startPolling } from "#events";
+import type { ApiTls } from "../schema/http.ts";
+
+export interface ApiCertificate {
+  readonly pair: KeyPair;
+  /** People compare this fingerprint at `lightsout login`. Only set if Lightsout made the certificate itself. */
+  readonly fingerprint?: string;
+  /**
+   * Checks every minute for a new certificate, renews a self-signed one if due, and passes it to `use`. If that fails, the error is logged
+   * and the old certificate stays in use.
+   */
+  follow(use: (pair: KeyPair) => void): Stop;
+}
+
+/** Returns `undefined` if the API is served without TLS. */
+export async function openCertificate(
+  tls: ApiTls,
+  options: { host: string; clock: Clock; log: Pick<RuntimeLog, "note"> },
+): Promise<ApiCertificate | undefined> {
+  const { clock, host, log } = options;
+  if (!hasTls(tls, host)) return undefined;
+  const names = namesOf(host);
+  const read = () => (tls.kind === "files" ? readFiles(tls) : keepOwn(tls.file, names, clock.now()));
+  const pair = await read();
+  return {
+    pair,
+    ...(tls.kind === "self-signed" && { fingerprint: fingerprintOf(readPair(pair)) }),
+    follow(use) {
+      let [used, logged] = [pair, ""];
+      const check = async () => {
+        try {
+          const now = await read();
+          if (now.cert === used.cert && now.key === used.key) return;
+          use(now);
+          used = now;
+          log.note("info", `the API uses a new certificate, valid until ${readPair(now).validTo}`);
+        } catch (error) {
+          // The certificate and its key may not match until both files are written. The next check tries again.
+          const why = explain(error);
+          if (why !== logged) log.note("warn", `the API keeps its current certificate: ${why}`);
+          logged = why;
+        }
+      };
+      return startPolling(clock, check, jittered(60_000));
+    },
+  };
+}
+
+/** Reads the current certificate file. Returns `undefined` if it is missing or unreadable. Never creates a certificate. */
+export async function readCertificate(tls: Exclude<ApiTls, { kind: "off" }>): Promise<X509Certificate | undefined> {
+  const text = await readText(tls.kind === "files" ? tls.cert : tls.file).catch(() => undefined);
+  try {
+    return text === undefined ? undefined : new X509Certificate(text.slice(text.indexOf("-----BEGIN CERTIFICATE")));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether the API uses TLS when it listens on `host`. */
+export const hasTls = (tls: ApiTls, host: string): tls is Exclude<ApiTls, { kind: "off" }> =>
+  tls.kind === "files" || (tls.kind === "self-signed" && (tls.asked || !isLoopback(host)));
+
+async function readFiles(tls: Extract<ApiTls, { kind: "files" }>): Promise<KeyPair> {
+  const pair = { cert: (await readText(tls.cert)) ?? "", key: (await readText(tls.key)) ?? "" };
+  readPair(pair);
+  return pair;
+}
+
+/** Returns `undefined` if the file does not exist. */
+const readText = (file: string): Promise<string | undefined> =>
+  readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT") return undefined;
+    throw new LightsoutError("LO_HTTP_CERTIFICATE", `${file} cannot be read (${error.code})`, {
+      hint: "The user that runs Lightsout must be able to read it",
+    });
+  });
+
+const validDays = 3650;
+const renewBeforeMs = 90 * 86_400_000;
+
+/**
+ * Reads Lightsout's own certificate from `file`, and creates or renews it if needed. Renewal keeps the key, because clients pin the key.
+ */
+async function keepOwn(file: string, names: readonly string[], now: number): Promise<KeyPair> {
+  const kept = await readOwn(file);
+  if (kept?.cert !== undefined) {
+    const pair = { cert: kept.cert, key: kept.key };
+    const read = readPair(pair);
+    if (read.subject !== "CN=Lightsout") {
+      throw new LightsoutError("LO_HTTP_CERTIFICATE", `${file} contains a certificate that Lightsout did not create`, {
+        hint: "Name it in http.tls as cert and key: Lightsout does not overwrite those files",
+      });
+    }
+    const covered = names.every((name) => (isIP(name) ? read.checkIP(name) : read.checkHost(name)) !== undefined);
+    if (covered && read.validToDate.getTime() - now > renewBeforeMs) return pair;
+  }
+  const key = kept?.key ?? createKey();
+  const { signOwn } = await import("#adapters/http/self-signed.ts");
+  const cert = signOwn(key, { names, now, days: validDays });
+  await writePrivate(file, key + cert).catch((error: unknown) => {
+    throw new LightsoutError("LO_HTTP_CERTIFICATE", `the API's own certificate cannot be saved: ${explain(error)}`, {
+      hint: "In http.tls: { selfSigned: <path> }, name a file that Lightsout may write",
+    });
+  });
+  return { cert, key };
+}
+
+/** Returns `undefined` if the file does not exist yet. */
+async function readOwn(file: string): Promise<{ readonly key: string; readonly cert: string | undefined } | undefined> {
+  const text = await readText(file);
+  if (text === undefined) return undefined;
+  const blocks = text.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
+  const key = blocks.find((block) => block.includes("PRIVATE KEY"));
+  if (key !== undefined) return { key, cert: blocks.find((block) => block.includes("BEGIN CERTIFICATE")) };
+  throw new LightsoutError("LO_HTTP_CERTIFICATE", `${file} contains no private key`, {
+    hint: "Restore the old file, or remove it: Lightsout then creates a new key, and everybody must log in again",
+  });
+}
+
+/**
+ * The names and addresses that the certificate covers: those of this host, or only `host` if the API listens on one address. Names that are
+ * not valid in DNS are left out, because a certificate cannot contain them.
+ */
+function namesOf(host: string): readonly string[] {
+  const all = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
+  const outer = ["0.0.0.0", "::"].includes(host) ? all.filter((address) => !address.startsWith("fe80:")) : [host];
+  return [...new Set(["localhost", "127.0.0.1", "::1", hostname(), ...outer])].filter((name) => isIP(name) || /^[a-z0-9.-]+$/i.test(name));
+}

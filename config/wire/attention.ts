@@ -1,0 +1,129 @@
+import { hostname } from "node:os";
+import { credentialOf } from "#adapters/cluster/kubernetes/mod.ts";
+import type { TalosMachines } from "#adapters/os/port.ts";
+import { isOfSite } from "#adapters/snapshots/mod.ts";
+import type { Snapshots } from "#adapters/snapshots/port.ts";
+import { type Clock, type EventStore, explain, listed, machinesOfWorkers, type NewEntry, type Source } from "#events";
+import { readCron } from "../schema/cron.ts";
+import type { Config } from "../schema/schema.ts";
+import { acceptCommand } from "../serve/last-inventory.ts";
+
+const hourMs = 3_600_000;
+const askMs = 10_000;
+
+/** Calls `find` at most once an hour, and returns its last result in between. */
+function hourly(clock: Clock, find: () => Promise<readonly NewEntry[]>): Source {
+  let calledAt = Number.NEGATIVE_INFINITY;
+  let found: readonly NewEntry[] = [];
+  return async () => {
+    if (clock.mono() - calledAt < hourMs) return found;
+    calledAt = clock.mono();
+    found = await find();
+    return found;
+  };
+}
+
+/** Reports when the last scheduled snapshot of etcd is missing. Lists the stored snapshots once an hour. */
+export function missingSnapshots(
+  { site, snapshots, timezone }: Pick<Config, "site" | "snapshots" | "timezone">,
+  kept: Snapshots,
+  clock: Clock,
+): Source {
+  const times = snapshots?.schedule === undefined ? undefined : readCron(snapshots.schedule, timezone);
+  const began = clock.now();
+  return hourly(clock, async () => {
+    if (!times) return [];
+    // A snapshot that was due less than an hour ago may still be running.
+    const due = times.last(clock.now() - hourMs);
+    try {
+      const newest = (await kept.list(AbortSignal.timeout(askMs))).find(({ name }) => isOfSite(name, site));
+      return due !== undefined && (newest?.at ?? began) < due ? [tooOld(newest?.at, due)] : [];
+    } catch (error) {
+      return [unreadable(error)];
+    }
+  });
+}
+
+const unreadable = (error: unknown): NewEntry => ({
+  id: "snapshots",
+  severity: "normal",
+  what: "Lightsout cannot check the snapshots of etcd: their storage does not answer",
+  why: explain(error),
+  machines: [],
+  commands: ["lightsout doctor", "lightsout snapshot"],
+});
+
+const tooOld = (newest: number | undefined, due: number): NewEntry => ({
+  id: "snapshots",
+  severity: "normal",
+  what: `No snapshot of etcd has been taken since ${newest === undefined ? "the start" : new Date(newest).toISOString()}`,
+  why: `One was due at ${new Date(due).toISOString()}`,
+  machines: [],
+  commands: ["lightsout runs --function etcd-snapshot", "lightsout snapshot"],
+});
+
+const dayMs = 24 * hourMs;
+const soonMs = 30 * dayMs;
+
+/** Reports certificates in the talosconfig and the kubeconfig that expire within 30 days. */
+export function expiringLogins({ cluster, talos }: Pick<Config, "cluster" | "talos">, machines: TalosMachines, clock: Clock): Source {
+  const ends = (): readonly (readonly [string, number | undefined])[] => {
+    const { context, kubeconfig: file } = cluster ?? {};
+    return [
+      ...(talos?.talosconfig === undefined ? [] : [["talosconfig", machines.credential().expiresAt] as const]),
+      ...(file === undefined ? [] : [["kubeconfig", credentialOf({ file, ...(context !== undefined && { context }) }).expiresAt] as const]),
+    ];
+  };
+  return hourly(clock, async () =>
+    ends().flatMap(([name, end = Number.POSITIVE_INFINITY]) => (end - clock.now() > soonMs ? [] : [expiringLogin(name, end, clock.now())])),
+  );
+}
+
+const expiringLogin = (name: string, end: number, now: number): NewEntry => ({
+  id: `certificate/${name}`,
+  severity: end - now > 3 * dayMs ? "normal" : "urgent",
+  what: `The login in the ${name} ${end > now ? "expires" : "expired"} on ${new Date(end).toISOString().slice(0, 10)}: without a new one Lightsout has no access`,
+  machines: [],
+  commands: ["lightsout doctor"],
+});
+
+/** Reports workers that know different machines. That is normal while a new file is copied from host to host. */
+export async function differentMachines(store: Pick<EventStore, "kv">): ReturnType<Source> {
+  const known = [...(await machinesOfWorkers(store)).values()].filter((machines) => machines !== undefined);
+  const groups = [...Map.groupBy(known, ({ digest }) => digest).values()];
+  if (groups.length < 2) return [];
+  const lines = groups.map((group) => `${group[0]?.count} machines on ${listed([...new Set(group.map(({ host }) => host))])}`);
+  return [
+    {
+      id: "workers",
+      severity: "normal",
+      what: "The workers do not know the same machines, so a recovery or an order can fail: give every host the same configuration",
+      why: `Their names, BMCs, GPUs or access to Talos differ: ${lines.toSorted().join("; ")}`,
+      machines: [],
+      commands: ["lightsout config check"],
+      afterMs: 15 * 60_000,
+    },
+  ];
+}
+
+/** Why the newest configuration is not in use. */
+export interface RefusedConfig {
+  readonly why: string;
+  /** The id of its machine file, if the file was refused for missing machines. A person can accept it by this id. */
+  readonly accept?: string;
+}
+
+/** Reports a changed configuration that this process cannot use. */
+export const refusedConfiguration = (refused: RefusedConfig | undefined): readonly NewEntry[] =>
+  refused === undefined
+    ? []
+    : [
+        {
+          id: `configuration/${hostname()}`,
+          severity: "normal",
+          what: `Lightsout on ${hostname()} cannot use its changed configuration, and continues with the previous one`,
+          why: refused.why,
+          machines: [],
+          commands: ["lightsout config check", ...(refused.accept === undefined ? [] : [acceptCommand(refused.accept)])],
+        },
+      ];

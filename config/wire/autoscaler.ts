@@ -1,0 +1,36 @@
+import { type Servers, serveGroups } from "#adapters/autoscaler/serve.ts";
+import type { Listeners } from "#adapters/http/mod.ts";
+import type { OperatorApi } from "#adapters/operator/port.ts";
+import { submitEvent } from "#adapters/operator/submit.ts";
+import { explain, jittered, RefusedError, type RuntimeContext, type Stop, startPolling, systemClock } from "#events";
+import { startNodeGroups } from "#functions/autoscaler/node-groups.ts";
+import type { Ports } from "#functions/define.ts";
+import type { AutoscalerConfig } from "../schema/autoscaler.ts";
+import { readMutualTls } from "./autoscaler-tls.ts";
+import { ingressName } from "./ingress.ts";
+
+/** Configurations that share their listeners share these too, so a reload closes no connection. */
+const shared = new WeakMap<Listeners, Servers>();
+
+/** Serves cluster-autoscaler, which has the role of an operator. */
+export async function serveAutoscaler(
+  config: AutoscalerConfig,
+  parts: { runtime: RuntimeContext; ports: Ports; operator: OperatorApi; listeners: Listeners; started: (stop: Stop) => void },
+): Promise<void> {
+  const { listeners, operator, ports, runtime, started } = parts;
+  const { tls } = config;
+  const sender = { origin: "operator", actor: "cluster-autoscaler", ingress: ingressName("grpc") } as const;
+  const groups = startNodeGroups(runtime, ports, (event) =>
+    submitEvent(operator, { ...event, ...sender }, (role, what) => {
+      if (role === "admin") throw new RefusedError(`${what} is not allowed to cluster-autoscaler`);
+    }),
+  );
+  started(groups.close);
+  const servers: Servers = shared.get(listeners) ?? new Map();
+  shared.set(listeners, servers);
+  const served = await serveGroups(groups, { ...config, tls: tls && (await readMutualTls(tls)) }, servers);
+  started(served.close);
+  if (!tls) return;
+  const warn = (error: unknown) => runtime.log.note("warn", `the earlier certificates stay in use: ${explain(error)}`);
+  started(startPolling(systemClock, () => readMutualTls(tls).then(served.renew).catch(warn), jittered(60_000)));
+}

@@ -1,0 +1,257 @@
+import { createRequire } from "node:module";
+import { createKubeconfigFile } from "#adapters/cluster/kubeconfig-file.ts";
+import { createCni } from "#adapters/cni/mod.ts";
+import { checkOpen, createApp, createListeners, createSessions, type Listeners } from "#adapters/http/mod.ts";
+import { createInventory } from "#adapters/inventory/mod.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { createMachineConfigs } from "#adapters/machineconfig/mod.ts";
+import { publishBootRefused } from "#adapters/netboot/mod.ts";
+import type { MachineRow } from "#adapters/operator/port.ts";
+import type { ProbeAddress } from "#adapters/os/tls-probe.ts";
+import { type Clock, type EventStore, type ReadableStore, type RuntimeLog, type Stop, systemClock, type Worker } from "#events";
+import type { Ports } from "#functions/define.ts";
+import { createOperatorApi } from "#functions/operator/operator.ts";
+import { createTally, type Tally } from "#functions/operator/tally.ts";
+import { dumpStore } from "../backup/dump.ts";
+import type { Listen } from "../schema/address.ts";
+import { writableByOthers } from "../schema/file-access.ts";
+import type { Config } from "../schema/schema.ts";
+import { openCertificate } from "./api-certificate.ts";
+import type { RefusedConfig } from "./attention.ts";
+import { checkAttestation } from "./attested.ts";
+import { startBmcEvents } from "./bmc-events.ts";
+import { openCluster } from "./cluster.ts";
+import { openDashboard } from "./dashboard.ts";
+import { createDeclared } from "./declared.ts";
+import { loadFunctions, withBudgets } from "./functions.ts";
+import { isFromHost } from "./host-proof.ts";
+import { ingressName, openNatsIngress } from "./ingress.ts";
+import { declarationsOf, machinesOf, patienceOf } from "./machines.ts";
+import { openNetboot } from "./netboot.ts";
+import { serveNightwatch } from "./nightwatch.ts";
+import { addressesOf, createOs, openEtcd, openTalos } from "./os.ts";
+import { openChats } from "./people.ts";
+import { createPins } from "./pins.ts";
+import { stormLimits } from "./policy.ts";
+import { createMains, createPowers, earlyLogin, openSupplies } from "./powers.ts";
+import { createSerialsOf } from "./serials.ts";
+import { createSiteWorker } from "./site-worker.ts";
+import { openSnapshots } from "./snapshots.ts";
+import { openStorage } from "./storage.ts";
+import { openStore } from "./stores.ts";
+import { createTokenUses, tokenRows } from "./token-uses.ts";
+import { openTriggers, watchAlerts } from "./triggers.ts";
+import { startWatchers } from "./watchers.ts";
+
+const { version } = createRequire(import.meta.url)("../../package.json") as { version: string };
+
+export interface Lightsout {
+  readonly worker: Worker;
+  readonly store: EventStore;
+  readonly inventory: Inventory;
+  readonly ports: Ports;
+  /** The current state of all machines. Asks their BMCs. */
+  machines(): Promise<readonly MachineRow[]>;
+  /** Where the HTTP API listens. */
+  readonly url: string;
+  /** Fingerprint of the API's certificate, if Lightsout made it itself. */
+  readonly fingerprint?: string;
+  /** URL at which machines reach the boot server. Absent if none is configured. */
+  readonly bootUrl?: string;
+  /** Stops gracefully: running acts finish, and all other work is released for other workers. */
+  close(): Promise<void>;
+}
+
+/** Resources that stay open when the configuration is replaced. */
+export interface SharedResources {
+  readonly store: ReadableStore;
+  readonly listeners: Listeners;
+  /** Default: the counters begin at zero. */
+  readonly tally?: Tally;
+  /** Why the newest configuration cannot be used. `undefined` if it is in use. */
+  refused(): RefusedConfig | undefined;
+}
+
+export interface ComposeOptions {
+  readonly log: RuntimeLog;
+  /** The runtime's clock. Default: the system clock. The lab uses a faster one. */
+  readonly clock?: Clock;
+  /** Where a machine's kubelet and Talos answer, if not on their usual ports. */
+  readonly osAddress?: (machine: string) => ProbeAddress | undefined;
+  readonly kubeconfigText?: string;
+  readonly talosconfigText?: string;
+  /** Whether trust `auto` requires a passed drill. Default false, so that the lab can act from the start. */
+  readonly drills?: boolean;
+  /** Listen address that overrides the configured one. */
+  readonly listen?: string | undefined;
+  /** Default: a store and listeners of its own. */
+  readonly shared?: SharedResources;
+}
+
+/** Creates and connects all parts for one configuration. This is the only place that knows every part. */
+export async function compose(config: Config, options: ComposeOptions): Promise<Lightsout> {
+  const stops = createStops(options.log);
+  try {
+    const parts = await openParts(config, options, stops);
+    const interfaces = await openInterfaces(config, parts, stops);
+    const addresses = await startListeners(config, { ...parts, ...interfaces }, stops, options.listen);
+    await startWork(config, { ...parts, ...interfaces }, stops);
+    const { inventory, ports, store, worker } = parts;
+    const machines = async () => (await interfaces.operator.machines({ live: true })).machines;
+    return { worker, store, inventory, ports, machines, ...addresses, close: stops.stopAll };
+  } catch (error) {
+    await stops.stopAll();
+    throw error;
+  }
+}
+
+type Parts = Awaited<ReturnType<typeof openParts>>;
+type Interfaces = Awaited<ReturnType<typeof openInterfaces>>;
+
+/** Opens the store and the adapters, and creates the worker over them. The worker is not started. */
+async function openParts(config: Config, options: ComposeOptions, { opened }: Stops) {
+  const { clock = systemClock, drills = false, log, shared } = options;
+  const { site } = config;
+  const inventory = createInventory({ site, machines: machinesOf(config), patience: patienceOf(config) });
+  const functions = withBudgets(await loadFunctions(config.functions), config);
+  const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
+
+  const store = shared?.store ?? opened(await openStore(config.store, site, systemClock, log, config.keep));
+  const listeners = shared?.listeners ?? createListeners();
+  const tally = shared?.tally ?? createTally();
+  const refused = shared?.refused ?? (() => undefined);
+
+  const cluster = opened(openCluster(config, { inventory, log, text: options.kubeconfigText }));
+  const addressOf = options.osAddress ?? addressesOf(inventory, cluster.addressOf);
+  const os = createOs(addressOf, clock);
+  const powers = opened(createPowers({ machines: config.machines, clock: systemClock, pins: createPins(store), os }));
+  const kubeconfig = createKubeconfigFile(config.cluster?.kubeconfig);
+  const serialsOf = createSerialsOf(inventory, powers, store);
+  const netboot = openNetboot(config, { store, clock, inventory, serialsOf, configs, listeners, log });
+  const siteWorker = createSiteWorker(config, {
+    ...{ store, clock, log: tally.over(log), inventory, functions, drills, prepare: earlyLogin(powers) },
+    world: {
+      configs,
+      power: powers,
+      mains: createMains({ machines: config.machines, clock: systemClock }),
+      supplies: await openSupplies(config),
+      cluster: cluster.cluster,
+      scheduling: cluster.scheduling,
+      os,
+      talos: opened(await openTalos(config, { inventory, addressOf, serialsOf, text: options.talosconfigText })),
+      etcd: await openEtcd(config, addressOf),
+      netboot: netboot.port,
+      snapshots: await openSnapshots(config, clock),
+      storage: openStorage(config, cluster, inventory, createPins(store)),
+      kubeconfig,
+      cni: createCni({ by: config.cni, apply: (text, signal) => cluster.cluster.apply(text, signal), kubeconfig: kubeconfig.where }),
+    },
+  });
+  return { ...siteWorker, clock, log, drills, inventory, store, listeners, tally, refused, cluster, powers, netboot };
+}
+
+/** Creates the interfaces for people and programs: the operator API, and the chats and the HTTP app that use it. Nothing listens yet. */
+async function openInterfaces(config: Config, parts: Parts, { opened, started }: Stops) {
+  const { clock, cluster, drills, guardsOver, inventory, log, ports, refused, store, tally, worker } = parts;
+  const { arms } = parts.netboot;
+  const { tokens, url } = config.http;
+  const triggers = openTriggers(config, { worker, inventory, readinessOf: cluster.readinessOf });
+  const tokenUses = opened(createTokenUses(store, systemClock, log));
+  const chats = await openChats(config);
+  const operator = createOperatorApi({
+    ...{ version, ingress: ingressName("http"), worker, ports, arms, guardsOver, drills, tally },
+    ...createDeclared({ config, ports, arms, refused }),
+    stopFile: parts.stopped,
+    consoleOf: parts.powers.consoleOf,
+    testMessages: async (test) => (await import("#adapters/notify/test-messages.ts")).createTestMessages(config.site, chats)(test),
+    clusterHealth: cluster.health,
+    limits: stormLimits(config),
+    pinOf: async (machine, from) => createPins(from).get(machine),
+    tokens: () => tokenRows(tokens, tokenUses),
+    attested: (machine) => checkAttestation(machine, { power: ports.power, settings: worker.runtime.settings, clock }),
+  });
+  const sessions = createSessions({ store, clock: systemClock, tokens, people: config.people });
+  const access = { tokens, url, sessions, isFromHost: (person: string, proof: string) => isFromHost(config, person, proof) };
+  const pages = openDashboard(config, { worker, ports, operator, started, clusterHealth: cluster.health });
+  const backup = () => dumpStore(store.reader, { site: config.site, isIdle: false });
+  const app = createApp(operator, { pages, ...access, log, triggers, backup, onUse: tokenUses.note });
+  return { operator, chats, sessions, app };
+}
+
+/** Serves the API, nightwatch's API and the boot server, and returns where they are reached. */
+async function startListeners(
+  config: Config,
+  parts: Pick<Parts, "listeners" | "log" | "netboot" | "worker"> & Pick<Interfaces, "app" | "operator">,
+  { opened, started }: Stops,
+  listen: Listen | string = config.http.listen,
+): Promise<Pick<Lightsout, "url" | "fingerprint" | "bootUrl">> {
+  const { app, listeners, log, netboot, operator, worker } = parts;
+  const certificate = await openCertificate(config.http.tls, { host: checkOpen(app, listen).host, clock: systemClock, log });
+  const http = opened(await listeners.serve("api", app, listen, certificate?.pair));
+  if (certificate) started(certificate.follow((pair) => http.renew(pair)));
+  if (config.nightwatch) started(await serveNightwatch(config.nightwatch, { operator, listeners, certificate, log }));
+  const boot = await netboot.listen((request) => void publishBootRefused(worker.runtime, request));
+  if (boot) opened(boot);
+  return {
+    url: http.url,
+    ...(certificate?.fingerprint !== undefined && { fingerprint: certificate.fingerprint }),
+    ...(boot && { bootUrl: boot.url }),
+  };
+}
+
+/** Starts the worker, and then everything that gives it events or reports on it. */
+async function startWork(config: Config, parts: Parts & Interfaces, { started }: Stops): Promise<void> {
+  const { chats, cluster, inventory, listeners, log, netboot, operator, ports, powers, refused, sessions, worker } = parts;
+  const { runtime } = worker;
+  // A stopping worker may wait minutes for its runs, and still leads meanwhile. So the work of the leader must stop after it.
+  const { started: stopAfterWorker, stopAll: stopLeading } = createStops(log);
+  started(stopLeading);
+  await worker.start();
+  started(() => worker.stop());
+
+  if (config.store.kind === "nats") started(await openNatsIngress(config.store, config.site, worker, log));
+  const notifies = chats.length > 0 || config.notify.heartbeat !== undefined;
+  const notifier = notifies ? (await import("./notifier.ts")).tellPeople(config, { runtime, operator, chats, inventory }) : undefined;
+  if (notifier) stopAfterWorker(notifier.stop);
+  const alerts = watchAlerts(config, { worker, inventory, readinessOf: cluster.readinessOf }, started);
+  const { readNow } = await startWatchers(config, {
+    ...{ worker, ports, arms: netboot.arms, refused, started, stopAfterWorker },
+    watchesCluster: cluster.configured,
+    watchesTalos: !ports.talos.absent,
+    sources: { notify: notifier?.troubles ?? (async () => []), alerts },
+  });
+  if (config.autoscaler) {
+    const { serveAutoscaler } = await import("./autoscaler.ts");
+    await serveAutoscaler(config.autoscaler, { runtime, ports, operator, listeners, started });
+  }
+  await sessions.sweep().catch((error) => log.note("warn", `sessions that have ended stay in the store: ${String(error)}`));
+  await startBmcEvents(config, { runtime, power: powers, operator, listeners, readNow, started });
+  if (config.mqtt) {
+    const { startMqtt } = await import("./mqtt.ts");
+    stopAfterWorker(startMqtt(config.mqtt, { runtime, operator, dashboard: config.http.url }));
+  }
+}
+
+/** What has been started, so that it can be stopped in the reverse order. */
+interface Stops {
+  started(stop: Stop): void;
+  /** Like `started`, for a part that has `close`. Returns the part. */
+  opened<Part extends { close(): Promise<void> }>(part: Part): Part;
+  /** A stop that fails is logged, and the others follow. */
+  stopAll(): Promise<void>;
+}
+
+/** Creates an empty list of stops. */
+function createStops(log: Pick<RuntimeLog, "note">): Stops {
+  const stops: Stop[] = [];
+  return {
+    started: (stop) => void stops.unshift(stop),
+    opened(part) {
+      stops.unshift(() => part.close());
+      return part;
+    },
+    async stopAll() {
+      for (const stop of stops) await stop().catch((error) => log.note("warn", `while stopping: ${String(error)}`));
+    },
+  };
+}

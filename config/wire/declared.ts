@@ -1,0 +1,80 @@
+import { parseDocuments, printDocuments, shownDocuments } from "#adapters/machineconfig/mod.ts";
+import { createDnsmasqConfig } from "#adapters/netboot/mod.ts";
+import type { Arm, Arms } from "#adapters/netboot/port.ts";
+import type { ArmRow, OperatorApi } from "#adapters/operator/port.ts";
+import { LightsoutError } from "#events";
+import type { Ports } from "#functions/define.ts";
+import { refusedBoot } from "#functions/operator/why.ts";
+import type { Config } from "../schema/schema.ts";
+import type { RefusedConfig } from "./attention.ts";
+
+/** The part of the operator API for declared configurations, arms and snapshots. No response contains a secret. */
+export function createDeclared(options: {
+  config: Config;
+  ports: Pick<Ports, "inventory" | "talos" | "configs" | "snapshots">;
+  /** `undefined` if no boot server is configured. Then no machine can be armed. */
+  arms: Arms | undefined;
+  /** Why a newer configuration is not in use. */
+  refused: () => RefusedConfig | undefined;
+}): Pick<OperatorApi, "configs" | "netboot" | "snapshots"> {
+  const { arms, config, ports, refused } = options;
+  const { configs, inventory, snapshots, talos } = ports;
+  const known = (machine: string) => inventory.machine(machine).name;
+
+  return {
+    configs: {
+      async show(machine) {
+        const { text } = await configs.render(known(machine));
+        return printDocuments(shownDocuments(parseDocuments(text)));
+      },
+      async problems(machine) {
+        const asked =
+          machine === undefined
+            ? inventory
+                .machines()
+                .map(({ name }) => name)
+                .filter(configs.has)
+            : [known(machine)];
+        return await Promise.all(asked.map(async (name) => ({ machine: name, problems: await configs.problems(name) })));
+      },
+      refused: () => refused()?.why,
+      unaccepted: () => refused()?.accept,
+      diff: async (machine) => await configs.diff(known(machine), await talos.of(machine).configuration(AbortSignal.timeout(20_000))),
+    },
+    netboot: {
+      arms: async () => ((await arms?.all()) ?? []).map(row),
+      async disarm(machine, why) {
+        const name = known(machine);
+        const arm = await arms?.disarm(name, { why });
+        return arm && row(arm);
+      },
+      dnsmasq: () => dnsmasqOf(config),
+    },
+    snapshots: async () => (await snapshots.list()).map(({ at, ...rest }) => ({ ...rest, at: new Date(at).toISOString() })),
+  };
+}
+
+/** The dnsmasq configuration for the machines in the inventory. Machines without a MAC address are left out and listed in a comment. */
+export function dnsmasqOf({ machines, netboot }: Config): string {
+  const { dnsmasq, url } = netboot ?? {};
+  if (!dnsmasq || url === undefined) {
+    throw new LightsoutError("LO_NOT_CONFIGURED", "The settings for dnsmasq are missing", {
+      hint: "Write netboot.url and netboot.dnsmasq in lightsout.yaml: { interface, subnet }",
+    });
+  }
+  const named = machines.filter(({ macs }) => macs.length > 0);
+  const left = machines
+    .filter(({ macs }) => macs.length === 0)
+    .map(({ name }) => `# ${name} is left out: it has no macs in the inventory.\n`);
+  return createDnsmasqConfig({ ...dnsmasq, url, machines: named }) + left.join("");
+}
+
+const row = ({ evidence, expires, machine, profile, refused, run, state }: Arm): ArmRow => ({
+  machine,
+  run,
+  state,
+  boots: profile.kernel,
+  expires: new Date(expires).toISOString(),
+  evidence: evidence.map(({ at, detail, stage }) => ({ stage, at: new Date(at).toISOString(), detail })),
+  refused: refused.map(refusedBoot),
+});

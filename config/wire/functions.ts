@@ -1,0 +1,211 @@
+import { readdirSync, statSync } from "node:fs";
+import { registerHooks } from "node:module";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { nearest } from "#adapters/inventory/mod.ts";
+import {
+  builtinEvents,
+  type Contender,
+  type EventDefinition,
+  type FunctionSpec,
+  LightsoutError,
+  type Precedence,
+  shadowsBuiltin,
+} from "#events";
+import batteryBack from "#functions/battery-back.ts";
+import batteryOff from "#functions/battery-off.ts";
+import bootstrap from "#functions/bootstrap.ts";
+import coldStart from "#functions/cold-start.ts";
+import { oldPortNames, withImpliedPorts } from "#functions/compat/deprecated.ts";
+import componentUpgrade from "#functions/component-upgrade.ts";
+import csrApprover from "#functions/csr-approver.ts";
+import { portNames } from "#functions/define.ts";
+import driftCheck from "#functions/drift-check.ts";
+import driftRepair from "#functions/drift-repair.ts";
+import drill from "#functions/drill.ts";
+import etcdBootstrap from "#functions/etcd-bootstrap.ts";
+import etcdRestore from "#functions/etcd-restore.ts";
+import etcdSnapshot from "#functions/etcd-snapshot.ts";
+import gpuDismiss from "#functions/gpu-dismiss.ts";
+import gpuFault from "#functions/gpu-fault.ts";
+import gpuRelease from "#functions/gpu-release.ts";
+import gpuRepair from "#functions/gpu-repair.ts";
+import gpuRepairNow from "#functions/gpu-repair-now.ts";
+import install from "#functions/install.ts";
+import kubernetesUpgrade from "#functions/kubernetes-upgrade.ts";
+import nodeLost from "#functions/node-lost.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import powerOff from "#functions/power-off.ts";
+import powerOn from "#functions/power-on.ts";
+import rebootRequest from "#functions/reboot-request.ts";
+import rebuild from "#functions/rebuild.ts";
+import recover from "#functions/recover.ts";
+import recoverEach from "#functions/recover-each.ts";
+import revive from "#functions/revive.ts";
+import rollout from "#functions/rollout.ts";
+import scaleUp from "#functions/scale-up.ts";
+import sleep from "#functions/sleep.ts";
+import upgrade from "#functions/upgrade.ts";
+import wake from "#functions/wake.ts";
+import type { Config } from "../schema/schema.ts";
+import { hasUnawaitedGate } from "./unawaited-gates.ts";
+
+const builtinFunctions: readonly FunctionSpec[] = [
+  nodeLost,
+  recover,
+  recoverEach,
+  gpuRepair,
+  gpuRepairNow,
+  gpuRelease,
+  rebootRequest,
+  powerOn,
+  powerOff,
+  powerCycle,
+  drill,
+  revive,
+  coldStart,
+  batteryOff,
+  batteryBack,
+  scaleUp,
+  wake,
+  sleep,
+  rebuild,
+  install,
+  bootstrap,
+  etcdBootstrap,
+  etcdSnapshot,
+  etcdRestore,
+  upgrade,
+  rollout,
+  kubernetesUpgrade,
+  componentUpgrade,
+  driftCheck,
+  driftRepair,
+  csrApprover,
+  gpuFault,
+  gpuDismiss,
+];
+
+/** Whether a function is built in. Compares handlers, because a site's own function may have the same id. */
+export const isBuiltin = ({ handler }: FunctionSpec): boolean => builtinFunctions.some((builtin) => builtin.handler === handler);
+
+const publicModules: Readonly<Record<string, string>> = {
+  lightsout: import.meta.resolve("#functions/mod.ts"),
+  "lightsout/testing": import.meta.resolve("#functions/testing/mod.ts"),
+};
+
+let isRegistered = false;
+
+/** Lets functions outside this project import `lightsout` and `lightsout/testing`. */
+function registerPublicModules(): void {
+  // Hooks are never removed, and the functions are loaded again at every reload.
+  if (isRegistered) return;
+  isRegistered = true;
+  registerHooks({ resolve: (specifier, context, next) => next(publicModules[specifier] ?? specifier, context) });
+}
+
+/**
+ * Loads the built-in functions and those in the user's folder: the default export of every `.ts`, `.js` or `.mjs` file except tests. A
+ * user's function replaces the built-in function with the same id. Throws `LO_FUNCTION` with the name of the file.
+ */
+export async function loadFunctions(folder: string | undefined): Promise<readonly FunctionSpec[]> {
+  if (folder === undefined) return builtinFunctions;
+  registerPublicModules();
+  const own: FunctionSpec[] = [];
+  for (const file of readdirSync(folder)
+    .filter((name) => /\.(ts|js|mjs)$/.test(name) && !/\.(test|d)\.\w+$/.test(name))
+    .sort()) {
+    const path = join(folder, file);
+    // Node caches modules by URL. The time in the URL makes it load a changed file again.
+    const loaded = await import(`${pathToFileURL(path).href}?at=${statSync(path).mtimeMs}`).catch((error: unknown) => {
+      throw notLoaded(path, error);
+    });
+    const spec = (loaded as { default?: Partial<FunctionSpec> }).default;
+    const [why, hint = ""] = mistakeIn(spec, own) ?? [];
+    if (why) throw new LightsoutError("LO_FUNCTION", `${path}: ${why}`, { hint });
+    own.push({ ...withImpliedPorts(spec as FunctionSpec), ...(hasUnawaitedGate(path) && { gatesEarly: true }) });
+  }
+  return [...builtinFunctions.filter((builtin) => !own.some((spec) => spec.id === builtin.id)), ...own];
+}
+
+/** Why a file's default export cannot run beside the site's functions that were loaded before it. */
+function mistakeIn(
+  spec: Partial<FunctionSpec> | undefined,
+  before: readonly FunctionSpec[],
+): readonly [why: string, hint: string] | undefined {
+  const { acts, handler, id, on, uses } = spec ?? {};
+  if (typeof id !== "string" || typeof handler !== "function" || !on || !Array.isArray(acts))
+    return ["its default export is not a Lightsout function", "Write export default defineFunction(…), or move shared code to a subfolder"];
+  if (before.some((other) => other.id === id)) return [`the id "${id}" is used twice in this folder`, "Give it another id"];
+  if (!Array.isArray(uses))
+    return [`uses is ${JSON.stringify(uses)}, not a list of ports`, 'Write it like uses: ["inventory"], or uses: []'];
+  const isOwn = (event: EventDefinition): boolean => !builtinEvents.includes(event);
+  const twin = isOwn(on) && before.find((other) => other.on.type === on.type && other.on !== on && isOwn(other.on));
+  if (twin)
+    return [`the event ${on.type} is defined twice, also for the function ${twin.id}`, "Define it once, in a subfolder, and import it"];
+  const at = uses.findIndex((name) => !portNames.includes(name) && !oldPortNames.includes(name));
+  if (at < 0) return undefined;
+  const [similar] = nearest(String(uses[at]), portNames);
+  return [
+    `uses lists ${JSON.stringify(uses[at])}, which is no port`,
+    similar ? `Did you mean ${similar}?` : `Ports: ${portNames.join(", ")}`,
+  ];
+}
+
+/** What to do about the errors that Node reports for code that a compiler accepts. */
+const loadHints: readonly (readonly [RegExp, string])[] = [
+  [/outside a module/, 'Write "type": "module" in the package.json above it'],
+  [/does not provide an export/, "Check the name. If it is a type, import it with `import type`"],
+  [/ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX/, "Node only removes types: use no enums, namespaces or parameter properties"],
+  [/ERR_MODULE_NOT_FOUND/, "Import your own files with their endings (./shared/link.ts), and install other packages in the folder above"],
+];
+
+/** Names the line of the file, which Node puts only into the error's stack. */
+function notLoaded(path: string, cause: unknown): LightsoutError {
+  const stack = (cause instanceof Error && cause.stack) || "";
+  const after = stack.split(pathToFileURL(path).href)[1] ?? stack.split(path)[1] ?? "";
+  const line = /^(?:\?at=[\d.]+)?(:\d+)/.exec(after)?.[1] ?? "";
+  const hint = loadHints.find(([pattern]) => pattern.test(String(cause)))?.[1] ?? "Correct the file, or move it out of the folder";
+  return new LightsoutError("LO_FUNCTION", `${path}${line}: cannot be loaded: ${String(cause)}`, { hint, cause });
+}
+
+/**
+ * Applies the configured budgets. The default budget for the fleet is 4 recoveries in 24 hours, or 2 % of the
+ * machines if that is more. The site's own functions with a limit must keep both theirs and the configured one.
+ */
+export function withBudgets(
+  functions: readonly FunctionSpec[],
+  { guards, machines }: Pick<Config, "guards" | "machines">,
+): readonly FunctionSpec[] {
+  const { perMachine, fleet = `${Math.max(4, Math.floor(machines.length / 50))}/24h` } = guards.budget;
+  return functions.map((spec) => {
+    if (!spec.limit) return spec;
+    if (isBuiltin(spec)) return { ...spec, limit: { perMachine, fleet } };
+    return { ...spec, limit: { ...spec.limit, perMachine: [...(spec.limit.perMachine ?? []), ...perMachine], siteFleet: fleet } };
+  });
+}
+
+/** The built-in events and functions whose names the site's own functions have taken, such as `the event gpu-fault`. */
+export function shadowedBy(functions: readonly FunctionSpec[]): string[] {
+  const own = functions.filter((spec) => !isBuiltin(spec));
+  const ids = own.filter(({ id }) => builtinFunctions.some((builtin) => builtin.id === id)).map(({ id }) => `the function ${id}`);
+  return [...new Set([...ids, ...own.filter(({ on }) => shadowsBuiltin(on)).map(({ on }) => `the event ${on.type}`)])];
+}
+
+/** A site's function that has the id of a built-in one, but works on another event, does not get that one's right to take machines over. */
+export function withoutNamesakes(precedence: Precedence, functions: readonly FunctionSpec[]): Precedence {
+  const namesakes = new Set(
+    functions.filter(({ id, on }) => builtinFunctions.some((one) => one.id === id && one.on !== on)).map(({ id }) => id),
+  );
+  const judged = (run: Contender): Contender => (namesakes.has(run.function) ? { ...run, function: `site/${run.function}` } : run);
+  return (by, holder) => precedence(judged(by), judged(holder));
+}
+
+/** Returns the id of the function that handles an event. Throws `LO_FUNCTION` if there is none. */
+export const functionIdFor =
+  (functions: readonly FunctionSpec[]) =>
+  (event: EventDefinition): string => {
+    const found = functions.find((spec) => spec.on === event);
+    if (found) return found.id;
+    throw new LightsoutError("LO_FUNCTION", `no function listens to ${event.type}`, { hint: "Check the folder of your own functions" });
+  };

@@ -1,0 +1,41 @@
+import type { Machine } from "#adapters/inventory/mod.ts";
+import type { Declaration } from "#adapters/machineconfig/mod.ts";
+import { drivers } from "#adapters/power/drivers.ts";
+import { outletName } from "#adapters/power/mains/drivers.ts";
+import { type Duration, present } from "#events";
+import type { Config, MachineConfig } from "../schema/schema.ts";
+
+/** The configured machines as the inventory needs them, without credentials. */
+export function machinesOf(config: Config): Machine[] {
+  return config.machines.map(({ patience: _, talos: __, bmc, mains, ...machine }) => ({
+    ...machine,
+    ...(mains && { mains: mains.map((outlet) => ({ kind: outlet.kind, name: outletName(outlet) })) }),
+    ...(bmc && {
+      bmc: { kind: bmc.kind, address: bmc.address, can: drivers[bmc.kind].can, ...(bmc.port !== undefined && { port: bmc.port }) },
+    }),
+  }));
+}
+
+/** How long each configured machine may take to come back by itself, for `createInventory`. */
+export function patienceOf(config: Config): (machine: Machine) => Duration {
+  const known = new Map(config.machines.map(({ name, patience }) => [name, patience]));
+  return ({ name }) => known.get(name) ?? config.patience;
+}
+
+/** Returns the declaration of each configured machine, for `createMachineConfigs`. */
+export function declarationsOf(config: Config): (machine: string) => Declaration | undefined {
+  const known = new Map(config.machines.map((machine) => [machine.name, declarationOf(machine)]));
+  return (machine) => known.get(machine);
+}
+
+function declarationOf({ node, role, talos }: MachineConfig): Declaration | undefined {
+  if (!talos) return undefined;
+  const { arch: _, diskBoot: __, netboot: ___, schematic, ...rest } = talos;
+  return {
+    ...rest,
+    role,
+    // Talos names the Node after the host.
+    hostname: node,
+    ...present({ schematic: schematic?.id, extensions: schematic?.extensions, kernelArgs: schematic?.kernelArgs }),
+  };
+}

@@ -1,0 +1,46 @@
+import { Cron } from "croner";
+import { finderOf } from "#adapters/inventory/mod.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import type { NotifierContext, NotifyPolicy } from "#adapters/notify/context.ts";
+import { startNotifier } from "#adapters/notify/notifier.ts";
+import { createHeartbeat } from "#adapters/notify/watchdog.ts";
+import { memoize, milliseconds } from "#events";
+import { reachable } from "../schema/people.ts";
+import { createQuietUntil } from "../schema/quiet.ts";
+import type { Config } from "../schema/schema.ts";
+import { ingressName } from "./ingress.ts";
+
+/** Starts the notifier. A site without addresses and without a heartbeat does not load this file. */
+export function tellPeople(
+  config: Config,
+  { everyMs, inventory, ...parts }: Pick<NotifierContext, "runtime" | "operator" | "chats"> & { inventory: Inventory; everyMs?: number },
+): ReturnType<typeof startNotifier> {
+  const { heartbeat } = config.notify;
+  const context: NotifierContext = {
+    ...parts,
+    policy: notifyPolicyOf(config),
+    placeOf: finderOf(inventory),
+    ingressOf: ingressName,
+    heartbeat: heartbeat && createHeartbeat(heartbeat),
+  };
+  return startNotifier(context, everyMs);
+}
+
+/** Who is told what and when, with the defaults of the lists. */
+export function notifyPolicyOf({ http, notify, people, quiet = [], timezone }: Config): NotifyPolicy {
+  const urgent = notify.urgent ?? notify.normal ?? reachable(people);
+  const mornings = new Cron("0 9 * * *", { timezone });
+  const local = new Intl.DateTimeFormat("en-GB", { timeZone: timezone, weekday: "short", hour: "2-digit", minute: "2-digit" });
+  const quietUntil = memoize(createQuietUntil(quiet, timezone), 10);
+  return {
+    roles: new Map(Object.entries(people).map(([name, { role }]) => [name, role])),
+    urgent,
+    normal: notify.normal ?? urgent.slice(0, 1),
+    news: notify.news ?? [],
+    escalateMs: milliseconds(notify.escalateAfter),
+    url: http.url,
+    quietUntil: (now) => quietUntil(now - (now % 60_000)),
+    nextMorning: memoize((time: number) => mornings.nextRun(new Date(time))?.getTime() ?? time, 1000),
+    localTime: (time) => local.format(time),
+  };
+}

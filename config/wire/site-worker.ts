@@ -1,0 +1,139 @@
+import { hash } from "node:crypto";
+import { hostname } from "node:os";
+import { nearest } from "#adapters/inventory/mod.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { withOutlets } from "#adapters/power/mains/powers.ts";
+import {
+  type BaseOptions,
+  builtinEvents,
+  type Clock,
+  createRuns,
+  createWorkerBase,
+  createWorkerOn,
+  type EventDefinition,
+  type EventStore,
+  type FunctionSpec,
+  type Guard,
+  type GuardSources,
+  type KnownMachines,
+  LightsoutError,
+  type RuntimeLog,
+  type Worker,
+  type WorkerOptions,
+} from "#events";
+import { oldPortsOf } from "#functions/compat/deprecated.ts";
+import type { Ports } from "#functions/define.ts";
+import { createChildRuns } from "#functions/fleet/child-runs.ts";
+import { createDrills } from "#functions/fleet/drills.ts";
+import { createHistory } from "#functions/fleet/history.ts";
+import { createRestrictions } from "#functions/fleet/restrictions.ts";
+import { createShed } from "#functions/fleet/shed.ts";
+import { createMakeSafe } from "#functions/fragments/make-safe.ts";
+import { createGpus } from "#functions/gpus/gpus.ts";
+import { createGpuRepairs } from "#functions/gpus/repairs.ts";
+import { createGuards } from "#functions/guards/mod.ts";
+import { precedence } from "#functions/rules/precedence.ts";
+import { createCapacity } from "#functions/scaling/capacity.ts";
+import type { Config } from "../schema/schema.ts";
+import { withAttestations } from "./attested.ts";
+import { functionIdFor, withoutNamesakes } from "./functions.ts";
+import { policyOf, stopFile, stormLimits } from "./policy.ts";
+import { retentionOf } from "./stores.ts";
+
+/** Ports to external systems. The others are created from the configuration and the store. */
+type WorldPorts = Omit<
+  Ports,
+  "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "gpus" | "gpuRepairs" | "capacity" | "policy"
+>;
+
+export interface SiteWorker {
+  readonly worker: Worker;
+  readonly ports: Ports;
+  /** Creates all guards with the configured limits. They read the state from `sources`. */
+  readonly guardsOver: (sources: GuardSources & { readonly ports: Ports; readonly stopFile?: () => string | undefined }) => Guard[];
+  /** The path of the STOP file while it exists. */
+  readonly stopped: () => string | undefined;
+}
+
+/**
+ * Creates the worker for one configuration, with all guards and settings. The program passes ports to real devices, the simulator passes
+ * simulated ones. The worker is not started.
+ */
+export function createSiteWorker(
+  config: Config,
+  options: {
+    readonly store: EventStore;
+    readonly clock: Clock;
+    readonly log: RuntimeLog;
+    readonly inventory: Inventory;
+    readonly functions: readonly FunctionSpec[];
+    readonly world: WorldPorts;
+    /** Whether trust `auto` requires a passed drill. */
+    readonly drills: boolean;
+  } & Pick<BaseOptions & WorkerOptions, "prepare" | "leases">,
+): SiteWorker {
+  const { clock, drills, functions, inventory, leases, log, prepare, store, world } = options;
+  const { site } = config;
+  const rules = { precedence: withoutNamesakes(precedence, functions), check: knownNames(inventory) };
+  const base = createWorkerBase({ site, store, clock, functions, ...rules, ...(prepare && { prepare }) });
+  const { accept, runtime } = base;
+  const { picture, settings } = runtime;
+  const now = () => clock.now();
+  const stopped = stopFile(config);
+
+  const powers = withOutlets(world.power, { mains: world.mains, inventory, clock });
+  const others = {
+    ...world,
+    inventory,
+    power: withAttestations({ powers, os: world.os, settings, clock, site, accept }),
+    childRuns: createChildRuns({ site, store, runs: createRuns(store), functionOf: functionIdFor(functions), now }),
+    shed: createShed(store, now),
+    drills: createDrills(settings, clock),
+    restrictions: createRestrictions({ store, inventory, now }),
+    history: createHistory(store, now),
+    gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
+    gpuRepairs: createGpuRepairs(store),
+    policy: policyOf(config),
+  };
+  const ports: Ports = { ...others, capacity: createCapacity({ runtime, ports: others, stopFile: stopped }, { needsDrills: drills }) };
+
+  const storm = stormLimits(config);
+  const guardsOver: SiteWorker["guardsOver"] = (sources) => createGuards({ stopFile: stopped, ...sources, storm, drills });
+  const worker = createWorkerOn(base, {
+    ports: { ...ports, ...oldPortsOf(ports, clock) },
+    guards: (sources) => guardsOver({ ...sources, ports }),
+    makeSafe: createMakeSafe(ports),
+    approvals: config.approvals,
+    keep: retentionOf(config.keep),
+    machines: knownMachines(ports),
+    log,
+    ...(leases && { leases }),
+  });
+  return { worker, ports, guardsOver, stopped };
+}
+
+/** The digest covers what decides whether a machine's power, Talos and GPUs are watched. */
+function knownMachines({ inventory, talos }: Pick<Ports, "inventory" | "talos">): KnownMachines {
+  const lines = inventory.machines().map(({ bmc, gpus, mains, name }) => [name, Boolean(bmc ?? mains), !talos.absent, gpus > 0].join());
+  return { digest: hash("sha256", lines.sort().join("\n")).slice(0, 16), count: lines.length, host: hostname(), pid: process.pid };
+}
+
+/**
+ * Refuses events about machines, pools and racks that do not exist. Otherwise a hold with a typo would protect nothing, and a rollout with
+ * a typo would do nothing.
+ */
+const knownNames = (inventory: Inventory) => (definition: EventDefinition, data: unknown) => {
+  const fields = data as { scope?: string; name?: string; machine?: string; machines?: readonly string[]; pool?: string };
+  const { machine, pool, scope = pool === undefined ? undefined : "pool", name = pool } = fields;
+  const named = machine ?? (scope === "machine" ? name : undefined);
+  if (named !== undefined) inventory.machine(named);
+  // A site's own event may mean anything by `machines`.
+  if (builtinEvents.includes(definition)) for (const each of fields.machines ?? []) inventory.machine(each);
+  if (name === undefined || (scope !== "pool" && scope !== "rack")) return;
+  const known = [...new Set(inventory.machines().flatMap((item) => (scope === "pool" ? item.pool : (item.rack ?? []))))];
+  if (known.includes(name)) return;
+  const similar = nearest(name, known);
+  throw new LightsoutError("LO_EVENT_INVALID", `${definition.type}: there is no ${scope} ${name}`, {
+    hint: similar.length > 0 ? `Did you mean ${similar.join(" or ")}?` : `Known: ${known.join(", ") || `no ${scope} at all`}`,
+  });
+};

@@ -1,0 +1,54 @@
+import type { Cluster } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import type { Powers } from "#adapters/power/port.ts";
+import { type BmcIdentity, type Clock, DeviceError, type Drill, type Settings, UnsupportedError } from "#events";
+import { describeHardware, whyLapsed } from "../rules/drill.ts";
+
+/** Records the drills that machines have passed. */
+export interface Drills {
+  pass(machine: string, drill: Omit<Drill, "at">): Promise<void>;
+  /** The last drill that the machine has passed. */
+  of(machine: string): Promise<Omit<Drill, "at"> | undefined>;
+  /** Discards what the drill proved about the machine's outlets, because a later observation contradicts it. */
+  forgetOutlets(machine: string): Promise<void>;
+}
+
+/** A drill without its proof of the outlets. */
+export const withoutOutlets = <Passed extends Partial<Drill>>({ outlets: _, startsWithMains: __, ...rest }: Passed) => rest;
+
+export const createDrills = (settings: Settings, clock: Clock): Drills => ({
+  pass: (machine, drill) => settings.setDrill(machine, { ...drill, at: new Date(clock.now()).toISOString() }),
+  of: (machine) => settings.drill(machine),
+  async forgetOutlets(machine) {
+    const drill = await settings.drill(machine);
+    if (drill?.outlets) await settings.setDrill(machine, withoutOutlets(drill));
+  },
+});
+
+/** The hardware that a drill is valid for: the identity that the BMC reports, the BMC's firmware version, and the BMC's address. */
+export async function hardwareOf(
+  machine: string,
+  ports: { readonly inventory: Inventory; readonly power: Powers },
+  signal?: AbortSignal,
+): Promise<Readonly<Record<string, string>>> {
+  return describeHardware(await ports.power.of(machine).identity(signal), ports.inventory.machine(machine).bmc);
+}
+
+/** Why a machine's drill is not valid: it has passed none, or it has changed since. `undefined` if the drill is valid. */
+export async function drillLapsed(
+  machine: string,
+  settings: Settings,
+  ports: { readonly inventory: Inventory; readonly power: Powers; readonly cluster: Cluster },
+): Promise<string | undefined> {
+  const drill = await settings.drill(machine);
+  return whyLapsed(ports.inventory.machine(machine), drill, drill && (await identityNow(machine, ports.power)), !ports.cluster.absent);
+}
+
+async function identityNow(machine: string, power: Powers): Promise<BmcIdentity | undefined> {
+  try {
+    return await power.of(machine).identity();
+  } catch (error) {
+    if (error instanceof DeviceError || error instanceof UnsupportedError) return undefined;
+    throw error;
+  }
+}

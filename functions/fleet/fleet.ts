@@ -1,0 +1,120 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { Load, NodeLoad } from "#adapters/scheduling/port.ts";
+import {
+  builtinTypeOf,
+  type Drill,
+  type LedgerEntry,
+  type PowerSeen,
+  RefusedError,
+  type RunSummary,
+  sleepRequested,
+  type Watts,
+} from "#events";
+import type { Scale } from "../rules/policy.ts";
+import { backoffOf, type Demand, type Learned, type PlannedWake, type PlannedWakes } from "./records.ts";
+
+/**
+ * `returning`: a run other than a wake is bringing it back. `leaving`: a sleep has begun and can still be called off. `away`: it does not
+ * serve for another reason.
+ */
+export type MachineState = "serving" | "waking" | "returning" | "leaving" | "asleep" | "away";
+
+/** One machine, as the scaler and the planner see it. */
+export interface Member {
+  readonly name: string;
+  readonly machine: Machine;
+  /** Absent if its pool does not scale. */
+  readonly scale: Scale | undefined;
+  readonly state: MachineState;
+  readonly entry: LedgerEntry;
+  readonly learned: Learned;
+  readonly node: NodeLoad | undefined;
+  readonly power: PowerSeen | undefined;
+  readonly watts: Watts | undefined;
+  readonly drill: Drill | undefined;
+  /** As last measured by a wake or a drill, else as configured. */
+  readonly bootMs: number;
+  /** The open run that switches it. Of several, the one that waits for a person, or else a wake. */
+  readonly run: RunSummary | undefined;
+  readonly planned: PlannedWake | undefined;
+  /** Why it must be left as it is: a freeze, a hold, a quarantine, a person's *off*, or a battery. */
+  readonly restricted: string | undefined;
+  readonly observed: boolean;
+  /** Set while so many wakes of its pool have failed that no more are planned. */
+  readonly poolStopped?: string;
+}
+
+/** A snapshot of everything that scaling decisions depend on. */
+export interface Fleet {
+  readonly now: number;
+  /** `undefined` while the cluster cannot be read. Then nothing is planned. */
+  readonly load: Load | undefined;
+  readonly members: ReadonlyMap<string, Member>;
+  readonly pools: ReadonlyMap<string, Pool>;
+  readonly demands: ReadonlyMap<string, Demand>;
+  readonly wakes: PlannedWakes;
+  /** The ids of all runs that have not ended. */
+  readonly open: ReadonlySet<string>;
+}
+
+/** A pool that scales. */
+export interface Pool {
+  readonly name: string;
+  readonly scale: Scale;
+  readonly members: readonly Member[];
+  /** How many machines must be awake now: by `min`, by a schedule, or on request. */
+  readonly minimum: number;
+}
+
+export const isSleep = (run: RunSummary | undefined): boolean => run !== undefined && builtinTypeOf(run.event) === sleepRequested.type;
+export const waitsForPerson = (run: RunSummary | undefined): boolean => run?.status === "asking" || run?.status === "parked";
+export const takesPods = (node: NodeLoad | undefined): node is NodeLoad => node?.ready === true && !node.cordoned;
+
+/** Whether the machine counts for its pool's minimum: it serves, or will soon. */
+export const isAwake = ({ state }: Member): boolean => state === "serving" || state === "waking" || state === "returning";
+
+/** Whether a sleeper was seen to go on after it had been seen off. */
+export const isSwitchedOn = ({ learned: { sleep }, power }: Member): boolean =>
+  power?.state === "on" && sleep?.off !== undefined && Date.parse(power.since ?? "") > sleep.off.at;
+
+/** Whether a sleeper that is off has a Node again, or was never noted as off: a wake or a sleep has ended early, or etcd was restored. */
+export const isSleepUnfinished = ({ entry, learned: { sleep }, node, observed, power, restricted, scale }: Member): boolean =>
+  entry.asleep === true &&
+  sleep !== undefined &&
+  restricted === undefined &&
+  !observed &&
+  power?.state === "off" &&
+  !power.silent &&
+  (!sleep.off || (scale?.node === "delete" && node?.ready === false));
+
+/** Why a sleeping machine is not woken by itself now; `undefined` if it can be. */
+export function whyNotWoken(member: Member, now: number): string | undefined {
+  const { learned, node, observed, power, restricted, run } = member;
+  if (restricted !== undefined) return restricted;
+  if (observed) return "trust is observe";
+  if (run && (!isSleep(run) || waitsForPerson(run))) return `${run.function} (run ${run.run}) holds it: ${run.reason}`;
+  if (member.poolStopped && !node?.ready) return member.poolStopped;
+  // A sleep is called off without the BMC.
+  if (power?.silent && member.state !== "leaving") return `its BMC does not answer: ${power.silent.why}`;
+  if (isSwitchedOn(member) && !node?.ready) return "it is on, but its Node is not Ready: somebody may be working on it";
+  return backoffOf(learned, "wake", now)?.why;
+}
+
+/** Why a machine never sleeps, according to its configuration. */
+export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
+  if (!scale) return `its pool ${pool} has no scale: in lightsout.yaml`;
+  if (role === "control-plane") return "it is a control plane";
+  if (pet) return "it is a pet";
+  if (carriesLightsout) return "it runs Lightsout";
+  return bmc || mains ? undefined : "it has no BMC that could wake it";
+}
+
+const otherScalers = { autoscaler: "cluster-autoscaler scales its pool", orders: "its pool wakes and sleeps only on orders" };
+
+/** Says who decides about a machine of this pool, unless Lightsout does. */
+export const otherScaler = (scale: Scale | undefined): string | undefined =>
+  scale && scale.by !== "lightsout" ? otherScalers[scale.by] : undefined;
+
+/** The refusal to put a machine to sleep. */
+export const staysAwake = (machine: string, why: string, hint?: string) =>
+  new RefusedError(`${machine} stays awake: ${why}`, { ...(hint && { hint }) });

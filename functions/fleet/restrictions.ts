@@ -1,0 +1,117 @@
+import type { Inventory, Trust } from "#adapters/inventory/port.ts";
+import {
+  createClaims,
+  createLedger,
+  createSettings,
+  type EventStore,
+  failedRevival,
+  type Hold,
+  type LedgerEntry,
+  lastDisruption,
+  offSince,
+  oldEtcdText,
+  type PowerSeen,
+  powerKey,
+  readJournal,
+  type Settings,
+  switchedOffBy,
+} from "#events";
+import { annotationText, holdText } from "../rules/holds.ts";
+
+/** Which machines must be left alone or are meant to be off. Functions that work on many machines skip them. */
+export interface MachineRestrictions {
+  /** Why a machine must be left as it is: held, quarantined, or meant to be off. `undefined` if it is free, or only sleeps. */
+  whyLeftAlone(machine: string): Promise<string | undefined>;
+  /** Whether the machine is meant to be off or asleep. */
+  isMeantToBeOff(machine: string): Promise<boolean>;
+  /** Whether the machine is meant to be away: it should be off, or the run that claims it has taken it down. */
+  isMeantToBeGone(machine: string): Promise<boolean>;
+  /** The finished run that switched the machine off, if the machine has been off ever since. */
+  switchedOffBy(machine: string): Promise<{ readonly run: string; readonly function: string } | undefined>;
+  /** Whether the machine is kept off because it may have the data of an etcd that a restore replaces. */
+  hasOldEtcd(machine: string): Promise<boolean>;
+  /** Keeps the machine off for that reason. `undefined` ends it. */
+  setOldEtcd(machine: string, oldEtcd: LedgerEntry["oldEtcd"]): Promise<void>;
+  /** The run that cut the machine's mains to revive its BMC, if the BMC has not been seen to answer since. */
+  failedRevivalOf(machine: string): Promise<{ readonly run: string } | undefined>;
+  /** Notes that this run has cut the mains of a machine whose BMC was silent. `undefined`: the BMC answers again. */
+  setRevival(machine: string, run: string | undefined): Promise<void>;
+}
+
+/** Why a machine must be left as it is, judged by the given facts: held, quarantined, or meant to be off. */
+export function leftAlone(
+  {
+    annotated,
+    entry,
+    hold,
+  }: {
+    readonly hold: Hold | undefined;
+    readonly annotated: string | undefined;
+    readonly entry: LedgerEntry | undefined;
+  },
+  sleeper?: "may be woken",
+): string | undefined {
+  if (hold) return holdText(hold);
+  if (annotated !== undefined) return `its Node is annotated ${annotated}`;
+  const { by = "somebody", oldEtcd, quarantine, want, why = "no reason given" } = entry ?? {};
+  if (quarantine) return `quarantined since ${quarantine.since}: ${quarantine.reason}`;
+  if (oldEtcd) return oldEtcdText(oldEtcd);
+  if (entry?.asleep) return sleeper ? undefined : "it is asleep";
+  return want === "off" ? `${by} wants it off (${why})` : undefined;
+}
+
+export function createRestrictions(options: { store: EventStore; inventory: Inventory; now: () => number }): MachineRestrictions {
+  const { inventory, now, store } = options;
+  const [claims, ledger, settings] = [createClaims(store), createLedger(store), createSettings(store)];
+  return {
+    async whyLeftAlone(machine) {
+      const place = inventory.machine(machine);
+      const [hold, node, entry] = await Promise.all([settings.holdOn(place, now()), settings.nodeHold(machine), ledger.of(machine)]);
+      return leftAlone({ hold, annotated: annotationText(node, now()), entry }, "may be woken");
+    },
+    hasOldEtcd: async (machine) => (await ledger.of(machine)).oldEtcd !== undefined,
+    async setOldEtcd(machine, oldEtcd) {
+      await ledger.change(machine, ({ oldEtcd: _, ...rest }) => ({ ...rest, ...(oldEtcd && { oldEtcd }) }));
+    },
+    async failedRevivalOf(machine) {
+      const [entry, seen] = await Promise.all([ledger.of(machine), store.kv.get("seen", powerKey(machine))]);
+      return failedRevival(entry, seen?.value as PowerSeen | undefined);
+    },
+    async setRevival(machine, run) {
+      const revival = run === undefined ? {} : { revival: { run, at: new Date(now()).toISOString() } };
+      await ledger.change(machine, ({ revival: _, ...rest }) => ({ ...rest, ...revival }));
+    },
+    isMeantToBeOff: async (machine) => (await ledger.of(machine)).want === "off",
+    async isMeantToBeGone(machine) {
+      if ((await ledger.of(machine)).want === "off") return true;
+      const holder = await claims.holder(machine);
+      return holder !== undefined && lastDisruption((await readJournal(store, holder.subject)).entries) !== undefined;
+    },
+    async switchedOffBy(machine) {
+      const [entry, off] = await Promise.all([ledger.of(machine), offSince(store, machine)]);
+      // The caller has just found it off, and the watcher may not have read that yet.
+      return switchedOffBy(entry, off?.at ?? now());
+    },
+  };
+}
+
+/** Trust as it was set, and as it applies now. */
+export interface TrustNow {
+  /** By an operator for the machine, else by an operator for its pool, else in the configuration. */
+  readonly set: Trust;
+  /** `auto` counts as `ask` without a valid drill. */
+  readonly inForce: Trust;
+  /** Why `inForce` is lower than `set`. */
+  readonly why?: string;
+}
+
+/** Says why `auto` counts only as `ask` for a machine: it has passed no drill, or it has changed since its drill. */
+export type Lapsed = (machine: string) => Promise<string | undefined>;
+
+/** Reads the trust in a machine. Without `lapsed`, `auto` needs no drill. */
+export async function trustNow(machine: string, settings: Settings, inventory: Inventory, lapsed?: Lapsed): Promise<TrustNow> {
+  const { pool, trust } = inventory.machine(machine);
+  const set = (await settings.trust("machine", machine)) ?? (await settings.trust("pool", pool)) ?? trust;
+  const why = set === "auto" ? await lapsed?.(machine) : undefined;
+  return why === undefined ? { set, inForce: set } : { set, inForce: "ask", why };
+}

@@ -1,0 +1,167 @@
+import {
+  type Entry,
+  type FunctionSpec,
+  type Interrupted,
+  interruptionOf,
+  isCommitted,
+  listed,
+  type MakeSafe,
+  outcomeOfRun,
+  type PastAct,
+  pastActs,
+  type Sequel,
+  switchesOff,
+  waitsFor,
+  whyNotReplayed,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { askBmc } from "../probes/mains.ts";
+import { clearNextStart } from "./boot.ts";
+import { bringBack, lastSwitch, takingDown } from "./bring-back.ts";
+import { observePast } from "./past-acts.ts";
+import { proveReturned, uncordon } from "./service.ts";
+import { prefixed, untilItAnswers } from "./steps.ts";
+
+type Run = Omit<Interrupted, "ports"> & { readonly ports: Ports };
+
+/** Makes runs safe whose journals cannot be replayed, with what their functions declare in `ifInterrupted`. */
+export function createMakeSafe(ports: Ports): MakeSafe {
+  const withPorts = (run: Interrupted): Run => ({
+    ...run,
+    ports,
+    acts: ownActs(run.acts, run.entries),
+    step: prefixed(run.step, "make safe: "),
+  });
+  return {
+    async disarm(machine, runs) {
+      for (const run of runs) await ports.netboot.arms.disarm(machine, { run, why: "its run was interrupted" });
+    },
+    observe: (act, before, signal) => observePast(act, before, ports, signal),
+    conclude: (run) => (startsRuns(run.spec) ? concludeParent : conclude)(withPorts(run)),
+    tidy: (run) => tidy(withPorts(run)),
+  };
+}
+
+/** A run that has only repeated somebody else's order to an outlet has set no mark, and has not cut its machine. */
+function ownActs(acts: readonly PastAct[], entries: readonly Entry[]): readonly PastAct[] {
+  const hasMark = entries.some((entry) => entry.is === "obliged" && entry.obligation.kind === "no-mains");
+  return hasMark ? acts : acts.filter(({ verb }) => verb !== "mains-off");
+}
+
+/** Whether the function works on many machines, and starts a run for each. */
+export const startsRuns = ({ acts, uses }: FunctionSpec): boolean => acts.length === 0 && uses.includes("childRuns");
+
+/** What a worker would do with an open run, as far as its journal shows. */
+export type Outlook = "goes-on" | "anew" | "follows-children" | "finishes" | "parks" | "stays-parked";
+
+/** What a worker with this function would do if it took the run over now. */
+export function outlookOf(spec: FunctionSpec, entries: readonly Entry[]): Outlook {
+  const { ifInterrupted } = spec;
+  if (interruptionOf(entries) || whyNotReplayed(spec, entries) === undefined) return "goes-on";
+  if (waitsFor(entries)?.is === "parked") return "stays-parked";
+  if (startsRuns(spec)) return beginsAtOnce(spec) ? "anew" : "follows-children";
+  if (!isCommitted(spec, ownActs(pastActs(entries), entries))) return "anew";
+  return ifInterrupted?.finish ? "finishes" : "parks";
+}
+
+const beginsAtOnce = ({ ifInterrupted }: FunctionSpec): boolean => ifInterrupted !== undefined && !ifInterrupted.finish;
+
+const finish = (run: Run): Promise<Sequel> | undefined => run.spec.ifInterrupted?.finish?.({ ...run, ports: run.ports as never });
+
+async function conclude(run: Run): Promise<Sequel> {
+  const { acts, machine, ports, spec, step } = run;
+  if (isCommitted(spec, acts)) {
+    if (spec.ifInterrupted) return await (finish(run) ?? { is: "park", ...(await stateOf(run)) });
+    if (!isInRestart(spec, acts, run.entries)) return { is: "park" };
+    await bringBack(run);
+    return { is: "park", why: `${machine} is back from its restart, but the function has not checked it` };
+  }
+  const last = lastSwitch(acts);
+  if (last?.outcome?.result === "done" && ["on", "off"].includes(leaves(last))) {
+    const now = await step.read("see whether it is as it was left", (signal) => powerOf(machine, ports, signal));
+    if (now !== null && now !== leaves(last)) return { is: "park", why: `Somebody else has switched ${machine} ${now} since` };
+  }
+  // A question may be open for a day, and the machine serves meanwhile, as it does in any new run.
+  const isOnlyCordoned = acts.at(-1)?.verb === "cordon" && (await step.read("see whose cordon it is", () => !step.left("cordon")?.run));
+  if (isOnlyCordoned) await uncordon(machine, step, ports);
+  return { is: "anew" };
+}
+
+/** The state in which an act leaves the power, where the BMC must show it. */
+const leaves = ({ verb }: PastAct): string => (verb === "power-on" ? "on" : switchesOff(verb) && verb !== "mains-off" ? "off" : "unknown");
+
+async function powerOf(machine: string, ports: Ports, signal: AbortSignal): Promise<"on" | "off" | null> {
+  const status = ports.inventory.machine(machine).bmc && (await askBmc(machine, ports, signal));
+  return typeof status === "object" && (status.state === "on" || status.state === "off") ? status.state : null;
+}
+
+/** Tells the person who finds the run parked what its machine is like. */
+async function stateOf({ acts, machine, ports, step }: Run): Promise<{ readonly why?: string }> {
+  const facts = await step.read("look at it", async (signal) => {
+    const [power, arm] = await Promise.all([powerOf(machine, ports, signal), ports.netboot.arms.of(machine)]);
+    const isOurs = arm?.run === step.self.run;
+    const hasLoadedWiper = isOurs && arm.profile.wipe === true && arm.evidence.some(({ stage }) => stage === "script-fetched");
+    const mayBeWiped = hasLoadedWiper || acts.some(({ verb }) => verb === "os-reset");
+    return [
+      ...(power ? [`${machine} is ${power}`] : []),
+      ...(isOurs ? ["It is disarmed"] : []),
+      ...(mayBeWiped ? ["Its old system may be wiped"] : []),
+    ];
+  });
+  return facts.length > 0 ? { why: facts.join(". ") } : {};
+}
+
+/** A restart keeps its machine off for less than this. A longer wait has another purpose. */
+const offForRestartMs = 120_000;
+
+/**
+ * Whether a function that says nothing about interruptions has taken its machine down only to restart it. One that installs has not, nor
+ * has one that waits for something while its machine is off: somebody may be working on it.
+ */
+function isInRestart({ acts: verbs, aim }: FunctionSpec, acts: readonly PastAct[], entries: readonly Entry[]): boolean {
+  const down = acts.findLast(({ verb }) => takingDown.includes(verb));
+  const installs = verbs.some((verb) => ["configure", "os-reset", "etcd-remove-member"].includes(verb));
+  const isArmed = entries.some((entry) => entry.is === "obliged" && ["arm", "boot-override"].includes(entry.obligation.kind));
+  if (!down || aim !== "on" || installs || isArmed) return false;
+  if (lastSwitch(acts) !== down) return true;
+  const since = entries.slice(entries.findIndex(({ id }) => id === down.id));
+  return !since.some((entry) => entry.is === "asked" || (entry.is === "waiting" && (entry.until ?? 0) - entry.at > offForRestartMs));
+}
+
+/**
+ * Child runs make themselves safe. Their parent plans anew when they have ended, and goes past a failure only on a person's word.
+ * A parent that declares that it begins anew does so at once: its children may be waiting for those that it has yet to start.
+ */
+async function concludeParent(run: Run): Promise<Sequel> {
+  const { children, spec, step } = run;
+  if (beginsAtOnce(spec)) return { is: "anew" };
+  await step.sleep("let the last run that it ordered start", "15s");
+  const haveEnded = async () => (await children("open")).length === 0;
+  if (!(await step.until("the runs that it ordered have ended", haveEnded, { every: "15s", within: "20h" })))
+    return { is: "park", why: "A run that it ordered has not ended: `lightsout runs` shows it" };
+  const { count, failed } = await step.read("see how they ended", async () => {
+    const all = await children("all");
+    const others = all.filter((child) => outcomeOfRun(child)?.status !== "ok");
+    return {
+      count: all.length,
+      failed: others.length === 0 ? null : listed(others.map((one) => `${one.function} of ${one.key} (run ${one.run})`)),
+    };
+  });
+  if (failed !== null) return { is: "park", why: `Of the runs that it ordered, ${failed} did not end ok` };
+  return await ((count > 0 ? finish(run) : undefined) ?? { is: "anew" });
+}
+
+/** The person's word is taken for the work, but a machine returns to service only when it is seen to serve. */
+async function tidy({ machine, ports, spec, step }: Run): Promise<void> {
+  if (spec.acts.length === 0 || spec.aim === "off") return;
+  await clearNextStart(machine, step, ports);
+  const isMarked = step.self.marks.some((kind) => kind === "cordon" || kind === "out-of-service-taint");
+  const mayHaveCordoned = spec.aim === "on" && spec.acts.includes("cordon") && !ports.cluster.absent;
+  if (isMarked || mayHaveCordoned) {
+    await proveReturned(machine, step, ports, null);
+    // A restored journal lacks a cordon from after the backup, but the Node names the run that has set it.
+    const release = (signal: AbortSignal) => ports.cluster.uncordon(machine, step.self, signal);
+    await step.run("uncordon", release, { attempts: untilItAnswers, ...(step.self.marks.includes("cordon") && { clears: "cordon" }) });
+  }
+  for (const clears of ["half-installed", "pending-upgrade"] as const) await step.run(`it is not ${clears}`, () => undefined, { clears });
+}

@@ -1,0 +1,44 @@
+import type { Etcd } from "#adapters/etcd/port.ts";
+import { LightsoutError } from "#events";
+import type { Ports } from "../define.ts";
+import type { EtcdPicture } from "../rules/etcd.ts";
+
+/** The control planes, in the order of the inventory. */
+export const controlPlanesOf = (ports: Pick<Ports, "inventory">): string[] =>
+  ports.inventory
+    .machines()
+    .filter(({ role }) => role === "control-plane")
+    .map(({ name }) => name);
+
+/** Whether anything is configured through which etcd can be asked. */
+export const canAskEtcd = ({ etcd, talos }: Pick<Ports, "etcd" | "talos">): boolean => etcd !== undefined || !talos.absent;
+
+/** The members of etcd: asked directly if that is configured, else through Talos. */
+export const etcdOf = ({ etcd, talos }: Pick<Ports, "etcd" | "talos">): Etcd => etcd ?? { of: (machine) => talos.of(machine).etcd };
+
+/** Asks all these control planes at once for the members, the alarms and their own status. */
+export async function pictureOf(names: readonly string[], source: Etcd, signal?: AbortSignal): Promise<EtcdPicture> {
+  const told = await Promise.all(
+    names.map(async (name) => {
+      const ask = async <Value>(read: (etcd: ReturnType<Etcd["of"]>) => Promise<Value>) => read(source.of(name));
+      const [members, alarms, status] = await Promise.allSettled([
+        ask((etcd) => etcd.members(signal)),
+        ask((etcd) => etcd.alarms(signal)),
+        ask((etcd) => etcd.status(signal)),
+      ]);
+      return { members: answer(members), alarms: answer(alarms), status: answer(status) };
+    }),
+  );
+  return {
+    members: told.find(({ members }) => members !== undefined)?.members,
+    alarms: told.find(({ alarms }) => alarms !== undefined)?.alarms,
+    statuses: told.flatMap(({ status }) => status ?? []),
+  };
+}
+
+/** Errors of Lightsout's adapters and timeouts count as no answer. Any other error is a bug and is thrown. */
+function answer<Value>(asked: PromiseSettledResult<Value>): Value | undefined {
+  if (asked.status === "fulfilled") return asked.value;
+  if (asked.reason instanceof LightsoutError || (asked.reason as Error).name === "TimeoutError") return undefined;
+  throw asked.reason;
+}

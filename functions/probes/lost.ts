@@ -1,0 +1,67 @@
+import { DeviceError, explain, milliseconds, UnsupportedError } from "#events";
+import type { Ports } from "../define.ts";
+
+/** The ports that are used to find out whether a machine is lost. */
+export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
+
+/**
+ * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
+ * the machine cannot be fenced.
+ */
+type Finding = { readonly is: "lost" | "returned" | "alive" | "silent"; readonly why: string };
+
+/**
+ * Whether a machine is really lost. NotReady does not mean dead: the Node must be Unknown, and the kubelet, the Talos API and the BMC's own
+ * signs of life must be silent. Any real answer, a running firmware update or a boot in progress means that it is not lost. Throws if this
+ * cannot be determined.
+ *
+ * @param seenToGo whether Lightsout saw the machine disappear: then it still counts as lost if somebody deletes its Node
+ */
+export async function confirmLost(machine: string, ports: ProbePorts, signal?: AbortSignal, seenToGo = false): Promise<Finding> {
+  const node = await ports.cluster.node(machine, signal);
+  if (node?.ready === "true") return { is: "returned", why: `Node ${node.name} is Ready` };
+  if (node?.ready === "false")
+    return { is: "alive", why: `Node ${node.name} reports itself not ready (${node.readyReason ?? "no reason"}): sick, not lost` };
+  if (node?.ready === "missing") return { is: "alive", why: "its Node has not reported yet whether it is ready" };
+  if (!node && !seenToGo) return { is: "alive", why: "it has no Node, and Lightsout did not see it disappear" };
+  const signs = await ports.os.signsOfLife(machine, signal);
+  if (signs.length === 0) throw nobodyToAsk(machine);
+  const answering = signs.find((sign) => sign.answered);
+  if (answering) {
+    const withoutNode = node ? "" : `. Its Node was deleted. A restart creates a new one: lightsout power cycle ${machine}`;
+    return { is: "alive", why: `${answering.service} answers: ${answering.seen}${withoutNode}` };
+  }
+  const gone = node ? "Node Unknown" : "its Node was deleted";
+  const activity = await answerOrReason(() => ports.power.of(machine).activity(signal));
+  // A machine without a BMC or outlets cannot be asked later either.
+  const { bmc, mains } = ports.inventory.machine(machine);
+  if (typeof activity === "string" && !bmc && !mains) return { is: "lost", why: `${gone}; kubelet and Talos silent, and it has no BMC` };
+  if (typeof activity === "string") return { is: "silent", why: activity };
+  if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
+  if (activity.busy !== undefined) return { is: "alive", why: activity.busy };
+  if (activity.booting) return { is: "alive", why: `it is booting: ${activity.raw}` };
+  return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
+}
+
+/** The error for a machine without a known address: it cannot be probed, so its silence proves nothing. */
+export const nobodyToAsk = (machine: string): DeviceError =>
+  new DeviceError(
+    "LO_TALOS_UNREACHABLE",
+    { target: machine, operation: "look for signs of life", effect: "none" },
+    "the address of its operating system is not known",
+    { hint: "Set its address in lightsout.yaml" },
+  );
+
+/** How long a boot may take before it counts as overdue: `max(5 m, 1.5 × its boot time)`. */
+export const bootTimeout = (machine: string, ports: Pick<Ports, "inventory">): `${number}s` =>
+  `${Math.ceil(Math.max(300_000, 1.5 * milliseconds(ports.inventory.machine(machine).bootTime)) / 1000)}s`;
+
+/** Returns the answer of a BMC or an outlet, or else the reason why there is none. */
+export async function answerOrReason<Answer>(ask: () => Promise<Answer>): Promise<Answer | string> {
+  try {
+    return await ask();
+  } catch (error) {
+    if (error instanceof DeviceError || error instanceof UnsupportedError) return explain(error);
+    throw error;
+  }
+}

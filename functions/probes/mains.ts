@@ -1,0 +1,57 @@
+import type { Outlet } from "#adapters/power/mains/port.ts";
+import type { PowerStatus } from "#adapters/power/port.ts";
+import { RefusedError } from "#events";
+import type { Ports } from "../define.ts";
+import { type OutletIds, whyUnproven } from "../rules/mains.ts";
+import { answerOrReason } from "./lost.ts";
+
+/** The ids of the plugs and PDUs that feed a machine. One that does not answer has none. */
+export async function outletIds(machine: string, { mains }: Pick<Ports, "mains">, signal?: AbortSignal): Promise<OutletIds> {
+  const idOf = async ({ deviceId, name }: Outlet) => [name, (await deviceId(signal).catch(() => undefined)) ?? null] as const;
+  return Object.fromEntries(await Promise.all(mains.outlets(machine).map(idOf)));
+}
+
+/** The state of each outlet of a machine. One that does not answer is `unknown`, with the error. */
+export function outletStates(machine: string, { mains }: Pick<Ports, "mains">, signal?: AbortSignal) {
+  const stateOf = async (outlet: Outlet): Promise<PowerStatus & { readonly name: string }> => {
+    const status = await answerOrReason(() => outlet.state(signal));
+    return { name: outlet.name, ...(typeof status === "string" ? { state: "unknown", raw: status } : status) };
+  };
+  return Promise.all(mains.outlets(machine).map(stateOf));
+}
+
+/** Throws if an outlet does not answer, because a machine with half its outlets cut is neither off nor safe. */
+export async function requireOutlets(machine: string, { mains }: Pick<Ports, "mains">, signal: AbortSignal): Promise<void> {
+  await Promise.all(mains.outlets(machine).map((outlet) => outlet.state(signal)));
+}
+
+/** Whether the machine has outlets, and all of them read off. */
+export async function hasNoMains(machine: string, ports: Pick<Ports, "mains">, signal?: AbortSignal): Promise<boolean> {
+  const states = await outletStates(machine, ports, signal);
+  return states.length > 0 && states.every(({ state }) => state === "off");
+}
+
+/** Like `whyUnproven`, with the machine's drill and the devices that answer now. */
+export const unprovenNow = async (machine: string, ports: Pick<Ports, "drills" | "inventory" | "mains">, signal?: AbortSignal) =>
+  whyUnproven(ports.inventory.machine(machine), await ports.drills.of(machine), await outletIds(machine, ports, signal));
+
+/** What the BMC itself reports, or why it does not answer. Outlets and attestations are not consulted. */
+export const askBmc = (machine: string, { power }: Pick<Ports, "power">, signal?: AbortSignal): Promise<PowerStatus | string> =>
+  answerOrReason(() => power.of(machine, "bmc-only").state(signal));
+
+/** Whether the machine's BMC itself answers. */
+export const bmcAnswers = async (machine: string, ports: Pick<Ports, "power">, signal?: AbortSignal): Promise<boolean> =>
+  typeof (await askBmc(machine, ports, signal)) !== "string";
+
+/** What answers on the machine: its kubelet, its Talos, or the sign of life that its owner has named. */
+export async function whatAnswersOn(machine: string, { inventory, os }: Pick<Ports, "inventory" | "os">, signal?: AbortSignal) {
+  const { alive } = inventory.machine(machine);
+  const [signs, own] = await Promise.all([os.signsOfLife(machine, signal), alive === undefined ? undefined : os.probe(alive, signal)]);
+  return signs.find(({ answered }) => answered)?.service ?? (own?.answered ? alive : undefined);
+}
+
+/** The error for a BMC that has stayed silent although a run has cut its mains. */
+export const revivalFailed = (machine: string, run: string): RefusedError =>
+  new RefusedError(`The BMC of ${machine} has not answered since run ${run} cut its mains: it needs a person on site`, {
+    hint: "Lightsout does not cut them again until the BMC has answered. Check the BMC's cable, address and settings",
+  });

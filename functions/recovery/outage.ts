@@ -1,0 +1,150 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import type { Inventory, Machine } from "#adapters/inventory/port.ts";
+import { createPause, filterAsync, holdsCovering, isAsleep, type LedgerEntry, offSince, type RuntimeContext, recordsIn } from "#events";
+import { leftAlone } from "../fleet/restrictions.ts";
+import { disrupts, recovers } from "../rules/acts.ts";
+import { annotationText } from "../rules/holds.ts";
+import { fleet, maxLost, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { wakesOnly } from "../rules/ways.ts";
+
+/** What an outage is read from. */
+export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "incidents" | "ledger" | "settings" | "specs" | "store"> & {
+  readonly inventory: Inventory;
+};
+
+/** The same sources, read from the fleet picture. */
+export async function fromPicture({ clock, picture, specs }: RuntimeContext, inventory: Inventory): Promise<OutageSources> {
+  const store = await picture.read();
+  return { ...recordsIn(store, clock, 0), clock, specs, store, inventory };
+}
+
+/** Whether one request for a whole bucket is cheaper than a request for each of this many machines. */
+const areMany = (count: number, inventory: Inventory) => count > Math.max(200, inventory.machines().length / 5);
+
+const isUnknown = ({ machine, ready }: NodeView) => ready === "unknown" && machine !== undefined;
+
+/** Whether a storm is possible at all. This is asked every few seconds, and usually no machine is lost. */
+export const areSeveralUnknown = (nodes: readonly NodeView[]): boolean => nodes.filter(isUnknown).length > 1;
+
+/** Whether to count a quarantined machine whose Node is Unknown. */
+type Counts = (entry: LedgerEntry) => Promise<boolean>;
+
+/** Each Node that belongs to a machine of the inventory, with that machine. */
+function withMachines(nodes: readonly NodeView[], inventory: Inventory): (readonly [Machine, NodeView])[] {
+  const known: (readonly [Machine, NodeView])[] = [];
+  for (const node of nodes)
+    if (node.machine !== undefined && inventory.has(node.machine)) known.push([inventory.machine(node.machine), node]);
+  return known;
+}
+
+/** The machines of these Nodes that should be on. Reads only their records, unless they are many. */
+async function meantAmong(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Machine[]> {
+  const { clock, inventory, ledger, settings } = sources;
+  const pause = createPause();
+  const known = withMachines(nodes, inventory);
+  const machines = known.map(([machine]) => machine);
+  const now = clock.now();
+  const [entries, holds] = await Promise.all(
+    areMany(machines.length, inventory)
+      ? [ledger.all(), settings.holds(now)]
+      : [Promise.all(machines.map(({ name }) => ledger.of(name))), settings.holds(now, machines)],
+  );
+  const entryOf = new Map(entries.map((entry) => [entry.machine, entry]));
+  const meant: Machine[] = [];
+  for (const [index, [machine, node]] of known.entries()) {
+    // Acts must not wait until thousands of machines are judged.
+    if (index % 500 === 499) await pause();
+    let entry = entryOf.get(machine.name);
+    if (entry?.quarantine && isUnknown(node) && (await counts?.(entry))) {
+      const { quarantine: _, ...rest } = entry;
+      entry = rest;
+    }
+    const [hold] = holdsCovering(holds, machine);
+    if (!isAsleep(entry) && leftAlone({ hold, annotated: annotationText(node.hold, now), entry }) === undefined) meant.push(machine);
+  }
+  return meant;
+}
+
+/**
+ * Judges the whole cluster: a machine is lost when its Node is Unknown and no run, other than a recovery, has taken it down. It reads the
+ * records of every machine, so give it the sources of `fromPicture`.
+ */
+export async function readOutage(nodes: readonly NodeView[], sources: OutageSources, counts?: Counts): Promise<Outage> {
+  const meant = await meantAmong(nodes, sources, counts);
+  const unknown = new Set(nodes.filter(isUnknown).map(({ machine }) => machine));
+  const gone = meant.filter(({ name }) => unknown.has(name));
+  return { meant, lost: inOrderOf(sources.inventory, await filterAsync(gone, async ({ name }) => !(await isTakenAway(name, sources)))) };
+}
+
+function inOrderOf(inventory: Inventory, machines: readonly Machine[]): readonly Machine[] {
+  if (machines.length < 2) return machines;
+  const names = new Set(machines.map(({ name }) => name));
+  return inventory.machines().filter(({ name }) => names.has(name));
+}
+
+/** For this long, a machine whose recovery failed counts as a sign of a broken network. */
+const failedMs = 3_600_000;
+
+/**
+ * The part of the outage that a broken network may have caused, which is what makes a storm.
+ *
+ * A machine whose BMC reads Off has lost its power, not its network, so it does not count as lost. Otherwise several such machines would
+ * make a storm, and the storm would keep Lightsout from switching them on. A Wake-on-LAN machine that is only silent does count, because a
+ * dead switch makes it silent too.
+ *
+ * A quarantined machine counts for an hour: its recovery may have failed because of the network, and then the next machine would be
+ * power-cycled for nothing. After that hour it counts only if it came back and was lost again.
+ */
+export async function readCutOff(nodes: readonly NodeView[], sources: OutageSources): Promise<Outage> {
+  const { clock, incidents } = sources;
+  const outage = await readOutage(nodes, sources, async ({ machine, quarantine }) => {
+    const since = Date.parse(quarantine?.since ?? "");
+    if (clock.now() - since < failedMs) return true;
+    const incident = await incidents.of(machine);
+    return incident?.state === "open" && incident.openedAt > since;
+  });
+  return { ...outage, lost: await filterAsync(outage.lost, async (machine) => !(await hasLostPower(machine, sources))) };
+}
+
+async function hasLostPower(machine: Machine, { store }: OutageSources): Promise<boolean> {
+  const off = await offSince(store, machine.name);
+  return off !== undefined && (off.isProven || !wakesOnly(machine));
+}
+
+/**
+ * The groups that are in a storm now, as `stormsIn` judges `readCutOff`, but without reading the whole fleet. It reads the machines whose
+ * Nodes are Unknown, and then only as many others as prove that a group is large enough for its losses. If the fleet is in a storm, other
+ * groups may be missing.
+ */
+export async function readStorms(nodes: readonly NodeView[], sources: OutageSources, limits: StormLimits): Promise<readonly string[]> {
+  if (!areSeveralUnknown(nodes)) return [];
+  const { inventory } = sources;
+  const { lost, meant: first } = await readCutOff(nodes.filter(isUnknown), sources);
+  if (lost.length > maxLost(fleet, nodes.length, limits)) return [fleet];
+  const meant = [...first];
+  const others = nodes.filter((node) => !isUnknown(node));
+  const unread = new Map(withMachines(others, inventory));
+  for (let each = 8; ; each *= 2) {
+    // A larger group may lose more machines. A storm is certain if all unread machines cannot end it, and possible if some could.
+    const certain = stormsIn({ lost, meant: [...meant, ...unread.keys()] }, limits);
+    const possible = stormsIn({ lost, meant }, limits).filter((group) => !certain.includes(group));
+    if (certain.includes(fleet) || possible.length === 0) return certain;
+    const wanted = new Map(possible.map((group) => [group, each]));
+    const next: NodeView[] = [];
+    for (const [machine, node] of unread) {
+      const group = [...machine.domains, fleet].find((one) => wanted.get(one));
+      if (group === undefined) continue;
+      wanted.set(group, (wanted.get(group) ?? 0) - 1);
+      unread.delete(machine);
+      next.push(node);
+    }
+    meant.push(...(await meantAmong(next, sources)));
+  }
+}
+
+/** Whether the machine is claimed by a run, other than a recovery, that may have switched it off. */
+async function isTakenAway(machine: string, { claims, specs }: OutageSources): Promise<boolean> {
+  const holder = await claims.holder(machine);
+  const spec = specs.find(({ id }) => id === holder?.function);
+  return spec !== undefined && !recovers({ function: spec }) && spec.acts.some((verb) => disrupts({ verb }));
+}

@@ -1,0 +1,81 @@
+import type { Picture } from "#adapters/cluster/port.ts";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { createStorms, explain, type RuntimeContext, type Storm } from "#events";
+import { fleet, inCommon, nextStorms, type Outage, type StormLimits, stormsIn } from "../rules/storms.ts";
+import { areSeveralUnknown, fromPicture, readCutOff, readStorms } from "./outage.ts";
+
+/** Minimum time between two checks of the cluster. */
+const everyMs = 10_000;
+
+/**
+ * Keeps the storms in the store up to date, and reports each to people, with what its machines have in common. Every worker may do this at
+ * the same time. While the cluster's API does not answer, nothing changes.
+ */
+export function createStormKeeper(options: {
+  runtime: RuntimeContext;
+  inventory: Inventory;
+  limits: StormLimits;
+}): (picture: Picture) => void {
+  const { inventory, limits, runtime } = options;
+  const { attention, clock, log, store } = runtime;
+  const storms = createStorms(store);
+  const sources = { ...runtime, inventory };
+  let lookedAt = Number.NEGATIVE_INFINITY;
+  /** Whether the store may hold a storm, as of the last check. */
+  let mayHoldStorms = true;
+
+  const look = async ({ nodes }: Picture) => {
+    const outage = areSeveralUnknown(nodes) ? await readCutOff(nodes, await fromPicture(runtime, inventory)) : { meant: [], lost: [] };
+    const seen = stormsIn(outage, limits);
+    if (seen.length === 0 && !mayHoldStorms) return;
+    const before = await storms.all();
+    // The fleet picture may lag, so the store itself must confirm that a storm is over.
+    const ends = before.some(({ calm, group }) => calm === undefined && !seen.includes(group));
+    const groups = ends ? [...new Set([...seen, ...(await readStorms(nodes, sources, limits))])] : seen;
+    const next = (now: readonly Storm[]) => nextStorms(now, groups, clock.now(), limits.cooldownMs);
+    const after = next(before);
+    // Report to people before writing the storms: if this worker dies in between, another one reports them again.
+    const reported = reportedOf(after);
+    for (const { group } of [...before, ...after]) if (!reported.some((storm) => storm.group === group)) await attention.end(idOf(group));
+    for (const storm of reported) await attention.raise(entryOf(storm, outage, limits));
+    mayHoldStorms = (await storms.change(next)).length > 0;
+  };
+
+  return (picture) => {
+    if (!picture.reachable || clock.mono() - lookedAt < everyMs) return;
+    lookedAt = clock.mono();
+    look(picture).catch((error) => log.note("warn", `cannot check whether too many machines are lost: ${explain(error)}`));
+  };
+}
+
+const idOf = (group: string) => `storm/${group}`;
+
+/** One entry for one outage: a storm of the whole fleet is not reported again for each switch. */
+const reportedOf = (storms: readonly Storm[]): readonly Storm[] => {
+  const ofFleet = storms.filter(({ group }) => group === fleet);
+  return ofFleet.length > 0 ? ofFleet : storms;
+};
+
+function entryOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLimits) {
+  const within = ({ domains }: Outage["lost"][number]) => group === fleet || domains.includes(group);
+  const lost = outage.lost.filter(within);
+  const of = outage.meant.filter(within).length;
+  const shared = inCommon({ lost, meant: outage.meant }).map(
+    (one) => `${one.lost} of them share ${one.what}, which has ${one.of} machines`,
+  );
+  const until = calm === undefined ? undefined : new Date(Date.parse(calm) + cooldownMs).toISOString();
+  return {
+    id: idOf(group),
+    severity: until === undefined ? ("urgent" as const) : ("normal" as const),
+    what:
+      until === undefined
+        ? `${lost.length} of ${of} machines of ${group} are lost at once: suspect the network, not the machines. No recovery begins`
+        : `Too many machines of ${group} were lost at once: no recovery begins until ${until}`,
+    ...(shared.length > 0 ? { why: shared.join("; ") } : {}),
+    machines: lost.map(({ name }) => name),
+    commands: [
+      "lightsout recover",
+      ...lost.slice(0, 1).flatMap(({ name }) => [`lightsout recover ${name}`, `lightsout hold ${name} --reason "out of service"`]),
+    ],
+  };
+}

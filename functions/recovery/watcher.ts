@@ -1,0 +1,271 @@
+import { type Cluster, type NodeView, type Picture, workloadsOn } from "#adapters/cluster/port.ts";
+import {
+  clusterSeen,
+  endLoss,
+  explain,
+  forEachConcurrently,
+  type Incident,
+  isAsleep,
+  isBuiltinThat,
+  isRecovery,
+  type Loss,
+  lastDisruption,
+  nextRounds,
+  nodeLostBefore,
+  type Runs,
+  type RuntimeContext,
+  readJournal,
+  reportLosses,
+  type Stop,
+  stableId,
+} from "#events";
+import { createHeldNodes } from "./held-nodes.ts";
+import { createLastHealthy } from "./last-healthy.ts";
+import { createReadyEvents } from "./ready-events.ts";
+
+/** What this process remembers about one machine's Node. Times are on its own monotonic clock, except `healthyAt`. */
+interface Watched {
+  readonly machine: string;
+  node: NodeView;
+  /** When the lease was last seen to change. */
+  renewedAt: number;
+  /**
+   * When the Node was last seen to become Ready, or Ready with a renewed lease. Wall clock milliseconds; 0 if this process has not seen
+   * that.
+   */
+  healthyAt: number;
+  ready: NodeView["ready"];
+  /**
+   * The open incident that this process has found, and whether it has seen the machine healthy since then. `incident` also says whether a
+   * person has ended the recovery. Times are not compared, because the clocks of workers differ.
+   */
+  loss?: { readonly incident: string; readonly returned: boolean };
+  /** There is no loss to report until the machine is seen healthy again. */
+  settled: boolean;
+  /** When to check the machine again while it is gone. */
+  checkAt: number;
+}
+
+/** How many gone machines are checked at the same time. */
+const atOnce = 16;
+/** How soon a gone machine is checked again: `heldMs` while a run works on it, `wantedOffMs` when it is meant to be off. */
+const heldMs = 3000;
+const wantedOffMs = 60_000;
+/** A machine may renew its lease for this long after a request to shut down. */
+const shutdownMs = 60_000;
+/** On a busy host a check may come this late although the process was not stopped, however short the grace period is. */
+const lateMs = 5000;
+
+/**
+ * Turns the state of the cluster into events: `node-lost` for a machine that was seen healthy and then disappeared (Ready is unknown and
+ * its lease was not renewed for the whole grace period), `node-sick`, `node-ready`, and `node-lost-before` for a machine that was never
+ * seen healthy. When this process cannot see the cluster (the API does not answer, the process was stopped, a clock jumped), every grace
+ * period starts again, and nothing is concluded about nodes.
+ *
+ * The store records which machines were healthy, so a machine that dies while Lightsout restarts is reported as lost too. If no process
+ * watched for 15 minutes, the recovery asks a person first.
+ */
+export function watchCluster(options: {
+  cluster: Cluster;
+  runtime: RuntimeContext;
+  runs: Runs;
+  graceMs: number;
+  /** How often machines are checked for losses. Default 1 second. */
+  tickMs?: number;
+}): Promise<Stop> {
+  const { cluster, runtime, graceMs, tickMs = 1000 } = options;
+  const { clock, bus, log } = runtime;
+  const source = `lightsout/${runtime.site}/cluster`;
+  const keepHolds = createHeldNodes(runtime.settings);
+  const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
+  const watched = new Map<string, Watched>();
+  const stop = new AbortController();
+  const readyEvents = createReadyEvents(options, source, stop.signal);
+  const lastHealthy = createLastHealthy(runtime, (machine) => watched.get(machine)?.healthyAt ?? 0, stop.signal);
+  let picture: Picture = { reachable: false, nodes: [], changed: [] };
+  /** Since when the cluster has been visible without a break; `undefined` while the API does not answer. */
+  let seeingSince: number | undefined;
+  let baselined = false;
+
+  /** Problems that are already logged and not over yet. A check every second must not fill the log with them. */
+  const troubles = new Set<string>();
+  const trouble = (error: unknown) => {
+    const why = explain(error);
+    if (!troubles.has(why)) log.note("warn", `trouble while watching the cluster: ${why}`);
+    troubles.add(why);
+  };
+  const guarded = (work: Promise<unknown>) => void work.catch(trouble);
+
+  const onPicture = (next: Picture) => {
+    if (next.reachable !== picture.reachable) reachability(next);
+    picture = next;
+    guarded(keepHolds(next));
+    if (!next.reachable) return;
+    for (const node of next.changed) if (node.machine !== undefined) see(node.machine, node);
+    if (readyEvents.hasReturns()) guarded(readyEvents.reportReturns());
+  };
+
+  const reachability = (next: Picture) => {
+    seeingSince = next.reachable ? clock.mono() : undefined;
+    const detail = next.reachable ? "the cluster's API answers" : "the cluster's API does not answer: no Node counts as lost until it does";
+    log.note(next.reachable ? "info" : "warn", detail);
+    guarded(
+      bus.publish(clusterSeen, { reachable: next.reachable, detail }, { id: stableId("seen", runtime.worker(), clock.now()), source }),
+    );
+    if (!next.reachable) return;
+    for (const one of watched.values()) one.renewedAt = clock.mono();
+  };
+
+  const see = (machine: string, node: NodeView) => {
+    const before = watched.get(machine);
+    const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
+    const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };
+    if (renewed) one.renewedAt = clock.mono();
+    // A kubelet that has just reported Ready is alive, even if the machine is lost before it renews its lease.
+    const isBack = before !== undefined && before.ready !== "true";
+    if (node.ready === "true" && (renewed || isBack)) {
+      one.healthyAt = clock.now();
+      one.settled = false;
+      one.checkAt = 0;
+      if (one.loss?.returned === false) one.loss = { ...one.loss, returned: true };
+      lastHealthy.saw(machine);
+    }
+    one.node = node;
+    if (!before) watched.set(machine, one);
+    if (node.ready === one.ready) return;
+    one.ready = node.ready;
+    guarded(readyEvents.changed(machine, node, before === undefined));
+  };
+
+  /** Whether a machine has been gone for the whole grace period and is due for a check. */
+  const gone = (one: Watched) =>
+    !one.settled && one.node.ready === "unknown" && clock.mono() - one.renewedAt >= graceMs && clock.mono() >= one.checkAt;
+
+  const findLosses = async () => {
+    if (readyEvents.hasReturns()) await readyEvents.reportReturns();
+    await lastHealthy.remember();
+    if (seeingSince === undefined || clock.mono() - seeingSince < graceMs) return;
+    const losses: Loss[] = [];
+    const check = async (one: Watched) => {
+      const incident = await lossOf(one.machine, one);
+      if (incident) losses.push({ incident, returned: hasReturned(one, incident) });
+    };
+    await forEachConcurrently([...watched.values()].filter(gone), atOnce, check, stop.signal);
+    // Settle a machine only after its loss is stored. If the store refuses the loss, the next check reports it again.
+    if (losses.length > 0) {
+      const reported = await reportLosses(runtime, options.runs, losses);
+      for (const { incident } of losses) {
+        const one = watched.get(incident.machine);
+        if (one && reported.has(incident.machine)) Object.assign(one, { settled: true, loss: { incident: incident.id, returned: false } });
+      }
+    }
+    if (!baselined) {
+      await nextRounds(runtime, options.runs);
+      baselined = true;
+    }
+  };
+
+  /** The incident of a machine that is gone; `undefined` if the machine is not lost, or not yet. */
+  const lossOf = async (machine: string, one: Watched): Promise<Incident | undefined> => {
+    const { asleep, before: underWay, by = "somebody", want, why = "no reason given" } = await runtime.ledger.of(machine);
+    if (want === "off") {
+      // A machine that wakes counts as asleep until it serves, and nobody wants it off.
+      if (one.checkAt === 0 && !asleep) log.note("info", `${machine} is down, but not lost: ${by} wants it off (${why})`);
+      one.checkAt = clock.mono() + (underWay ? heldMs : wantedOffMs);
+      // While a run is still switching the machine off, the request may be withdrawn, so store nothing yet.
+      if (!underWay && lastHealthy.has(machine)) await lastHealthy.noteOffOnRequest(machine);
+      return undefined;
+    }
+    if (isAsleep(underWay) || (underWay && lastHealthy.isOffOnRequest(machine)) || (await isTakenAway(machine, one))) {
+      one.checkAt = clock.mono() + heldMs;
+      return undefined;
+    }
+    // The picture may be out of date, and a run may just have brought the machine back, so read the Node again.
+    const now = await cluster.node(machine).catch(() => "no answer" as const);
+    if (now === "no answer" || (now && now.ready !== "unknown")) return undefined;
+    if (one.healthyAt === 0 && !lastHealthy.has(machine)) {
+      await neverHealthy(machine);
+      one.settled = true;
+      return undefined;
+    }
+    const known = await runtime.incidents.of(machine);
+    const returned = known?.state === "open" && hasReturned(one, known);
+    // This loss is already reported, or a person has ended its recovery. `startRounds` does the rest.
+    if (known?.state === "open" && !returned && (known.ended || one.healthyAt === 0)) {
+      one.settled = true;
+      return undefined;
+    }
+    if (known?.state === "open" && known.ended) await endLoss(runtime, machine);
+    const opened = await open(machine, one);
+    if (opened.ended) one.settled = true;
+    return opened.ended ? undefined : opened;
+  };
+
+  /**
+   * Whether the machine was seen healthy since this process first saw the incident in its current state. When a person ends the recovery,
+   * that state changes and this starts again at `false`.
+   */
+  const hasReturned = (one: Watched, { ended, id }: Incident): boolean => {
+    const incident = ended ? `${id} ended` : id;
+    if (one.loss?.incident !== incident) one.loss = { incident, returned: false };
+    return one.loss.returned;
+  };
+
+  /**
+   * Whether the run that holds the machine has switched it off or restarted it. A run that only waits, or only changes records in the
+   * cluster, does not explain a loss.
+   */
+  const isTakenAway = async (machine: string, { healthyAt }: Watched): Promise<boolean> => {
+    const holder = await runtime.claims.holder(machine);
+    if (!holder || recovery.includes(holder.function)) return false;
+    const taken = lastDisruption((await readJournal(runtime.store, holder.subject)).entries);
+    return taken !== undefined && healthyAt < taken.until + shutdownMs;
+  };
+
+  const open = async (machine: string, { healthyAt, node }: Watched): Promise<Incident> => {
+    const pods = await cluster.pods(machine).catch(() => []);
+    const reason = `Node ${node.name} is Unknown and renewed no lease for ${Math.round(graceMs / 1000)} s`;
+    const doubt = lastHealthy.doubtOf(machine);
+    return runtime.incidents.open(machine, reason, clock.now(), {
+      ...{ bootID: node.bootID, healthyAt, ...workloadsOn(pods) },
+      ...(doubt === undefined ? {} : { doubt }),
+    });
+  };
+
+  const neverHealthy = async (machine: string) => {
+    if ((await runtime.incidents.of(machine))?.state === "open") return;
+    const reason = "it was lost before Lightsout saw it healthy: listed, but not recovered";
+    await bus.publish(nodeLostBefore, { machine, reason }, { id: stableId("before", machine, runtime.worker()), source });
+    log.note("warn", `${machine}: ${reason}`);
+  };
+
+  const ticking = async () => {
+    const gapMs = Math.max(graceMs / 2, tickMs + lateMs);
+    let before = { mono: clock.mono(), wall: clock.now() };
+    while (!stop.signal.aborted) {
+      await clock.sleep(tickMs, stop.signal).catch(() => undefined);
+      const now = { mono: clock.mono(), wall: clock.now() };
+      const paused = now.mono - before.mono > gapMs;
+      const jumped = Math.abs(now.wall - before.wall - (now.mono - before.mono)) > gapMs;
+      before = now;
+      if ((paused || jumped) && seeingSince !== undefined) {
+        seeingSince = now.mono;
+        for (const one of watched.values()) one.renewedAt = now.mono;
+        log.note("warn", `${paused ? "this process was stopped" : "the clock was changed"}: every Node gets a new grace period`);
+      }
+      await findLosses().then(() => troubles.clear(), trouble);
+      // A slow response must not count as a stop of this process.
+      before = { mono: clock.mono(), wall: clock.now() };
+    }
+  };
+
+  return (async () => {
+    const unwatch = await cluster.watch(onPicture);
+    const ended = ticking();
+    return async () => {
+      stop.abort();
+      await unwatch();
+      await ended;
+    };
+  })();
+}

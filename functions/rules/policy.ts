@@ -1,0 +1,48 @@
+import type { Duration } from "#events";
+import type { StormLimits } from "./storms.ts";
+import type { WattsLimits } from "./watts.ts";
+
+/** The site-wide settings that functions read. */
+export interface Policy {
+  readonly upgrade: {
+    /** How long a canary must stay healthy before the others of its hardware profile follow. */
+    readonly soak: Duration;
+    /** How long a machine may take from its restart until it is seen to run the new version. After that it counts as lost. */
+    readonly within: Duration;
+  };
+  readonly coldStart: {
+    /** Pools in the order in which they are switched on. Pools that are not listed come last, control planes before workers. */
+    readonly pools: readonly string[];
+    /** Pause between two machines, so that their inrush currents do not add up. */
+    readonly stagger: Duration;
+  };
+  readonly drift: {
+    /** What may be repaired without asking. Nothing else is repaired. */
+    readonly repair: readonly ("labels" | "taints")[];
+  };
+  /** Whether certificate requests of kubelets are approved if their machine confirms them, or only reported. */
+  readonly serving: "approve" | "report";
+  /** The limits, and the price of a kWh. Empty if none is configured. */
+  readonly watts: WattsLimits & { readonly price?: number | undefined };
+  readonly storm: StormLimits;
+  /** The label with which NVSentinel asks for a reboot. Absent unless Lightsout is to answer it. */
+  readonly rebootLabel?: string | undefined;
+  /** Whether any quiet hours are configured. */
+  readonly hasQuiet: boolean;
+  /** When the quiet hours end that include `now`; `undefined` outside them. Both are milliseconds since the epoch. */
+  readonly quietUntil: (now: number) => number | undefined;
+  /** The pools whose machines sleep when nobody needs them, by name. */
+  readonly scale: ReadonlyMap<string, Scale>;
+}
+
+/** How a pool scales. The keys are those of `scale:` in `lightsout.yaml`. */
+export interface Scale {
+  /** How many machines must be awake at this time, by `min` and the schedule. */
+  minAt(now: number): number;
+  readonly idle: Duration;
+  readonly airing: Duration;
+  readonly drain: boolean;
+  readonly node: "delete" | "keep";
+  /** Who decides when its machines wake and sleep. */
+  readonly by: "lightsout" | "autoscaler" | "orders";
+}

@@ -1,0 +1,195 @@
+import {
+  builtinTypeOf,
+  type Contender,
+  driftFound,
+  type Entry,
+  type FunctionSpec,
+  hasActed,
+  hasCut,
+  isGpuRepair,
+  lastDisruption,
+  openObligations,
+  type Precedence,
+  servingRequested,
+  waitsFor,
+} from "#events";
+import { incidentOf, isPlanned, obeysQuietHours } from "./acts.ts";
+
+/**
+ * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
+ * any time, even while they wait for a person.
+ */
+const clusterOnly = ["csr-approver", "drift-repair"];
+
+/** Whether a function is one of those, and not only a site's function with the same id. */
+export const isClusterOnly = ({ id, on }: FunctionSpec): boolean =>
+  clusterOnly.includes(id) && [servingRequested.type, driftFound.type].some((type) => type === builtinTypeOf(on));
+
+/**
+ * Which functions may take a machine over from which others, whatever the other run is doing: the newer order says the opposite, or is
+ * based on newer facts.
+ */
+const always: Readonly<Record<string, readonly string[]>> = {
+  "power-off": ["node-lost", "recover", "power-on", "power-cycle", "drill", "wake", "sleep", ...clusterOnly],
+  "power-on": ["power-off", "node-lost", "recover", "wake", "sleep", ...clusterOnly],
+  "power-cycle": ["power-off", "wake", "sleep", ...clusterOnly],
+  "node-lost": clusterOnly,
+  recover: clusterOnly,
+  rebuild: ["node-lost", "recover", ...clusterOnly],
+  install: clusterOnly,
+  upgrade: clusterOnly,
+  "component-upgrade": clusterOnly,
+  drill: clusterOnly,
+  "gpu-repair": clusterOnly,
+  "gpu-repair-now": clusterOnly,
+  "gpu-release": clusterOnly,
+  "reboot-request": clusterOnly,
+  revive: clusterOnly,
+  wake: clusterOnly,
+  sleep: clusterOnly,
+  "etcd-bootstrap": ["power-on", ...clusterOnly],
+  "csr-approver": ["drift-repair"],
+};
+
+/** Which runs an operator's power order may end while they wait for an answer: the order answers the question, or makes it pointless. */
+const answered: Readonly<Record<string, readonly string[]>> = {
+  "power-off": [],
+  "power-on": ["power-cycle", "drill"],
+  "power-cycle": ["node-lost", "recover", "drill"],
+};
+
+const recoveries = ["node-lost", "recover"];
+
+/**
+ * Whether a run may take a machine over from another. An operator's order comes first, and a stronger order before a weaker one: an order
+ * that cuts the power waits neither for an answer nor for a drain. A recovery that has already cut the power may finish, because it does
+ * what was ordered.
+ */
+export const precedence: Precedence = (by, holder) => {
+  if (by.function === "battery-off") return yieldsToBattery(holder);
+  if (holder.function === "battery-back") return isOrder(by) || ["rebuild", "etcd-bootstrap", "revive"].includes(by.function);
+  // An earlier order does not take the machine from a later one.
+  if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
+  if (always[by.function]?.includes(holder.function)) return true;
+  if (isGpuRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
+  if (waitsForQuiet(holder.entries)) return cannotWait(by);
+  // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
+  if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
+  // A wake from an approved cold start replaces a planned wake that is waiting for an answer.
+  if (holder.function === "wake" && by.function === "wake")
+    return isPlanned(holder) && !isPlanned(by) && waitsFor(holder.entries) !== undefined && !hasActed(holder.entries);
+  // A run that waits for a silent BMC cannot continue until that BMC is revived.
+  if (by.function === "revive") return holder.function !== by.function && waitsForBmc(holder);
+  if (recoveries.includes(by.function)) return isOvertaken(by, holder);
+  // Whatever the other run waits for, it cannot finish without etcd.
+  if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
+  if (!isOrder(by)) return false;
+  // Switching the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
+  const switches = strength(by) > 0 || (by.function === "power-on" && lastDisruption(holder.entries) === undefined);
+  if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
+  const waits = waitsFor(holder.entries) !== undefined;
+  // `power on` takes over only after the revival has cut the mains. Before that it would need the silent BMC.
+  if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
+  if (strength(by) === 0) return waits && (answered[by.function]?.includes(holder.function) ?? false);
+  if (waits) return true;
+  if (recoveries.includes(holder.function)) return !hasCut(holder.entries);
+  return holder.function in answered && strength(by) > strength(holder);
+};
+
+/**
+ * Whether a recovery may take the machine over. Another recovery may finish once it has cut the power. Any other run loses the machine
+ * while it only waits, unless it has switched the machine off or restarted it: then that run may be the reason why the machine is gone, and
+ * only a person may end it.
+ */
+function isOvertaken(by: Contender, holder: Contender): boolean {
+  // An operator's order to switch the machine on wants the same result, and already asks a person if it cannot continue.
+  if (holder.function === "power-on") return false;
+  // A machine that is waking is not lost.
+  if (holder.function === "wake") return false;
+  // No machine can be seen to return before etcd runs.
+  if (holder.function === "etcd-bootstrap") return false;
+  if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
+  return by.function === "recover" && holder.function === "node-lost" && !hasCut(holder.entries);
+}
+
+/**
+ * Whether the recovery was ordered by a person, or begun by Lightsout for a loss that it has seen. Another program's `node-lost` is only a
+ * hint, and the machine may be healthy.
+ */
+const isLoss = ({ event, function: name }: Contender): boolean => name === "recover" || incidentOf(event) !== undefined;
+
+/** Whether the run only switches power, and is held up or has not cut it yet. An installation or an upgrade keeps its machine. */
+function waitsForBmc({ entries, function: name }: Contender): boolean {
+  if (recoveries.includes(name)) return !hasCut(entries) || isHeldUp(entries);
+  return (name in answered || ["drill", "wake", "sleep"].includes(name)) && isHeldUp(entries);
+}
+
+/**
+ * A repair of GPUs may wait for hours, and begins again by itself. So it gives way to recoveries and to people's orders, until it has
+ * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
+ */
+function interruptsRepair(by: Contender, holder: Contender): boolean {
+  const isDown = lastDisruption(holder.entries) !== undefined;
+  if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
+  if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
+  if (isGpuRepair(builtinTypeOf(by.event)) && holder.event.lsactor !== undefined) return false;
+  return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
+}
+
+/**
+ * A shutdown for a battery takes over from every run, except an installation that is making progress: a half-installed machine cannot boot.
+ */
+function yieldsToBattery({ entries, function: name }: Contender): boolean {
+  const installs = openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
+  return name !== "battery-off" && (!installs || isHeldUp(entries));
+}
+
+/** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */
+const lastProgress = (entries: readonly Entry[]) => entries.findLast(({ is }) => is !== "fenced" && is !== "judged");
+
+/** Whether a run has done nothing yet, and waits for the end of quiet hours. That may take days. */
+function waitsForQuiet(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && last.guard === "quiet";
+}
+
+/** Whether a run is a recovery, a repair of GPUs, a wake, or an order that does not wait for the end of quiet hours itself. */
+function cannotWait(by: Contender): boolean {
+  if (recoveries.includes(by.function)) return isLoss(by);
+  if (isGpuRepair(builtinTypeOf(by.event))) return true;
+  return by.function === "wake" || (by.event.lsactor !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
+}
+
+/** Whether a run waits for a person or for a timer. */
+function onlyWaits(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return waitsFor(entries) !== undefined || (last?.is === "waiting" && !last.paused);
+}
+
+/**
+ * Whether a run waits until the cluster answers again, which may take up to a day. Meanwhile somebody may have switched its machine off.
+ */
+function waitsForCluster(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return last?.is === "waiting" && (last.outage === true || last.left !== undefined);
+}
+
+/** Whether a run waits for a person, a guard or the cluster. */
+function isHeldUp(entries: readonly Entry[]): boolean {
+  const last = lastProgress(entries);
+  return waitsFor(entries) !== undefined || waitsForCluster(entries) || (last?.is === "waiting" && last.paused === true);
+}
+
+/** Whether the run was started by an operator's order about the power of a machine. */
+const isOrder = ({ event, function: name }: Contender): boolean => event.lsactor !== undefined && name in answered;
+
+/** The position of the run's event among all events. A run that has not started counts as the newest. */
+const positionOf = ({ entries: [started] }: Contender): number => (started?.is === "started" ? started.position : Number.POSITIVE_INFINITY);
+
+/**
+ * How strong an order is: 0 asks the operating system first, 1 cuts the power, 2 cuts the power and repeats the machine's name to confirm.
+ */
+function strength({ event }: Contender): number {
+  const { confirm, hard, machine } = event.data as { confirm?: string; hard?: boolean; machine?: string };
+  return hard ? (confirm === machine ? 2 : 1) : 0;
+}
