@@ -158,6 +158,7 @@ machines:                        # or, for many, a CSV file with these keys as c
     address: 10.0.20.31
     gpus: 2
     gpuFaults: cold-cycle        # how far a repair may go: report, reboot, cold-cycle, mains; or { upTo, wait, soak, lemon }
+    repair: reboot               # how far Lightsout goes when it is sick: report, restart, reboot, power-cycle
     rack: a
     domains: [switch:tor-1, pdu:a, pdu:b]
     talos:

@@ -7,6 +7,7 @@ export type { Bus, StoredEvent } from "./bus.ts";
 export { createBus, invalidEvent, signedEvent, unsignedEvent } from "./bus.ts";
 export { limitBytes, readAll, TooLongError } from "./byte-limit.ts";
 export * from "./catalogue/mod.ts";
+export { type RepairLevel, repairLevels } from "./catalogue/repair.ts";
 export { type Claim, createClaims } from "./claims.ts";
 export type { Ages, Clock } from "./clock.ts";
 export { createAges, scaledClock, systemClock } from "./clock.ts";

@@ -43,7 +43,8 @@ export {
   gpuFault, gpuFaultsDismissed, gpuReleaseRequested, gpuRepairDue, gpuRepairRequested, holdReleased, holdRequested, installRequested,
   inventoryAccepted, kubernetesUpgradeRequested, machineBooted, machineFoundOff, machineIdentified, machineQuarantined, maintenanceEntered,
   nodeLost, nodeLostBefore, nodeReady, nodeRetired, nodeSick, offAttested, peakCorrected, powerChanged, powerCycle, powerOffRequested,
-  powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, reviveRequested, rolloutRequested,
+  powerOnRequested, rebootLabelled, rebuildRequested, recoveriesRequested, recoveryRequested, repairDue, repairRequested,
+  reviveRequested, rolloutRequested,
   runCancelRequested, runFinished, runParked, runReleased, runResumeRequested, runSuperseded, scaleUpRequested, servingRequested,
   sleepRequested, trustChanged, upgradeRequested, upgradeRolledBack, wakeRequested,
 } from "#events";

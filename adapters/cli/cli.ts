@@ -29,6 +29,7 @@ import { notifyCommand } from "./commands/notify.ts";
 import { openapiCommand } from "./commands/openapi.ts";
 import { powerCommand } from "./commands/power.ts";
 import { recoverCommand } from "./commands/recover.ts";
+import { repairCommand } from "./commands/repair.ts";
 import { cancelCommand, resumeCommand, runsCommand, showCommand } from "./commands/runs.ts";
 import { scaleCommands } from "./commands/scale.ts";
 import { demoCommand, serveCommand } from "./commands/serve.ts";
@@ -59,7 +60,7 @@ interface Cli {
 const groups = {
   "Getting started": [demoCommand, initCommand, importCommand, doctorCommand, serveCommand, loginCommands],
   Status: [attentionCommand, machinesCommand, whyCommand, shadowCommand, auditCommand],
-  Machines: [powerCommand, recoverCommand, attestCommand, identifyCommand, consoleCommands, gpusCommand],
+  Machines: [powerCommand, recoverCommand, repairCommand, attestCommand, identifyCommand, consoleCommands, gpusCommand],
   Safety: [holdCommand, releaseCommand, freezeCommands, trustCommand],
   "Runs and events": [runsCommand, showCommand, questionsCommand, approveCommand, cancelCommand, resumeCommand, emitCommand, deadCommand],
   Scaling: [capacityCommand, scaleCommands],

@@ -1,4 +1,4 @@
-import type { Duration, Rate } from "#events";
+import type { Duration, Rate, RepairLevel } from "#events";
 import type { Capability } from "../power/port.ts";
 
 /** The machines in `lightsout.yaml`. Read-only: a reload replaces the whole inventory. */
@@ -47,6 +47,8 @@ export interface Machine {
   readonly gpus: number;
   /** Absent if faults of its GPUs are only reported. */
   readonly gpuFaults?: GpuFaults;
+  /** How far Lightsout goes by itself when the machine is sick. Absent if that is only reported. */
+  readonly repair?: RepairLevel;
   /** Expected time from power on to Ready. */
   readonly bootTime: Duration;
   /** How long a power cycle keeps the machine off, at least: GPUs and power supplies hold their charge for seconds. */

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { choice, duration, flag, host, like, named, Refused, section, text, value, whole, word } from "#adapters/values.ts";
-import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid } from "#events";
+import { isPlaceholderSerial, isPlaceholderUuid, normaliseUuid, repairLevels } from "#events";
 import { mac } from "./address.ts";
 import { alive } from "./alive.ts";
 import { writtenBmc } from "./bmc.ts";
@@ -49,6 +49,9 @@ const kindOfMachine = {
   role: role.optional().describe("Its role in the cluster; default worker."),
   gpus: whole(0, 64).optional().describe("How many GPUs must be allocatable before it is back in service; default 0."),
   gpuFaults: gpuFaults.optional().describe("What is done about a faulty GPU. One word stands for `upTo`."),
+  repair: choice(["report", ...repairLevels], { "cold-cycle": "Write power-cycle", off: "Write report", none: "Write report" })
+    .optional()
+    .describe("How far Lightsout goes by itself for a sick machine; default report, which changes nothing."),
   bootTime: duration("2h").optional().describe("Time from power on to Ready; default 10m with GPUs, 5m without."),
   alive: alive.optional().describe("Without a cluster, what proves that it runs: ping, a port such as tcp:22, or an HTTP URL."),
   offFor: duration("10m").optional().describe("How long it stays off, at least, in a power cycle; default 10s."),

@@ -3,7 +3,7 @@ import type { GpuFaults } from "#adapters/inventory/port.ts";
 import type { PowerDriver } from "#adapters/power/driver.ts";
 import { type AnyBmc, drivers } from "#adapters/power/drivers.ts";
 import type { AnyOutlet } from "#adapters/power/mains/drivers.ts";
-import { type Duration, present } from "#events";
+import { type Duration, present, type RepairLevel } from "#events";
 import { givenByBmc, signAt } from "./alive.ts";
 import { completeBmc, driverAtMachine, needsNoAddress } from "./bmc.ts";
 import { mergeGpuFaults } from "./gpu-faults.ts";
@@ -33,6 +33,7 @@ export interface MachineConfig {
   readonly alive?: string;
   readonly gpus: number;
   readonly gpuFaults?: GpuFaults;
+  readonly repair?: RepairLevel;
   readonly bootTime: Duration;
   readonly offFor: Duration;
   readonly patience: Duration;
@@ -78,6 +79,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     report,
   );
   const { uuid, serial, rack, address } = written;
+  const repair = written.repair ?? shared?.repair ?? defaults.repair ?? "report";
   const sign = written.alive ?? shared?.alive ?? defaults.alive;
   const alive = sign && signAt(sign, address);
   if (sign && !alive) report({ path: ["address"], message: `alive: ${sign} needs the machine's address`, fix: "Write its address" });
@@ -95,6 +97,7 @@ export function mergeMachine(written: WrittenMachine, above: Inherited, report: 
     node: written.node ?? written.name,
     gpus,
     ...present({ gpuFaults: mergeGpuFaults(defaults.gpuFaults, shared?.gpuFaults, written.gpuFaults) }),
+    ...(repair !== "report" && { repair }),
     bootTime: written.bootTime ?? shared?.bootTime ?? defaults.bootTime ?? usualBootTime(gpus),
     offFor: written.offFor ?? shared?.offFor ?? defaults.offFor ?? (bmc && (drivers[bmc.kind] as PowerDriver).offFor) ?? "10s",
     patience: written.patience ?? shared?.patience ?? above.patience,

@@ -57,6 +57,7 @@ export {
   powerOnRequested,
   reviveRequested,
 } from "./power.ts";
+export { repairDue, repairRequested } from "./repair.ts";
 export { machineQuarantined, runFinished, runParked, runReleased, runSuperseded } from "./run.ts";
 export { scaleUpRequested, sleepRequested, wakeRequested } from "./scale.ts";
 export {

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { powerCycle, powerOffRequested, powerOnRequested } from "#events";
+import { powerCycle, powerOffRequested, powerOnRequested, repairLevels, repairRequested } from "#events";
 import { json, jsonList, type Route, route } from "../route.ts";
 import { inventoryEntry, machineRow, why } from "../schema/machine.ts";
 import { timestamp } from "../schema/run.ts";
@@ -22,6 +22,12 @@ const power = z
   .meta({ not: { properties: { action: { const: "on" } }, required: ["action", "hard"] } });
 const types = { on: powerOnRequested.type, off: powerOffRequested.type, cycle: powerCycle.type } as const;
 
+const repair = z.strictObject({
+  level: z.enum(repairLevels).optional().describe("only this level, even if it was tried before"),
+  reason: z.string().optional(),
+  confirm: z.string().optional().describe("the machine's name again; needed for one that runs Lightsout"),
+});
+
 const filter = z.strictObject({
   name: z.string().optional().describe("only these machines; separated by commas"),
   pool: z.string().optional(),
@@ -31,7 +37,7 @@ const filter = z.strictObject({
   after: z.string().optional().describe("the last machine of the previous page"),
 });
 
-/** Machines: list, explain, power. */
+/** Machines: list, explain, power, repair. */
 export const machineRoutes: readonly Route[] = [
   route({
     id: "listMachines",
@@ -100,5 +106,14 @@ export const machineRoutes: readonly Route[] = [
       const { action, ...rest } = request.body;
       return submitOrPlan(request, { type: types[action], data: { machine: request.param("name"), ...rest } });
     },
+  }),
+  route({
+    ...sendsEvent("repairMachine", "machines"),
+    method: "POST",
+    path: "/v1/machines/:name/repair",
+    summary: "repairs a sick machine by the gentlest means that helps",
+    notes: "A storm or a used-up budget does not stop it. All other guards apply.",
+    ...plannable(repair),
+    handle: (request) => submitOrPlan(request, { type: repairRequested.type, data: { machine: request.param("name"), ...request.body } }),
   }),
 ];

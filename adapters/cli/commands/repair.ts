@@ -1,0 +1,24 @@
+import { type Command, Option } from "commander";
+import { type RepairLevel, repairLevels, repairRequested } from "#events";
+import { addSelectOptions, addSendOptions, type SelectOptions, type SendOptions, sendToEach } from "../orders.ts";
+import type { Shell } from "../shell.ts";
+
+interface Options extends SendOptions, SelectOptions {
+  readonly level?: RepairLevel;
+  readonly confirm?: string;
+}
+
+/** `repair`: restarts a service of a sick machine, reboots it or cycles its power, until it serves. */
+export function repairCommand(program: Command, shell: Shell): void {
+  const command = program
+    .command("repair")
+    .description("repair a sick machine by the gentlest means that helps: restart its kubelet, reboot it, or cycle its power")
+    .argument("[machines...]", "several are handled one at a time, until one fails")
+    .addOption(new Option("--level <level>", "only this level, even if it was tried before").choices(repairLevels))
+    .option("--confirm <machine>", "the machine's name again; needed for one that runs Lightsout");
+  addSelectOptions(addSendOptions(command)).action(
+    shell.action((names: readonly string[], { confirm, level, ...given }: Options) =>
+      sendToEach(shell, names, { what: "repair", type: repairRequested.type, data: { confirm, level } }, given),
+    ),
+  );
+}

@@ -1,0 +1,26 @@
+import { z } from "zod";
+import { defineEvent } from "../define-event.ts";
+import { confirm, machine, reason } from "./fields.ts";
+
+/** The levels of a repair, the gentlest first. `restart` is that of the kubelet or of an extension's service. */
+export const repairLevels = ["restart", "reboot", "power-cycle"] as const;
+export type RepairLevel = (typeof repairLevels)[number];
+
+/** A machine is sick, and `repair` allows a level that was not tried for this cause yet. */
+export const repairDue = defineEvent("repair-due", {
+  schema: z.strictObject({ machine, reason: z.string() }),
+  key: (data) => data.machine,
+});
+
+/** Repair a sick machine as far as its diagnosis needs, whatever `repair` allows, and even if a storm or a budget holds the repair back. */
+export const repairRequested = defineEvent("repair-requested", {
+  origin: "operator",
+  schema: z.strictObject({
+    machine,
+    /** Only this level, even if it was tried before. */
+    level: z.enum(repairLevels).optional(),
+    reason,
+    confirm,
+  }),
+  key: (data) => data.machine,
+});
