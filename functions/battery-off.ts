@@ -2,7 +2,6 @@ import { type Act, type ActOutcome, batteryOffRequested, type Observation, Refus
 import { defineFunction, type Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
 import { noteWakeUndone } from "./fragments/falling-asleep.ts";
-import { whileDown } from "./fragments/mains.ts";
 import { doubtThatOff } from "./fragments/off.ts";
 import { switchOutletsOff } from "./fragments/outlets.ts";
 import { forceOff, gracefulOff } from "./fragments/power.ts";
@@ -58,7 +57,7 @@ export default defineFunction(
       (await step.read("see that its outlets are proven", async (signal) => !(await unprovenNow(machine, ports, signal))))
     ) {
       if (result === "done") await step.sleep("let it finish its shutdown", shutdownTime);
-      const cut = await switchOutletsOff(machine, step, ports, (act) => shedding(result === "done" ? whileDown(machine, act, ports) : act));
+      const cut = await switchOutletsOff(machine, step, ports, { isDown: result === "done", first: shedding });
       if (result !== "done") result = cut.result;
     }
     if (result === "left-undone")

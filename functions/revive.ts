@@ -3,7 +3,8 @@ import { defineFunction } from "./define.ts";
 import { disarmEarlier } from "./fragments/arm.ts";
 import { finishRestart, noteRevival } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
-import { agreeToCut, cutMains, type HowToCut } from "./fragments/mains.ts";
+import { agreeToCut, cutMains } from "./fragments/mains.ts";
+import type { HowToCut } from "./fragments/outlets.ts";
 import { conditionOf, requireRevivable, restoreMainsAndLeaveOff, whileBmcIsSilent, whileItHangs } from "./fragments/revival.ts";
 import {
   cordon,

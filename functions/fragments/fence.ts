@@ -10,12 +10,13 @@ import {
   TerminalError,
 } from "#events";
 import type { Ports } from "../define.ts";
+import { servingNodes } from "../probes/cut.ts";
 import { answerOrReason } from "../probes/lost.ts";
 import { askBmc, bmcAnswers, hasNoMains, requireOutlets, unprovenNow } from "../probes/mains.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
 import { mustBeOff, offUnlessUnproven } from "./off.ts";
-import { leasesOf, onlyItWentSilent, servingNodes } from "./other-nodes.ts";
+import { leasesOf, onlyItWentSilent } from "./other-nodes.ts";
 import { forceOff } from "./power.ts";
 import { nodeIfReachable } from "./restarted.ts";
 import { cordon, uncordon } from "./service.ts";

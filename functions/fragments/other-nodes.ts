@@ -47,13 +47,6 @@ export async function onlyItWentSilent(
   });
 }
 
-/** The other nodes that are Ready now. */
-export async function servingNodes(machine: string, ports: Watching, signal: AbortSignal): Promise<string[]> {
-  const own = ports.inventory.machine(machine).node;
-  const nodes = await ports.cluster.nodes(signal);
-  return nodes.filter((node) => node.name !== own && node.ready === "true" && node.leaseRenewed !== undefined).map((node) => node.name);
-}
-
 /** When each of these nodes last renewed its lease. */
 export async function leasesOf(names: readonly string[], ports: Watching, signal: AbortSignal): Promise<Renewals> {
   const nodes = await ports.cluster.nodes(signal);

@@ -1,9 +1,10 @@
 import type { Outlet } from "#adapters/power/mains/port.ts";
 import { type Act, type ActOutcome, type Observation, RefusedError, type Step, TerminalError, withTimeout } from "#events";
 import type { Ports } from "../define.ts";
+import { requireSilent } from "../probes/cut.ts";
 import { bmcAnswers, outletStates } from "../probes/mains.ts";
 import { isFulfilled } from "../rules/journals.ts";
-import type { Adapt } from "./steps.ts";
+import { type Adapt, onlyIf } from "./steps.ts";
 
 // A resumed run executes its runbook again, perhaps with other outlets in the configuration. So a step records the outlets' names, and the
 // acts follow that record: an outlet that was added meanwhile must not cut the machine a second time.
@@ -52,29 +53,47 @@ const repeatOff = (machine: string, name: string, ports: Feeding): Act => ({
   within: "1m",
 });
 
+/** The cut of a machine that was shut down. It ends its run if something on the machine answers. */
+function whileDown(machine: string, act: Act, ports: Pick<Ports, "inventory" | "os">): Act {
+  const before: Act["observe"] = async (signal) => ({ ...(await (act.before ?? act.observe)(signal)), isDown: true });
+  return onlyIf((signal) => requireSilent(machine, ports, signal), { ...act, before });
+}
+
+/** The state of the machine when its mains are cut. */
+export interface HowToCut {
+  /** It was shut down, so the cut interrupts nothing. If something on it answers by then, the run ends and cuts nothing. */
+  readonly isDown?: boolean;
+  /** Applies to each act until an outlet was switched off. */
+  readonly first?: Adapt;
+}
+
 /**
  * Switches the outlets off, each in an act of its own, and stops at the first that fails. The run's mark names those that it has switched
  * off, so an outlet that somebody else had switched off stays off later.
- *
- * @param adapt `isFirst` is true until an outlet was switched off
  */
-export async function switchOutletsOff(machine: string, step: Step, ports: Feeding, adapt: (act: Act, isFirst: boolean) => Act) {
+export async function switchOutletsOff(
+  machine: string,
+  step: Step,
+  ports: Feeding & Pick<Ports, "os">,
+  { first, isDown }: HowToCut,
+): Promise<ActOutcome> {
   let outcome: ActOutcome = { result: "already", seen: "no mains" };
+  const adapt: Adapt = (act) => {
+    const cut = isDown ? whileDown(machine, act, ports) : act;
+    return first && outcome.result === "already" ? first(cut) : cut;
+  };
   const names = await step.read("which outlets to switch off", () => namesOf(machine, ports));
   const unsure = await step.read("which of them only seem off", async (signal) =>
     (await outletStates(machine, ports, withTimeout(signal, 10_000))).flatMap(({ name, seems }) => (seems ? name : [])),
   );
   for (const name of names) {
     if (unsure.includes(name)) {
-      const repeated = await step.act(
-        `make sure that ${name} is off`,
-        adapt(repeatOff(machine, name, ports), outcome.result === "already"),
-      );
+      const repeated = await step.act(`make sure that ${name} is off`, adapt(repeatOff(machine, name, ports)));
       if (isFulfilled(repeated.seen)) return repeated;
     }
     const outlets = [...new Set([...(step.left("no-mains")?.outlets ?? []), name])];
     const leaves = { kind: "no-mains", machine, outlets, undo: `lightsout power on ${machine}` } as const;
-    const act = adapt({ ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" }, outcome.result === "already");
+    const act = adapt({ ...switchOutlet(machine, name, "off", ports), leaves, within: "1m" });
     const { result, seen } = await step.act(`switch ${name} off`, act);
     if (result === "left-undone") return { result, seen: `${name} could not be switched off` };
     if (isFulfilled(seen)) return { result, seen };

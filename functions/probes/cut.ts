@@ -1,0 +1,68 @@
+import type { Outlet } from "#adapters/power/mains/port.ts";
+import { explain, RefusedError, withTimeout } from "#events";
+import type { Ports } from "../define.ts";
+import { isCutByOutlets } from "../rules/mains.ts";
+import { askBmc, unprovenNow, whatAnswersOn } from "./mains.ts";
+
+// What is read before and after a cut, to tell whether it has hit this machine and no other.
+
+type Looking = Pick<Ports, "inventory" | "power" | "mains" | "drills" | "os" | "cluster">;
+
+/** The meter of an outlet that is off shows less than this. */
+const leakWatts = 1;
+const clusterMs = 5000;
+
+/** The other nodes that are Ready now. */
+export async function servingNodes(machine: string, ports: Pick<Ports, "inventory" | "cluster">, signal: AbortSignal): Promise<string[]> {
+  const own = ports.inventory.machine(machine).node;
+  const nodes = await ports.cluster.nodes(signal);
+  return nodes.filter((node) => node.name !== own && node.ready === "true" && node.leaseRenewed !== undefined).map((node) => node.name);
+}
+
+/** `draws` is false if no meter shows a load, which suggests that the cord has been moved. `others` is null without a cluster. */
+export type BeforeCut = { readonly draws: boolean; readonly others: readonly string[] | null };
+
+export async function lookBeforeCut(machine: string, ports: Looking, signal: AbortSignal): Promise<BeforeCut> {
+  // A cluster that is down must not use up the time of the act.
+  const soon = withTimeout(signal, clusterMs);
+  const [others, ...watts] = await Promise.all([
+    servingNodes(machine, ports, soon).catch(() => null),
+    ...ports.mains.outlets(machine).map((outlet) => outlet.watts(signal).catch(() => 0)),
+  ]);
+  return { others, draws: others !== null && watts.some((one) => one === undefined || one >= leakWatts) };
+}
+
+/** Throws if something on a machine that was shut down answers. */
+export async function requireSilent(machine: string, ports: Pick<Ports, "inventory" | "os">, signal: AbortSignal): Promise<void> {
+  const life = await whatAnswersOn(machine, ports, signal);
+  if (life !== undefined) throw new RefusedError(`${machine} has started meanwhile (its ${life} answers), so it keeps its mains`);
+}
+
+/** `doubt` is the evidence that the machine still has power. `mayLag`: it comes only from an outlet, whose readings may be delayed. */
+export async function lookWithoutMains(machine: string, ports: Looking, signal: AbortSignal) {
+  let isSure = true;
+  const ofOutlet = async (outlet: Outlet) => {
+    const [{ raw, seems, state }, watts = 0] = await Promise.all([outlet.state(signal), outlet.watts(signal)]);
+    isSure &&= !seems;
+    if ((seems ?? state) !== "off") return `${outlet.name} is no longer off (${raw})`;
+    return watts < leakWatts ? undefined : `${outlet.name} still delivers ${watts} W: its relay is stuck`;
+  };
+  const [unproven, life, bmc, ...outlets] = await Promise.all([
+    unprovenNow(machine, ports, signal),
+    whatAnswersOn(machine, ports, signal),
+    isCutByOutlets(ports.inventory.machine(machine)) ? "no BMC" : askBmc(machine, ports, signal),
+    ...ports.mains.outlets(machine).map((outlet) => ofOutlet(outlet).catch(explain)),
+  ]);
+  const elsewhere = "it has another power supply, or they feed another machine";
+  const ofMachine = [
+    life && `its ${life} still answers: ${elsewhere}`,
+    typeof bmc !== "string" && bmc.state === "on" && `its BMC reads ${bmc.raw}: ${elsewhere}`,
+  ].find((one) => typeof one === "string");
+  const doubt = outlets.find((one) => one !== undefined) ?? ofMachine ?? null;
+  return {
+    doubt,
+    mayLag: doubt !== null && ofMachine === undefined,
+    bmcAnswers: typeof bmc !== "string",
+    isProven: unproven === undefined && isSure,
+  };
+}
