@@ -157,3 +157,4 @@ export { allBuckets, allStreams, checkName, decodeToken, encodeToken, hasWildcar
 export { checkFormat, checkUsable, type StoreState, storeFormat } from "./store-format.ts";
 export type { Cursor, ReadableStore, StoreFiller, StoreReader } from "./store-transfer.ts";
 export { createStorms, type Storm, type Storms } from "./storms.ts";
+export { fullVersion, isAtLeast, isOlder, minorOf, parseVersion, talosVersionIn, versionPattern } from "./versions.ts";

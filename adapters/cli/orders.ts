@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { PlannedRun } from "#adapters/operator/port.ts";
-import { forEachConcurrently, listed, present } from "#events";
+import { forEachConcurrently, fullVersion, listed, present } from "#events";
 import { type Accepted, actsAtOnce, showAccepted, showPlan } from "./accepted.ts";
 import { type Exit, exitCodes, Failure } from "./failure.ts";
 import { addGroupOptions, chooseMachines, type GroupOptions } from "./scope.ts";
@@ -45,8 +45,8 @@ export async function send(
 
 /** The version with a leading `v`; throws if `given` is not a version. */
 export function readVersion(given: string, example: string): string {
-  const match = /^v?(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)$/.exec(given);
-  if (match) return `v${match[1]}`;
+  const version = fullVersion(given);
+  if (version) return version;
   throw new Failure("usage", `"${given}" is not a version`, { hint: `Write the full version, such as ${example}` });
 }
 

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { parseVersion } from "#events";
 import { type Document, identityOf } from "./documents.ts";
 
 /** The type of a value in Talos's source. `npm run talos-shapes` writes these to `gen/`. */
@@ -50,8 +51,8 @@ const loaded = new Map<number, Release>();
 
 /** The release of a version such as `v1.13.9`; without one, the newest that has a table. A table is read when it is first needed. */
 export function releaseOf(version = ""): Release {
-  const [, major = 1, given = tables.newest] = /^v?(\d+)\.(\d+)/.exec(version) ?? [];
-  const minor = Number(major) > 1 ? tables.newest + 1 : Number(given);
+  const given = parseVersion(version) ?? { major: 1, minor: tables.newest };
+  const minor = given.major > 1 ? tables.newest + 1 : given.minor;
   const release = loaded.get(minor) ?? load(minor);
   loaded.set(minor, release);
   return release;

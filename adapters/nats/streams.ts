@@ -2,7 +2,7 @@ import type { StreamConfig } from "@nats-io/jetstream";
 import { DiscardPolicy, JetStreamApiCodes, JetStreamApiError, RetentionPolicy, StorageType } from "@nats-io/jetstream";
 import { nanos } from "@nats-io/transport-node";
 import type { Stream } from "#events";
-import { allStreams, LightsoutError } from "#events";
+import { allStreams, isAtLeast, isOlder, LightsoutError } from "#events";
 import type { Link } from "./link.ts";
 import { natsSubject, streamName } from "./names.ts";
 
@@ -85,23 +85,12 @@ const REPLICATED_SINCE = "2.10.20";
 
 /** Throws `LO_STORE_SERVER` if compare-and-set is not reliable on this server. Two workers could then claim the same machine. */
 export function checkServer(where: string, version: string, replicas: number): void {
-  if (replicas <= 1 || !isOlder(version, REPLICATED_SINCE)) return;
+  if (replicas <= 1 || (isAtLeast(version, 2, 10) && !isOlder(version, REPLICATED_SINCE))) return;
   throw new LightsoutError(
     "LO_STORE_SERVER",
     `${where}: nats-server ${version} lets several writers win one compare-and-set on a stream with ${replicas} replicas`,
     { hint: `Run nats-server ${REPLICATED_SINCE} or newer on every server, or keep one replica (replicas: 1)` },
   );
-}
-
-function isOlder(version: string, than: string): boolean {
-  const [have, want] = [version, than].map((text) =>
-    text
-      .split(/[.-]/)
-      .slice(0, 3)
-      .map((part) => Number.parseInt(part, 10) || 0),
-  );
-  for (const [index, part] of (want ?? []).entries()) if (part !== have?.[index]) return (have?.[index] ?? 0) < part;
-  return false;
 }
 
 /** Throws `LO_STORE_CONFIG` with every dangerous difference and how to fix it. The operator may set limits that lose no data. */

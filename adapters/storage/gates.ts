@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { isIP, SocketAddress } from "node:net";
-import { type Clock, LightsoutError } from "#events";
+import { type Clock, isAtLeast, LightsoutError, talosVersionIn } from "#events";
 import type { NodeView } from "../cluster/port.ts";
 import { sharedRead } from "../shared-read.ts";
 import type { Storage } from "./port.ts";
@@ -50,8 +50,7 @@ export const isInitiator = (text: string): boolean =>
 
 /** The name of a Node's iSCSI initiator. Since 1.10 Talos makes it from the machine id (`controllers/files/iqn.go`); others choose it at random. */
 export function initiatorOf({ machineID, osImage }: Pick<NodeView, "machineID" | "osImage">): string | undefined {
-  const [, major, minor] = /^Talos \(v(\d+)\.(\d+)/.exec(osImage) ?? [];
-  return machineID && (Number(major) > 1 || Number(minor) >= 10) ? `iqn.2017-11.dev.talos:${machineID}` : undefined;
+  return machineID && isAtLeast(talosVersionIn(osImage), 1, 10) ? `iqn.2017-11.dev.talos:${machineID}` : undefined;
 }
 
 /** A name or an address as `Use.client` spells it. */

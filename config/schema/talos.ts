@@ -1,15 +1,13 @@
 import { z } from "zod";
 import { choice, flag, like, named, path, Refused, section, text, value, word } from "#adapters/values.ts";
+import { fullVersion, versionPattern } from "#events";
 import { extension, schematic } from "./schematic.ts";
 
 const version = (of: string, example: string) =>
   value(
     `a version of ${of} such as ${example}`,
-    (given) => {
-      const match = /^v?(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)$/.exec(given);
-      return match ? `v${match[1]}` : new Refused(`is not a version of ${of}`, `Write the full version, such as ${example}`);
-    },
-    like(/^v?\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$/, example),
+    (given) => fullVersion(given) ?? new Refused(`is not a version of ${of}`, `Write the full version, such as ${example}`),
+    like(versionPattern, example),
   );
 
 const versions = {

@@ -1,8 +1,7 @@
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { type Act, RefusedError, type Step, TerminalError } from "#events";
+import { type Act, isOlder, RefusedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { isOlderMinor } from "../rules/kubernetes-path.ts";
-import { isOlder } from "../rules/upgrade-path.ts";
 import { asRefusal } from "./steps.ts";
 
 type Upgrading = Pick<Ports, "inventory" | "cluster" | "talos" | "configs">;

@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
-import { DeviceError, RefusedError, UnsupportedError } from "#events";
+import { DeviceError, isOlder, minorOf, RefusedError, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
-import { isOlder } from "../rules/upgrade-path.ts";
 import { type DiskPlan, targetOf } from "./disks.ts";
 
 type Asking = Pick<Ports, "inventory" | "configs" | "talos">;
@@ -16,8 +15,6 @@ export type Checked = {
   /** Why another release rejects the configuration. That release may merely lack a new feature. */
   readonly objection?: string;
 };
-
-const releaseOf = (version: string) => version.split(".", 2).join(".");
 
 /**
  * Has Talos check a machine's new configuration in a dry run, and refuses if the release to be installed rejects it. The machine itself is
@@ -71,7 +68,7 @@ interface Answer {
 
 /** An answer holds for its whole release, except that a later patch release may know more keys and kinds. */
 const holdsFor = (version: string, { refusal = "", tag }: Answer) =>
-  releaseOf(tag) === releaseOf(version) && !(isOlder(tag, version) && /unknown keys|not registered/.test(refusal));
+  minorOf(tag) === minorOf(version) && !(isOlder(tag, version) && /unknown keys|not registered/.test(refusal));
 
 /** Returns `undefined` if the machine cannot be asked. */
 async function dryRun(judge: string, config: string, ports: Asking, signal: AbortSignal): Promise<Answer | undefined> {

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { explain, powerOnRequested, RefusedError, type Step, TerminalError } from "#events";
+import { explain, powerOnRequested, RefusedError, type Step, TerminalError, talosVersionIn } from "#events";
 import type { Ports } from "../define.ts";
 import { kubernetesObstacle, oldestOf } from "../rules/kubernetes-path.ts";
 import { endsOf } from "./dispatch.ts";
@@ -93,14 +93,12 @@ async function stepsOf(found: readonly Found[], to: string, ports: Upgrading, si
   return [...servers, ...proxies.flat(), ...steps.slice(servers.length)];
 }
 
-const talosOf = ({ osImage }: { readonly osImage: string }) => /\((v[^)]+)\)/.exec(osImage)?.[1] ?? null;
-
 /** A sleeper may have no Node, but its versions limit the upgrade too, even if it is left out. */
 async function inspectSleeper(name: string, ports: Upgrading): Promise<Found[]> {
   const saved = await savedSleepOf(name, ports);
   if (!saved) return [];
   const against = await ports.restrictions.whyLeftAlone(name);
-  const about = { name, controlPlane: false, talos: talosOf(saved), kubelet: saved.kubelet, parts: new Map() };
+  const about = { name, controlPlane: false, talos: talosVersionIn(saved.osImage) ?? null, kubelet: saved.kubelet, parts: new Map() };
   if (against === undefined && (await sleepNow(name, ports))) return [{ ...about, is: "asleep", why: "it is asleep" }];
   return [{ ...about, is: "later", why: against ?? "it has not served since its sleep" }];
 }
@@ -111,7 +109,7 @@ async function inspectMachine(node: NodeView, ports: Upgrading, signal: AbortSig
   const about = {
     ...{ name, parts, controlPlane: node.controlPlane || role === "control-plane" },
     kubelet: node.kubeletVersion,
-    talos: talosOf(node),
+    talos: talosVersionIn(node.osImage) ?? null,
   };
   const against = await ports.restrictions.whyLeftAlone(name);
   if (against !== undefined) return { ...about, is: "later", why: against };

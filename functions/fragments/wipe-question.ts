@@ -1,8 +1,7 @@
 import type { NodeView, PodView } from "#adapters/cluster/port.ts";
 import type { KubernetesComponent } from "#adapters/machineconfig/port.ts";
-import { type Json, RefusedError, type Step } from "#events";
+import { isOlder, type Json, RefusedError, type Step, talosVersionIn } from "#events";
 import type { Ports } from "../define.ts";
-import { isOlder } from "../rules/upgrade-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { agreedTo, type Question } from "./agreed.ts";
 import { type DiskPlan, isAsShown, planDisks, requireAgreed } from "./disks.ts";
@@ -68,7 +67,7 @@ export async function lookBeforeWiping(machine: string, ports: Looking, signal: 
   if (saved && !agreed) await requireNoOlderKubernetes(machine, [{ component: "kubelet", version: saved.kubelet }], ports);
   else if (node && !agreed) await requireNoOlderKubernetes(machine, await ports.cluster.components(machine, signal), ports);
   const pods = await ports.cluster.pods(machine, signal);
-  const [runs] = /v\d[^\s)]*/.exec(node?.osImage || saved?.osImage || "") ?? [];
+  const runs = talosVersionIn(node?.osImage || saved?.osImage);
   return {
     serves: reports(node),
     answers: (await ports.talos.of(machine).presence(signal)).is === "ours",

@@ -1,3 +1,5 @@
+import { isOlder, minorOf } from "#events";
+
 /**
  * The minor versions of Talos 1 that a release can be installed over, and the minor versions of Kubernetes 1 that it runs. Both ends are
  * included.
@@ -56,24 +58,3 @@ export const restartsByItself = (version: string): boolean => (minorOf(version) 
  * The minor versions of Kubernetes 1 that a version of Talos runs, both ends included; `undefined` if the Talos version is not known here.
  */
 export const kubernetesOf = (talos: string): readonly [number, number] | undefined => releases[minorOf(talos) ?? -1]?.kubernetes;
-
-/** The minor version, such as 13 for `v1.13.9`. */
-function minorOf(version: string): number | undefined {
-  const match = /^v?1\.(\d+)(?:\.|$)/.exec(version);
-  return match ? Number(match[1]) : undefined;
-}
-
-/** `localeCompare` with options would create one of these for each comparison. */
-const byNumbers = new Intl.Collator("en", { numeric: true });
-
-/**
- * Whether a version of Talos or Kubernetes is older than another. A pre-release is older than its release. False if either cannot be
- * parsed.
- */
-export function isOlder(one: string, other: string): boolean {
-  const [a, b] = [one, other].map((version) => /^v?(\d+\.\d+\.\d+)(?:-((?:alpha|beta|rc)\.\d+))?/.exec(version));
-  if (!a || !b) return false;
-  // The word "release" sorts after alpha, beta and rc.
-  const textOf = ([, numbers, stage = "release"]: RegExpExecArray) => `${numbers} ${stage}`;
-  return byNumbers.compare(textOf(a), textOf(b)) < 0;
-}

@@ -12,7 +12,7 @@ import { readSums } from "#adapters/netboot/assets.ts";
 import { readEvent } from "#adapters/os/talos/events.ts";
 import { unpackKubeconfig } from "#adapters/os/talos/kubeconfig.ts";
 import { parseSpec } from "#adapters/os/talos/spec.ts";
-import { parseTag } from "#adapters/os/talos/versions.ts";
+import { isTag } from "#adapters/os/talos/versions.ts";
 import { readEnvelope } from "#adapters/power/amt/xml.ts";
 import { digestParameters } from "#adapters/power/digest.ts";
 import { getUserName, parseCipherSuites } from "#adapters/power/ipmi/commands/app.ts";
@@ -184,7 +184,7 @@ export const readers: readonly Reader[] = [
   json("Longhorn's health", [volume], (value) => longhornHealth(readObjects(value), systemClock)),
   text("a Talos resource", parseSpec),
   text("a Talos version and event", (hostile) => [
-    parseTag(hostile),
+    isTag(hostile),
     readEvent({ id: "", actorId: "", data: { typeUrl: hostile, value: new Uint8Array() } as never }),
   ]),
   text("an archive with a kubeconfig", (hostile) => unpackKubeconfig(gzipSync(hostile, { level: 1 }))),

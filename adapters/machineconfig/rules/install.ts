@@ -1,5 +1,6 @@
+import { isAtLeast } from "#events";
 import { at, kindOf, maps } from "../documents.ts";
-import { type ConfigProblem, error, isAtLeast, type Rule, type Subject, warning } from "./rule.ts";
+import { type ConfigProblem, error, type Rule, type Subject, warning } from "./rule.ts";
 
 /** Checks that the machine installs its own schematic and version, and that the disk is identified reliably. */
 export const installRule: Rule = (subject) => {
@@ -68,7 +69,7 @@ function imageProblems({ expected }: Subject, path: string, image: unknown): Con
   const found: ConfigProblem[] = [];
   if (schematic === undefined) {
     found.push(report("installer-stock", path, "This installer has no schematic: extensions are missing after the install", fix));
-    if (isAtLeast(expected.version, [1, 14]) && /^ghcr\.io\/siderolabs\/installer[:@]/.test(image)) {
+    if (isAtLeast(expected.version, 1, 14) && /^ghcr\.io\/siderolabs\/installer[:@]/.test(image)) {
       found.push(error("installer-gone", path, "ghcr.io/siderolabs/installer is no longer published from 1.14 on", fix));
     }
   } else if (expected.schematic !== undefined && schematic !== expected.schematic) {

@@ -60,11 +60,3 @@ export const softened = (problems: readonly ConfigProblem[], { newer, unchecked 
 /** Whether a value is set: it is not absent, empty, false or 0, nor a map of only such values. */
 export const isSet = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 : isMap(value) ? Object.values(value).some(isSet) : Boolean(value);
-
-/** Whether `version` is at least `major.minor`; `undefined` if it cannot be parsed. */
-export function isAtLeast(version: string | undefined, minor: readonly [number, number]): boolean | undefined {
-  const match = /^v?(\d+)\.(\d+)/.exec(version ?? "");
-  if (!match) return undefined;
-  const [major, own] = [Number(match[1]), Number(match[2])];
-  return major > minor[0] || (major === minor[0] && own >= minor[1]);
-}

@@ -7,7 +7,7 @@ import { ApplyConfigurationRequest_Mode as Mode } from "./gen/machine_pb.ts";
 import { readDisks, readPciDevices } from "./hardware.ts";
 import { getResource } from "./resources.ts";
 import { text } from "./spec.ts";
-import { parseTag, readVersion } from "./versions.ts";
+import { isTag, readVersion } from "./versions.ts";
 
 /** The calls that every version allows without authentication on a machine that has no configuration. */
 export function createMaintenance(client: Client, system: typeof readSystem): TalosMaintenance {
@@ -33,7 +33,7 @@ async function readMaintenanceVersion(ask: Ask, machine: string, signal: AbortSi
   }
   const kind = { namespace: "runtime", type: "Versions.runtime.talos.dev", id: "version" };
   const tag = text((await readUnlessUnknown(() => getResource(ask, kind, { operation: "version", signal })))?.version);
-  return tag && parseTag(tag) ? { tag } : undefined;
+  return tag && isTag(tag) ? { tag } : undefined;
 }
 
 /** Talos refuses a resource type that its version does not have with the same error as a secret resource. */

@@ -1,4 +1,14 @@
-import { type ActVerb, admit, compareIdentity, DeviceError, type DeviceErrorCode, explain, type Permit, UnsupportedError } from "#events";
+import {
+  type ActVerb,
+  admit,
+  compareIdentity,
+  DeviceError,
+  type DeviceErrorCode,
+  explain,
+  isAtLeast,
+  type Permit,
+  UnsupportedError,
+} from "#events";
 import type { DrivenMachine } from "../driver.ts";
 import { type Fields, text } from "../fields.ts";
 import type { HttpDevice } from "../http.ts";
@@ -88,8 +98,7 @@ export function createProxmoxPower(options: ProxmoxOptions): Power & SelfDescrib
     // A shutdown that the guest ignores keeps a stop waiting. From 8.2 on the stop can end it. Older versions refuse the parameter, and all
     // versions refuse it under HA (qemu-server, PVE/API2/Qemu.pm, vm_stop).
     if (haState(before) !== undefined) return {};
-    const [major = 0, minor = 0] = (text(await api.get("/version", signal), "version") ?? "").split(".").map(Number);
-    return major > 8 || (major === 8 && minor >= 2) ? { "overrule-shutdown": 1 } : {};
+    return isAtLeast(text(await api.get("/version", signal), "version"), 8, 2) ? { "overrule-shutdown": 1 } : {};
   };
 
   const bootOnce = async (permit: Permit, target: BootTarget): Promise<Receipt> => {

@@ -6,7 +6,7 @@ import * as wire from "#adapters/os/talos/gen/events_pb.ts";
 import { unpackKubeconfig } from "#adapters/os/talos/kubeconfig.ts";
 import { judgeFact } from "#adapters/os/talos/sequence.ts";
 import { amount, flag, items, parseSpec, record, strings, text } from "#adapters/os/talos/spec.ts";
-import { parseTag, since } from "#adapters/os/talos/versions.ts";
+import { isTag, since } from "#adapters/os/talos/versions.ts";
 import { packKubeconfig } from "#test/lab/talos-kubeconfig.ts";
 
 const types = Object.values(wire).flatMap((schema) => (typeof schema === "object" && "typeName" in schema ? [schema.typeName] : []));
@@ -149,7 +149,7 @@ test("a kubeconfig is unpacked from its archive, and from nothing else", () => {
 });
 
 test("versions are compared by major and minor, and an invalid version has neither", () => {
-  expect(parseTag("v1.14.0-rc.1")).toEqual({ major: 1, minor: 14 });
+  expect(isTag("v1.14.0-rc.1")).toBe(true);
   expect([since("v1.13.9", 13), since("v1.14.0-alpha.1", 14), since("v2.0.0", 14), since("v1.9.6", 10), since("v1.10.0", 9)]).toEqual([
     true,
     true,
@@ -157,7 +157,7 @@ test("versions are compared by major and minor, and an invalid version has neith
     false,
     true,
   ]);
-  for (const none of ["", "latest", "v1", "v1.13", "vv1.1.1", "v99999999999.1.1"]) expect(parseTag(none)).toBeUndefined();
+  for (const none of ["", "latest", "v1", "v1.13", "vv1.1.1", "v99999999999.1.1"]) expect(isTag(none)).toBe(false);
 });
 
 test.each([
