@@ -4,6 +4,8 @@ import { install, type Starting, type Surroundings, start } from "./boot.ts";
 import { healthyBmc, healthyHost } from "./faults.ts";
 import { createFakeGpus } from "./gpus.ts";
 import { type FakeMachine, type NodeMarks, nothingDone, unmarked } from "./machine.ts";
+import { createFakeSickness } from "./sickness.ts";
+import { notReadyOf } from "./symptoms.ts";
 import { createFakeSystem } from "./system.ts";
 
 const podsGoneMs = 3000;
@@ -29,9 +31,22 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const wakeFollowers = () => {
     for (const wake of system.followers) wake();
   };
-  const gpus = createFakeGpus(name, facts.gpus, (message) => {
+  const log = (message: string) => {
     system.dmesg.push(`kern: warning: [${new Date(timeline.now()).toISOString()}]: ${message}`);
     wakeFollowers();
+  };
+  const gpus = createFakeGpus(name, facts.gpus, log);
+  const sickness = createFakeSickness({
+    timeline,
+    log,
+    machine: () => machine,
+    change(work) {
+      advance();
+      change(work);
+    },
+    restart() {
+      if (power === "on") starting.restart("firmware");
+    },
   });
   let asks: { readonly to: "on" | "off" }[] = [];
   let power: "on" | "off" = how === "on" ? "on" : "off";
@@ -39,6 +54,8 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let beforeCut: "on" | "off" | undefined;
   let bmcFrom = Number.NEGATIVE_INFINITY;
   let hung = false;
+  /** A reboot or a shutdown has stopped the kubelet, and does not end. */
+  let stuck = false;
   let isolated = false;
   let mode: "running" | "maintenance" = "running";
   let life = 0;
@@ -47,13 +64,17 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   let closedUntil = Number.NEGATIVE_INFINITY;
   let reportedBoot = 1;
   let downAt = how === "on" ? timeline.now() : timeline.now() - longAgoMs;
+  let reportedAt = downAt;
 
   const reaches = (now = timeline.now()) => power === "on" && !hung && !isolated && now >= upAt;
   const serves = (now = timeline.now()) => reaches(now) && mode === "running";
+  const reports = (now: number) => serves(now) && !stuck && !sickness.of("dead-kubelet") && !sickness.of("waits-for-time");
   /** Records when the machine was last up, and in which boot, before something changes. */
   const note = (now = timeline.now()) => {
     if (!serves(now)) return;
     downAt = now;
+    if (!reports(now)) return;
+    reportedAt = now;
     reportedBoot = boots;
     node.reported = true;
   };
@@ -80,22 +101,25 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
         node.exists = true;
         etcd.came();
         starting.later(host.readyMs, () => {
-          if (host.sick === undefined) system.upgradePending = false;
+          if (reports(timeline.now()) && notReadyOf(machine, timeline.now()) === undefined) system.upgradePending = false;
         });
       });
     },
     restart: (by) => change(() => launch(by)),
   };
-  const launch = (by: "firmware" | "kexec") => {
+  const launch = (by: "firmware" | "kexec", wasOff = false) => {
     etcd.went(name);
     life += 1;
     boots += 1;
     hung = false;
+    stuck = false;
     upAt = Number.POSITIVE_INFINITY;
     system.stage = "booting";
     system.etcdFailure = undefined;
     system.dmesg = system.dmesg.filter((line) => !line.includes("]: NVRM: "));
     gpus.started(by === "kexec" ? by : "reboot");
+    sickness.started(wasOff ? "power-cycle" : "reboot");
+    if (sickness.of("dead-disk") || (by === "kexec" && sickness.of("hangs-in-kexec"))) return;
     start(machine, by, around, starting);
   };
   const turn = (to: "on" | "off") => {
@@ -108,7 +132,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       hung = false;
       upAt = Number.POSITIVE_INFINITY;
     });
-    if (to === "on") launch("firmware");
+    if (to === "on") launch("firmware", true);
     else gpus.lost("cold-cycle");
   };
   const advance = (): number => {
@@ -120,10 +144,18 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
   const forceDetach = (now: number) => {
     const { taintedAt } = node;
     if (taintedAt === undefined) return;
-    if (power === "on" && now === downAt) return;
+    if (power === "on" && now === reportedAt) return;
     if (now >= taintedAt + podsGoneMs)
       machine.pods = machine.pods.filter((pod) => pod.daemonSet || pod.mirror || pod.toleratesOutOfService);
     if (now >= taintedAt + detachMs && !host.volumesStuck) machine.volumes = [];
+  };
+  /** Whether a sequence that begins now never ends. */
+  const getsStuck = (): boolean => {
+    if (sickness.of("hangs-at-shutdown"))
+      change(() => {
+        stuck = true;
+      });
+    return stuck;
   };
   const node: NodeMarks = { exists: how !== "blank", deletions: 0, reported: true, systemUUID: undefined, ...unmarked() };
 
@@ -135,6 +167,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     outlets: [],
     node,
     gpus,
+    sickness,
     system,
     override: { target: "none", once: false },
     pods: [],
@@ -150,6 +183,11 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     },
     up() {
       return serves(advance());
+    },
+    reports: () => reports(advance()),
+    lastReport() {
+      advance();
+      return reportedAt;
     },
     answers() {
       advance();
@@ -172,7 +210,7 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
     },
     isReady() {
       const now = advance();
-      return serves(now) && now >= upAt + host.readyMs && host.sick === undefined && around.networked();
+      return reports(now) && now >= upAt + host.readyMs && notReadyOf(machine, now) === undefined && around.networked();
     },
     hang() {
       advance();
@@ -217,10 +255,11 @@ export function createFakeMachine(facts: Machine, around: Surroundings, how: "on
       advance();
       if (power !== "on" || hung || timeline.now() < upAt) return;
       system.stage = "shutting-down";
-      machine.press("off", host.shutdownMs, ours);
+      if (!getsStuck()) machine.press("off", host.shutdownMs, ours);
     },
     goDown(ending, before) {
       etcd.asked(name, `${name} was told to go down`);
+      if (getsStuck()) return;
       starting.later(teardownMs, () => {
         before?.();
         if (ending === "off") turn("off");

@@ -4,6 +4,7 @@ import { createFakeCertificates } from "./cluster-certificates.ts";
 import { fakeKubernetes, lineOf } from "./configs.ts";
 import type { FakeApi, FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
+import { addressesOf, hasDeadRuntime, notReadyOf } from "./symptoms.ts";
 import { gpusOf } from "./workloads.ts";
 
 /** A Node becomes Unknown this long after its kubelet has stopped reporting. */
@@ -83,7 +84,9 @@ export function createFakeCluster(options: { clock: Clock; site: string; machine
       machine.did.drain += 1;
       const here = machine.pods.filter((pod) => !pod.daemonSet && !pod.mirror);
       const end = clock.mono() + deadlineMs;
-      const isTerminating = (pod: FakePod) => pod.terminating === true && machine.pods.includes(pod);
+      // Only the kubelet removes an evicted pod, after the runtime has stopped it.
+      const cannotEnd = () => machine.up() && (!machine.reports() || hasDeadRuntime(machine));
+      const isTerminating = (pod: FakePod) => (pod.terminating === true || cannotEnd()) && machine.pods.includes(pod);
       const blocked = here.find((pod) => pod.blockedBy !== undefined);
       if (blocked) await onBlocked?.(`${nameOf(blocked)} (PodDisruptionBudget ${blocked.blockedBy})`);
       await clock.sleep(blocked ? deadlineMs : api.drainMs, signal);
@@ -181,8 +184,8 @@ export function reach({ api, machines }: { api: FakeApi; machines: readonly Fake
 
 /** The Ready condition of a machine's Node. */
 export function readyOf(machine: FakeMachine, now: number): NodeView["ready"] {
-  if (machine.up()) return machine.isReady() ? "true" : "false";
-  return !machine.node.reported || now - machine.lastUp() >= monitorGraceMs ? "unknown" : "true";
+  if (machine.reports()) return machine.isReady() ? "true" : "false";
+  return !machine.node.reported || now - machine.lastReport() >= monitorGraceMs ? "unknown" : "true";
 }
 
 /** The uid of a machine's Node. */
@@ -195,7 +198,7 @@ const renewalOf = memoize((count: number) => `renewal ${count}`, 100);
 /** Called thousands of times a day for every Node, so it copies as little as possible. */
 function viewOf(machine: FakeMachine, now: number): NodeView {
   const { facts, node, host, system } = machine;
-  const lastUp = machine.lastUp();
+  const lastReport = machine.lastReport();
   const ready = readyOf(machine, now);
   const taints: string[] = [];
   for (const key in node.taints) taints.push(`${key}=${node.taints[key]}`);
@@ -215,11 +218,11 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     taints,
     labels: { ...node.labels },
     gpus: host.hasDra ? { allocatable: 0, capacity: 0 } : { allocatable: gpusOf(machine), capacity: facts.gpus },
-    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastUp / leaseEveryMs)),
+    leaseRenewed: host.leaseStuck ? "renewal that got stuck" : renewalOf(Math.floor(lastReport / leaseEveryMs)),
     leaseSeconds: 40,
-    addresses: facts.address === undefined ? [] : [facts.address],
+    addresses: addressesOf(machine),
   };
-  if (ready === "false") view.readyReason = host.sick ?? "KubeletNotReady";
+  if (ready === "false") view.readyReason = notReadyOf(machine, now) ?? "KubeletNotReady";
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
   if (machine.gpus.conditions.length > 0) view.gpuReports = [...machine.gpus.conditions];
   if (node.hold !== undefined) view.hold = node.hold;

@@ -36,6 +36,7 @@ import { createFakeNetboot, type FakeNetboot } from "./netboot.ts";
 import { createFakeCni, createFakeKubeconfig, type FakeCni, type FakeKubeconfig } from "./new-cluster.ts";
 import { createFakePower, limitedBmcs } from "./power.ts";
 import { createFakeScheduling } from "./scheduling.ts";
+import { hasMoved } from "./symptoms.ts";
 import { createFakeTalos } from "./talos.ts";
 import { createTalosContext } from "./talos-context.ts";
 import { createTimeline } from "./timeline.ts";
@@ -175,8 +176,8 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     },
     async signsOfLife(name) {
       const machine = find(name);
-      const kubelet = machine.up() || machine.host.kubeletAnswers;
-      const talos = machine.answers() !== undefined && !machine.system.faults.silent;
+      const kubelet = (machine.reports() && !hasMoved(machine)) || machine.host.kubeletAnswers;
+      const talos = machine.answers() !== undefined && !machine.system.faults.silent && !hasMoved(machine);
       return [
         { service: "kubelet", answered: kubelet, seen: kubelet ? `TLS, CN=${name}` : "no answer in 3s" },
         { service: "talos", answered: talos, seen: talos ? "TLS" : "no answer in 3s" },

@@ -4,6 +4,7 @@ import type { BootTarget } from "#adapters/power/port.ts";
 import type { ActVerb } from "#events";
 import type { BmcFaults, FakeOutlet, FakePod, HostFaults } from "./faults.ts";
 import type { FakeGpus } from "./gpus.ts";
+import type { FakeSickness } from "./sickness.ts";
 import type { FakeSystem } from "./system.ts";
 
 /** One simulated machine: its power, its operating system, its Node and its BMC. Its state changes by itself as time passes. */
@@ -16,6 +17,8 @@ export interface FakeMachine {
   readonly outlets: FakeOutlet[];
   readonly node: NodeMarks;
   readonly gpus: FakeGpus;
+  /** What keeps it from serving although it answers, and what cures that. */
+  readonly sickness: FakeSickness;
   /** What is on its disks, and what runs. */
   readonly system: FakeSystem;
   /** The boot override for the next start, as the BMC keeps it. */
@@ -37,6 +40,10 @@ export interface FakeMachine {
   up(): boolean;
   /** Like `up`, but may be called in the middle of a change. */
   serves(): boolean;
+  /** Whether it is up, and its kubelet runs. */
+  reports(): boolean;
+  /** When its kubelet last reported, on the monotonic clock; the current time while it does. */
+  lastReport(): number;
   /** In which mode its Talos API answers, apart from faults; `undefined` while it cannot be reached. */
   answers(): "running" | "maintenance" | undefined;
   /** When the system of this boot has opened its Talos port or will open it, on the monotonic clock. */

@@ -27,6 +27,7 @@ export { type Did, type FakeMachine, type NodeMarks, nothingDone } from "./machi
 export type { FakeDrills, FakePolicy, FakeSnapshots, FakeStorage } from "./memory-ports.ts";
 export type { FakeNetboot } from "./netboot.ts";
 export type { FakeCni, FakeKubeconfig } from "./new-cluster.ts";
+export type { Cure, FakeSickness, Sickness, SicknessKind, SicknessOptions } from "./sickness.ts";
 export type { FakeDisk, FakeSlot, FakeSystem, TalosFaults } from "./system.ts";
 export { createFakeUps, type FakeUps } from "./ups.ts";
 export type { FakeWorkload, FakeWorkloads } from "./workloads.ts";

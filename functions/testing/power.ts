@@ -3,6 +3,7 @@ import type { Capability, Power, PowerStatus, Receipt } from "#adapters/power/po
 import { type ActVerb, admit, type Clock, DeviceError, type Permit, UnsupportedError } from "#events";
 import type { Surroundings } from "./boot.ts";
 import type { FakeMachine } from "./machine.ts";
+import { hardwareOf } from "./symptoms.ts";
 
 const everything: readonly Capability[] = [
   "on",
@@ -173,7 +174,11 @@ export function createFakePower(machine: FakeMachine, clock: Clock, reached: Sur
     },
     async close() {},
   };
-  if (can.includes("prove-off")) return power;
+  const hardware: Power["hardware"] = async () => {
+    answered("hardware");
+    return hardwareOf(machine);
+  };
+  if (can.includes("prove-off")) return { ...power, hardware };
   const lacks = (capability: Capability) => () => Promise.reject(new UnsupportedError(name, capability, "its device cannot do this"));
   const lesser: Power = {
     ...{ ...power, bootOnce: lacks("boot-once"), eventLog: lacks("event-log"), powerReading: lacks("power-reading") },

@@ -2,6 +2,7 @@ import type { SequenceEnd, SystemInformation, TalosReceipt } from "#adapters/os/
 import { type ActVerb, admit, DeviceError, type DeviceErrorCode, type Effect, type Permit } from "#events";
 import type { Surroundings } from "./boot.ts";
 import type { FakeMachine } from "./machine.ts";
+import { addressesOf, hasMoved } from "./symptoms.ts";
 
 interface ActHow {
   /** Default `running`. */
@@ -60,7 +61,8 @@ export function createTalosContext(options: Pick<TalosContext, "machine" | "at" 
   const answers = () => {
     const found = machine.answers();
     if (found === "running" && !listens()) return undefined;
-    return (found === "maintenance" ? system.passingAddress : undefined) === at ? found : undefined;
+    if (found === "maintenance") return system.passingAddress === at ? found : undefined;
+    return (at === undefined ? !hasMoved(machine) : addressesOf(machine).includes(at)) ? found : undefined;
   };
   const reach = (operation: string, from: "running" | "maintenance") => {
     const found = answers();

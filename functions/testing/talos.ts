@@ -1,8 +1,9 @@
-import type { ConfigAnswer, MachineStatus, Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
+import type { ConfigAnswer, Talos, TalosDisk, TalosMember } from "#adapters/os/port.ts";
 import { UnsupportedError } from "#events";
 import { wipeSystem } from "./boot.ts";
 import { differences, lineOf } from "./configs.ts";
 import type { FakeMachine } from "./machine.ts";
+import { addressesOf, missingGpusOf, statusOf } from "./symptoms.ts";
 import { type FakeDisk, type FakeSystem, minorOf } from "./system.ts";
 import type { TalosContext } from "./talos-context.ts";
 import { createFakeTalosEtcd } from "./talos-etcd.ts";
@@ -14,15 +15,12 @@ const followMs = 3000;
 /** The Talos API of one fake machine. Like the real one, it requires a permit, checks who answers, and passes the gate last. */
 export function createFakeTalos(context: TalosContext): Talos {
   const { machine, around, read, act, begin, fail, who } = context;
-  const { name, facts, system, did, host } = machine;
+  const { name, facts, system, did } = machine;
   const { faults } = system;
   const etcd = createFakeTalosEtcd(context);
 
-  const status = (): MachineStatus => {
-    const ready = system.stage !== "running" || machine.isReady();
-    return { stage: system.stage, ready, unmet: ready ? [] : [{ name: "nodeReady", reason: host.sick ?? "Node is not Ready yet" }] };
-  };
-  const gpus = () => Math.max(0, machine.gpus.onBus().length - host.gpusMissing);
+  const status = () => statusOf(machine);
+  const gpus = () => Math.max(0, machine.gpus.onBus().length - missingGpusOf(machine));
   const pciDevices = () =>
     Array.from({ length: gpus() }, (_, index) => ({
       ...{
@@ -212,12 +210,12 @@ const shown = ({ device, serial, wwid, size, found, system }: FakeDisk): TalosDi
   };
 };
 
-const nodeOf = ({ facts: { address, node } }: FakeMachine) => ({ name: node, addresses: address === undefined ? [] : [address] });
+const nodeOf = (machine: FakeMachine) => ({ name: machine.facts.node, addresses: addressesOf(machine) });
 
-const memberOf = ({ name, facts, system }: FakeMachine): TalosMember => ({
-  name,
-  hostname: facts.node,
-  addresses: facts.address === undefined ? [] : [facts.address],
-  role: facts.role,
-  os: `Talos (${system.running?.version})`,
+const memberOf = (machine: FakeMachine): TalosMember => ({
+  name: machine.name,
+  hostname: machine.facts.node,
+  addresses: addressesOf(machine),
+  role: machine.facts.role,
+  os: `Talos (${machine.system.running?.version})`,
 });

@@ -1,6 +1,7 @@
 import { keepsGpuPodsOff } from "#adapters/cluster/port.ts";
 import type { FakePod } from "./faults.ts";
 import type { FakeMachine } from "./machine.ts";
+import { missingGpusOf } from "./symptoms.ts";
 
 /** A Deployment in the namespace `default`. Its pods tolerate no taint. */
 export interface FakeWorkload {
@@ -32,9 +33,11 @@ export const labelsOf = ({ facts, node }: FakeMachine): Record<string, string> =
 });
 
 /** How many GPUs a machine's Node offers. */
-export function gpusOf({ facts, gpus, host, lastUp, listensFrom, node, up }: FakeMachine): number {
+export function gpusOf(machine: FakeMachine): number {
+  const { facts, gpus, host, lastUp, listensFrom, node, sickness, up } = machine;
+  if (sickness.of("failed-extension")?.service.startsWith("ext-nvidia")) return 0;
   const isEarly = host.gpusLateMs && up() && lastUp() < listensFrom() + host.readyMs + host.gpusLateMs;
-  return node.reported && !isEarly ? Math.max(0, facts.gpus - host.gpusMissing - gpus.failed()) : 0;
+  return node.reported && !isEarly ? Math.max(0, facts.gpus - missingGpusOf(machine) - gpus.failed()) : 0;
 }
 
 /** A scheduler that binds each pod to the first machine with room. It shares no code with the rules that it tests. */
