@@ -171,6 +171,8 @@ export interface NodeView {
   readonly labels: Readonly<Record<string, string>>;
   /** What device plugins offer. A GPU that is shared in time, or divided by MIG, counts as many. */
   readonly gpus: { readonly allocatable: number; readonly capacity: number };
+  /** `status.capacity.memory`, in bytes. */
+  readonly memory?: number;
   /** The faults that NVSentinel reports in its conditions. */
   readonly gpuReports?: readonly GpuReport[];
   /** `renewTime` of the Node's lease in kube-node-lease. The node's clock wrote it, so only check whether it changes. */

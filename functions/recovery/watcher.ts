@@ -19,6 +19,7 @@ import {
   type Stop,
   stableId,
 } from "#events";
+import { createBootWatcher } from "./boot-watcher.ts";
 import { createHeldNodes } from "./held-nodes.ts";
 import { createLastHealthy } from "./last-healthy.ts";
 import { createReadyEvents } from "./ready-events.ts";
@@ -77,6 +78,7 @@ export function watchCluster(options: {
   const { clock, bus, log } = runtime;
   const source = `lightsout/${runtime.site}/cluster`;
   const keepHolds = createHeldNodes(runtime.settings);
+  const noteBoots = createBootWatcher(runtime, options.runs);
   const recovery = runtime.specs.filter((spec) => isBuiltinThat(isRecovery, spec.on)).map((spec) => spec.id);
   const watched = new Map<string, Watched>();
   const stop = new AbortController();
@@ -94,7 +96,7 @@ export function watchCluster(options: {
     if (!troubles.has(why)) log.note("warn", `trouble while watching the cluster: ${why}`);
     troubles.add(why);
   };
-  const guarded = (work: Promise<unknown>) => void work.catch(trouble);
+  const guarded = (work: Promise<unknown> | undefined) => void work?.catch(trouble);
 
   const onPicture = (next: Picture) => {
     if (next.reachable !== picture.reachable) reachability(next);
@@ -117,6 +119,7 @@ export function watchCluster(options: {
   };
 
   const see = (machine: string, node: NodeView) => {
+    guarded(noteBoots(machine, node, clock.mono() - (seeingSince ?? clock.mono())));
     const before = watched.get(machine);
     const renewed = before !== undefined && node.leaseRenewed !== before.node.leaseRenewed;
     const one: Watched = before ?? { machine, node, renewedAt: clock.mono(), healthyAt: 0, ready: "missing", settled: false, checkAt: 0 };

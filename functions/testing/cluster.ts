@@ -223,6 +223,7 @@ function viewOf(machine: FakeMachine, now: number): NodeView {
     addresses: addressesOf(machine),
   };
   if (ready === "false") view.readyReason = notReadyOf(machine, now) ?? "KubeletNotReady";
+  if (host.memory !== undefined) view.memory = host.memory;
   if (node.cordonedBy !== undefined) view.cordonedBy = node.cordonedBy;
   if (machine.gpus.conditions.length > 0) view.gpuReports = [...machine.gpus.conditions];
   if (node.hold !== undefined) view.hold = node.hold;

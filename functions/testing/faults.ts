@@ -82,6 +82,8 @@ export interface HostFaults {
   hasOtherSupply: boolean;
   /** How many GPUs are missing. Default 0. */
   gpusMissing: number;
+  /** The memory that its Node reports, in bytes. Default: it reports none. */
+  memory?: number;
   /** From Ready until the Node offers its GPUs. With a real kubelet that takes some seconds. Default 0. */
   gpusLateMs?: number;
   /** A DRA driver offers its GPUs, and no device plugin. */

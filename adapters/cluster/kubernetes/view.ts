@@ -1,6 +1,7 @@
 import { countsGpus, type NodeView } from "../port.ts";
 import { conditionReports } from "./gpu-reports.ts";
 import { entries, field, items, strings, text } from "./json.ts";
+import { quantity } from "./requests.ts";
 
 /** Annotation with the `<site>/<run>` that cordoned the Node. */
 export const CORDONED_BY = "lightsout.dev/cordoned-by";
@@ -26,6 +27,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
   const readySince = text(field(condition, "lastTransitionTime"));
   const taints = items(field(node, "spec", "taints")).flatMap(taintText);
   const cordonedBy = cordonOwner(node);
+  const memory = quantity(field(node, "status", "capacity", "memory"));
   const gpuReports = conditionReports(node);
   return {
     name,
@@ -47,6 +49,7 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     taints,
     labels,
     gpus: { allocatable: gpus(field(node, "status", "allocatable")), capacity: gpus(field(node, "status", "capacity")) },
+    ...(memory !== undefined && { memory }),
     ...(gpuReports.length > 0 && { gpuReports }),
     ...leaseView(lease),
     addresses: items(field(node, "status", "addresses")).flatMap((one) => text(field(one, "address")) ?? []),

@@ -1,0 +1,69 @@
+import type { NodeView } from "#adapters/cluster/port.ts";
+import { lastAct, lastDisruption, outcomeOf, type Runs, type RuntimeContext, readJournal, switchesOn } from "#events";
+import { type Boot, noteBoot } from "../fleet/boots.ts";
+
+/** The boot that a machine was last seen in. Times are on the wall clock. */
+interface Running {
+  readonly bootId: string;
+  readonly memory: number | undefined;
+  readonly since: number;
+  lease: string | undefined;
+  renewedAt: number;
+  /** When the last long pause between two renewals of its lease began. */
+  pausedAt?: number;
+}
+
+/** A kubelet renews its lease every 10 s. */
+const pauseMs = 15_000;
+/** A machine that took longer was off, or hung. */
+const longestBootMs = 3_600_000;
+
+/** Notes every boot that a Node shows, whoever caused it. Returns a function that takes each change of a Node. */
+export function createBootWatcher({ clock, store }: Pick<RuntimeContext, "clock" | "store">, runs: Runs) {
+  const running = new Map<string, Running>();
+
+  /** The newest run that has stopped or started the machine since then, and when it switched it on, if that was its last such act. */
+  const causeOf = async (machine: string, since: number): Promise<{ readonly run?: string; readonly onAt?: number }> => {
+    for (const { run, subject } of await runs.since(since, machine)) {
+      const { entries } = await readJournal(store, subject);
+      const until = lastDisruption(entries)?.until;
+      if (until === undefined || until < since) continue;
+      const on = lastAct(entries, switchesOn);
+      if (!on || (outcomeOf(entries, on)?.at ?? Number.POSITIVE_INFINITY) < until) return { run };
+      // An attempt that seemed to fail may have started it.
+      const first = entries.find((entry) => entry.is === "intent" && entry.step === on.step && entry.at >= since);
+      return first ? { run, onAt: first.at } : { run };
+    }
+    return {};
+  };
+
+  const measure = async (machine: string, before: Running, seenSince: number): Promise<Omit<Boot, "hardware">> => {
+    const at = clock.now();
+    const earliest = Math.max(before.since, at - longestBootMs);
+    const { onAt, run } = await causeOf(machine, earliest);
+    const from = onAt ?? before.pausedAt;
+    // While the cluster cannot be seen, a machine may wait for it, or return unnoticed.
+    const isTimed = from !== undefined && from >= Math.max(earliest, seenSince) && from < at;
+    return { at, tookMs: isTimed ? at - from : undefined, cold: isTimed && onAt !== undefined, run };
+  };
+
+  /** @param seenForMs for how long the cluster has been visible without a break */
+  return (machine: string, node: NodeView, seenForMs: number): Promise<void> | undefined => {
+    const { bootID: bootId, leaseRenewed: lease, memory } = node;
+    const before = running.get(machine);
+    const now = clock.now();
+    if (before && lease !== before.lease) {
+      if (now - before.renewedAt > pauseMs) before.pausedAt = before.renewedAt;
+      before.lease = lease;
+      before.renewedAt = now;
+    }
+    if (before && (node.ready !== "true" || bootId === before.bootId || bootId === "")) return undefined;
+    running.set(machine, { bootId, memory, since: now, lease, renewedAt: now });
+    if (!before) return undefined;
+    // A Node may be Ready before its lease is renewed.
+    if (now - before.renewedAt > pauseMs) before.pausedAt = before.renewedAt;
+    return measure(machine, before, now - seenForMs).then((boot) =>
+      noteBoot(store, machine, { ...boot, bootId }, { before: before.memory, now: memory }),
+    );
+  };
+}

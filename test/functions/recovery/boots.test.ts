@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import drill from "#functions/drill.ts";
+import { readBoots } from "#functions/fleet/boots.ts";
+import powerCycle from "#functions/power-cycle.ts";
+import { type Rig, rack, startRig } from "../rig.ts";
+
+const name = "gpu-02";
+const start = () => startRig({ machines: rack.slice(0, 3), watch: true, functions: [drill, powerCycle] });
+const bootsOf = async (rig: Rig) =>
+  (await readBoots(await rig.runtime.picture.read(), name)).map(({ cold, tookMs = 0 }) => [cold, Math.round(tookMs / 10_000) * 10]);
+
+async function restart(rig: Rig, how: "kexec" | "firmware") {
+  rig.world.machine(name).goDown(how);
+  await rig.clock.sleep(150_000);
+}
+
+test("a boot after Lightsout has switched the machine on is cold, and counts once; any other counts from the last lease", async () => {
+  const rig = await start();
+  rig.world.machine(name).host.bootMs = 100_000;
+  const run = await rig.say("drill-requested", { machine: name });
+  await rig.answer(run, true);
+  expect(await rig.ended(run)).toBe("ok");
+  await rig.clock.sleep(30_000);
+  await restart(rig, "kexec");
+  await restart(rig, "firmware");
+  expect(await bootsOf(rig)).toEqual([
+    [true, 110],
+    [false, 60],
+    [false, 110],
+  ]);
+});
+
+test("a drill from before the record counts, and a series of restarts does not displace it", async () => {
+  const rig = await start();
+  await rig.ports.drills.pass(name, { run: "old", offMs: 1, bootMs: 200_000, gpus: 0, hardware: {} });
+  expect(await bootsOf(rig)).toEqual([[true, 200]]);
+  for (let count = 0; count < 12; count += 1) await restart(rig, "kexec");
+  const boots = await bootsOf(rig);
+  expect(boots).toHaveLength(11);
+  expect(boots.filter(([cold]) => cold)).toEqual([[true, 200]]);
+});
+
+test("a boot during which the cluster was away has no time", async () => {
+  const rig = await start();
+  const run = await rig.say("power-cycle", { machine: name, reason: "test" });
+  await rig.until("it is on", () => rig.world.machine(name).did.on > 0);
+  rig.world.api.reachable = false;
+  await rig.clock.sleep(600_000);
+  rig.world.api.reachable = true;
+  await rig.ended(run);
+  await rig.clock.sleep(5000);
+  expect(await bootsOf(rig)).toEqual([[false, 0]]);
+});
