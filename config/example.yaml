@@ -5,7 +5,7 @@
 # With it Lightsout only observes, and shows what it would have done.
 #
 # Never write secrets into this file. Refer to them:  ${env:NAME}  or  ${file:path}
-# Paths are relative to the folder of this file. Other users must not be able to write to it, or to the files that it names (docs/service.md).
+# Paths are relative to the folder of this file. Other users must not be able to write to it, or to the files that it names (docs/configuration.md).
 
 site: home                       # part of every subject and id; never change it later
 
@@ -72,7 +72,7 @@ snapshots:                       # of etcd
 
 storage:
   replicated: auto               # checked before a machine is taken out of service: auto, ceph, longhorn or none
-  # No machine is shut down while it holds an iSCSI session (docs/storage-gates.md):
+  # No machine is shut down while it holds an iSCSI session (docs/draining.md):
   # truenas: { address: 10.0.10.2, user: lightsout, key: "${env:TRUENAS_KEY}" }
 upgrade: { soak: 10m, within: 30m }               # how long a canary must stay healthy; how long a machine may take
 coldStart: { pools: [], stagger: 15s }            # the order of pools after a power failure; the time between machines limits inrush current
@@ -139,7 +139,7 @@ machines:                        # or, for many, a CSV file with these keys as c
       password: ${env:CP_01_BMC_PASSWORD}
 
   # HP EliteDesk: a machine without out-of-band control. Lightsout cordons, drains and asks, and says what it cannot prove.
-  # With Intel AMT set up, which answers at the machine's own address (docs/amt.md):
+  # With Intel AMT set up, which answers at the machine's own address (docs/power.md):
   #   bmc: { kind: amt, user: admin, password: "${env:AMT_PASSWORD}" }
   desk-01:
     serial: CZC8257XNL

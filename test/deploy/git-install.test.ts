@@ -39,8 +39,8 @@ test("installed from a git URL, the command plays the demo, and the modules can 
 });
 
 // It takes minutes, and npm prepares the package as in the test above.
-test.runIf(process.env.GLOBAL_GIT_INSTALL)("the README's command installs it globally from a git URL", { timeout }, async () => {
-  const [command] = /^npm install --global .*git\+.*$/m.exec(read("README.md"));
+test.runIf(process.env.GLOBAL_GIT_INSTALL)("the manual's command installs it globally from a git URL", { timeout }, async () => {
+  const [command] = /^npm install --global .*git\+.*$/m.exec(read("docs/service.md"));
   const prefix = join(home, "global");
   await runIn(project("elsewhere"), "sh", ["-c", command.replace(/git\+[^\s)]+/, url)], { ...quietly, npm_config_prefix: prefix });
   expect(JSON.parse((await runIn(home, join(prefix, "bin/lightsout"), ["demo", "--once", "--json"])).stdout).ok).toBe(true);

@@ -1,6 +1,6 @@
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
 import type { Terminal } from "#adapters/cli/shell.ts";
@@ -12,27 +12,19 @@ import { init } from "#config/init/init.ts";
 import { parseConfig } from "#config/load.ts";
 import { personLink } from "#config/person-link.ts";
 import { jsonSchema } from "#config/schema/json.ts";
+import { files, pages, read, root } from "./pages.ts";
 import { words } from "./transcript.ts";
 
-const root = new URL("../../", import.meta.url);
-const read = (path: string) => readFileSync(new URL(path, root), "utf8");
-const pages = [
-  "README.md",
-  "ARCHITECTURE.md",
-  "CONTRIBUTING.md",
-  ...readdirSync(new URL("docs/", root))
-    .filter((file) => file.endsWith(".md"))
-    .map((file) => `docs/${file}`),
-];
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 test("the README shows the current node-lost function", () => {
   expect(read("README.md")).toContain(`\`\`\`ts\n${read("functions/node-lost.ts")}\`\`\``);
 });
 
-test("the README's index lists every page", () => {
+test("the README lists every page, and CONTRIBUTING.md those for contributors", () => {
   const [, index = ""] = read("README.md").split("## Documentation");
-  expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual(["README.md"]);
+  const listing = (page: string) => (page.startsWith("docs/contributing/") ? read("CONTRIBUTING.md") : index);
+  expect(pages.filter((page) => !listing(page).includes(`](${page})`))).toEqual(["README.md"]);
 });
 
 test("code that a page shows from a file is in that file", () => {
@@ -45,23 +37,35 @@ test("code that a page shows from a file is in that file", () => {
   for (const { page, file, code } of shown) expect(read(file), page).toContain(code);
 });
 
+/** Whether the file exists, and has the heading. */
+function leadsSomewhere(file: string, anchor?: string): boolean {
+  if (!existsSync(new URL(file, root))) return false;
+  const anchorOf = (heading: string) =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, "")
+      .replaceAll(" ", "-");
+  return anchor === undefined || (read(file).match(/(?<=^#+ ).+$/gm) ?? []).map(anchorOf).includes(anchor);
+}
+
 test("every link between pages has a target", () => {
-  const anchors = (text: string) =>
-    [...text.matchAll(/^#+ (.+)$/gm)].map(([, heading = ""]) =>
-      heading
-        .toLowerCase()
-        .replace(/[^\w -]/g, "")
-        .replaceAll(" ", "-"),
-    );
-  for (const page of pages) {
-    const folder = page.includes("/") ? page.slice(0, page.lastIndexOf("/") + 1) : "";
-    for (const [, target = "", anchor] of read(page).matchAll(/\]\(([^)#]*)(?:#([^)]+))?\)/g)) {
-      if (/^https?:/.test(target)) continue;
-      const there = target === "" ? page : folder + target;
-      expect(() => read(there), `${page} → ${target}`).not.toThrow();
-      if (anchor !== undefined) expect(anchors(read(there)), page).toContain(anchor);
-    }
-  }
+  const broken = pages.flatMap((page) =>
+    [...read(page).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/g)]
+      .filter(([, target, anchor]) => !leadsSomewhere(target ? join(dirname(page), target) : page, anchor))
+      .map(([link]) => `${page}: ${link}`),
+  );
+  expect(broken).toEqual([]);
+});
+
+test("every page that code, hints, deploy/, tests and pages name exists, with the heading", () => {
+  const sources = files("{adapters,config,events,functions,test}/**/*.{ts,js,yaml}", "deploy/**/{*.*,Dockerfile}");
+  // What a release has stored names the pages of that release.
+  const broken = [...sources.filter((file) => !/^test\/releases\/\d/.test(file)), ...pages].flatMap((file) =>
+    [...read(file).matchAll(/(?<![\w-]\/|[\w-])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]
+      .filter(([, page = "", anchor]) => !leadsSomewhere(page, anchor))
+      .map(([named]) => `${file}: ${named}`),
+  );
+  expect(broken).toEqual([]);
 });
 
 test("every file and folder that the pages name exists, and has the names that ARCHITECTURE.md gives beside it", () => {
@@ -91,10 +95,9 @@ test("every npm script that the pages name exists", () => {
 test("pages use npx lightsout only in the checkout, because elsewhere npx would download another program with that name", () => {
   expect(pages.filter((page) => read(page).includes("npx lightsout "))).toEqual([
     "README.md",
-    "docs/adding-a-quirk.md",
+    "docs/contributing/adding-a-quirk.md",
     "docs/tutorial.md",
   ]);
-  expect(read("README.md").split("## Install it")[1]).not.toMatch(/^npx lightsout /m);
 });
 
 test("the compose file never pulls its image, because that name in a registry is not ours", () => {

@@ -14,7 +14,7 @@ import { createFakeOperator } from "#test/adapters/http/operator.ts";
 const root = new URL("../../", import.meta.url);
 
 /** The pages in docs/ that have generated parts. */
-export const generatedPages = ["reference.md", "promises.md"];
+export const generatedPages = ["reference.md", "contributing/promises.md"];
 
 /** The parts that follow from the code, by the name between the markers. */
 export async function tables(): Promise<Readonly<Record<string, string>>> {

@@ -1,10 +1,11 @@
 import { execFile } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
+import { shellBlocks } from "#test/docs/pages.ts";
 import { missing, peer } from "./peer.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -74,9 +75,7 @@ const runs =
     () => false,
   ));
 
-const [build = "", start = "", use = ""] = [...readFileSync(join(root, "docs/container.md"), "utf8").matchAll(/^```sh\n(.*?)^```$/gms)].map(
-  ([, block = ""]) => block,
-);
+const [build = "", start = "", use = ""] = shellBlocks("docs/service.md", "In a container");
 
 test.skipIf(!runs)(
   "the commands in the docs on containers start a healthy Lightsout that can write only to its volume",

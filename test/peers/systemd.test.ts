@@ -1,11 +1,10 @@
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { shellBlocks } from "#test/docs/pages.ts";
 import { inBootedHost } from "./booted-host.ts";
 import { peer } from "./peer.ts";
 
-const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 const analyze = peer("systemd-analyze", "systemd");
 const nspawn = peer("systemd-nspawn", "systemd-container");
 const boots =
@@ -46,8 +45,8 @@ END
 `;
 
 /** The page's commands, each with what it says and how it ends, but for those that copy and install the program, which is there. */
-const typed = [...read("docs/service.md").matchAll(/^```sh\n(.*?)^```$/gms)]
-  .flatMap(([, block = ""]) => block.replaceAll("\\\n", "").trim().split("\n"))
+const typed = shellBlocks("docs/service.md", "As a service")
+  .flatMap((block) => block.replaceAll("\\\n", "").trim().split("\n"))
   .filter((command) => !/^(cp -r \.|npm|chmod -R) /.test(command));
 const transcript = typed.map(
   (command) =>
