@@ -30,6 +30,7 @@ export function describe(items: readonly Item[], policy: NotifyPolicy): Pick<Mat
   const [first] = sorted;
   if (wipes) lines.splice(lead ? 1 : 0, 0, "This wipes disks, so it cannot be approved from a message.");
   if (isOne && first?.why) lines.push(cut(first.why, 250));
+  if (isOne && first?.hands) lines.push(`By hand: ${cut(first.hands, 250)}`);
   const [until] = questions.map((question) => question.until).toSorted();
   if (until) lines.push(`No answer by ${policy.localTime(Date.parse(until))} means no.`);
   if (!canApprove) lines.push(...(isOne ? (first?.commands.slice(0, 2) ?? []) : ["lightsout attention"]));

@@ -17,7 +17,9 @@ export interface AttentionEntry {
   readonly machines: readonly string[];
   /** The run that waits for the person's answer. */
   readonly run?: string;
-  /** The commands with which a person can respond, the most likely first. */
+  /** What a person must do at the machine, or elsewhere outside Lightsout, because no command helps before that. One sentence. */
+  readonly hands?: string;
+  /** The commands with which a person can respond. Without `hands`, the first one is accepted now and helps, if any does. */
   readonly commands: readonly string[];
   /** ISO 8601. */
   readonly since: string;

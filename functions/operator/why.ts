@@ -92,7 +92,7 @@ function answerTo(found: Found, status: MachineStatus): string {
   const [waiting] = found.attention;
   if (waiting) {
     // Leaves out `lightsout why`, which the reader has just typed.
-    const next = waiting.commands.find((command) => command !== `lightsout why ${found.machine}`);
+    const next = waiting.hands ?? waiting.commands.find((command) => command !== `lightsout why ${found.machine}`);
     return `${waiting.what}${waiting.why === undefined ? "" : ` (${waiting.why})`}${next === undefined ? "" : `. Next: ${next}`}`;
   }
   const [latest] = found.runs;

@@ -29,7 +29,7 @@ const maxNamed = 12;
 
 /** An entry as text: what the problem is and for how long, what was seen, and what to type. */
 export function attentionLines(
-  { commands, machines, severity, since, what, why }: AttentionEntry,
+  { commands, hands, machines, severity, since, what, why }: AttentionEntry,
   { columns, now }: { readonly columns: number; readonly now: number },
 ): string[] {
   const indent = 8;
@@ -42,6 +42,7 @@ export function attentionLines(
     ...rest,
     ...(why === undefined ? [] : beneath(why)),
     ...(machines.length > 1 ? beneath(named) : []),
+    ...(hands === undefined ? [] : beneath(`By hand: ${hands}`)),
     ...commands.map((command) => `${" ".repeat(indent)}${paint("cyan", command)}`),
   ];
 }

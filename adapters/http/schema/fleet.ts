@@ -48,6 +48,7 @@ export const attentionEntry = component<AttentionEntry>()(
       why: z.string().exactOptional().describe("what was seen, if that adds something"),
       machines: z.array(z.string()),
       run: z.string().exactOptional().describe("the run that waits for an answer"),
+      hands: z.string().exactOptional().describe("what a person must do outside Lightsout, because no command helps before that"),
       commands: z.array(z.string()).describe("what to type, the likeliest first"),
       since: timestamp,
     })

@@ -62,11 +62,11 @@ export const markOfEntry = ({ run, severity }: AttentionEntry): Mark => (run ? "
 
 /** Something that needs a person, with its commands. */
 export function attentionLine(entry: AttentionEntry): Line {
-  const { commands, id, machines, run, since, what, why } = entry;
+  const { commands, hands, id, machines, run, since, what, why } = entry;
   const toMachines = machines.length > 1 ? `#/machines?${new URLSearchParams({ about: id })}` : machines[0] && toMachine(machines[0]);
   const to = run ? toRun(run) : toMachines;
   const revives = commands.includes(`lightsout revive ${machines[0]}`);
-  const below = html`${why}${commands.map((command) => html`<code>${command}</code>`)}`;
+  const below = html`${why}${hands && html`<p>By hand: ${hands}</p>`}${commands.map((command) => html`<code>${command}</code>`)}`;
   return {
     key: id,
     at: Date.parse(since),
