@@ -82,7 +82,7 @@ const byHand = "a person";
 /** Loses one machine of each kind in turn. If Lightsout asks, a person says yes. */
 export async function playCloset(lab: Lab, say: (line: string) => void, lost = losses): Promise<ClosetResult> {
   for (const { machine } of lost.filter((one) => drilled.includes(one.machine))) {
-    say(`A drill shows that the way to ${machine} switches this machine`);
+    say(`A drill shows that the power method of ${machine} switches this machine`);
     const { runs } = await lab.lightsout.worker.accept({ type: drillRequested.type, data: { machine }, ...person });
     await followAndApprove(runs[0] ?? "", lab);
   }
@@ -140,7 +140,9 @@ async function lose(lab: Lab, { bmcDies = false, kind, machine, needsHands }: Lo
 export const closetLine = ({ machines }: ClosetResult): string =>
   `closet: ${machines
     .map(({ kind, machine, outcome, why }) => {
-      const what = { back: "proven back", asked: `a person was asked (${why?.split(/[.?] /)[0]})`, failed: `failed: ${why}` }[outcome];
+      const what = { back: "back and verified", asked: `a person was asked (${why?.split(/[.?] /)[0]})`, failed: `failed: ${why}` }[
+        outcome
+      ];
       return `${machine} (${kind}) ${what}`;
     })
     .join("; ")}`;

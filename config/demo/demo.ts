@@ -2,10 +2,11 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { DemoOptions } from "#adapters/cli/mod.ts";
 import { humanDuration, type RuntimeLog } from "#events";
+import type { SimPod } from "#test/lab/kube-objects.ts";
 import { printAddress, stopSignal } from "../serve/serve.ts";
 import { closet, closetLine, closetRack, deafAmt, playCloset } from "./closet.ts";
 import { gpuLine, gpuRack, playGpu } from "./gpu.ts";
-import { type Lab, startLab } from "./lab.ts";
+import { type Lab, type LabOptions, labSpeed, startLab } from "./lab.ts";
 import { blank, followed, playStory, type StoryResult } from "./ordered.ts";
 import { type PeopleResult, playPeople, startPhone } from "./people.ts";
 import { playScale, type ScaleResult, scalingRack } from "./scale.ts";
@@ -18,6 +19,8 @@ export interface DemoResult {
   readonly status: string;
   readonly powerActions: { readonly off: number; readonly on: number };
   readonly proof: { readonly bootIdChanged: boolean; readonly ready: boolean; readonly gpus: readonly string[] };
+  /** The pod that ran on the machine, and where it runs now. */
+  readonly moved: { readonly pod: string; readonly to: string | null };
   /** Time that the simulated machine needed to power off and boot. */
   readonly hardwareMs: number;
   /** Time that Lightsout added to the hardware's own time, from the first act to the end. */
@@ -25,13 +28,21 @@ export interface DemoResult {
 }
 
 const machine = "gpu-02";
+const pod = "db-0";
+
+/** Kubernetes never moves a StatefulSet's pod off a lost Node by itself, so the one on the machine shows what fencing is for. */
+function addPods({ kube }: Lab["rack"]): void {
+  kube.addPod({ name: pod, node: machine, owner: "StatefulSet", requests: { cpu: "4", memory: "16Gi" } });
+  kube.addPod({ name: "train", node: "gpu-01", owner: "Job", requests: { cpu: "8", "nvidia.com/gpu": "2" } });
+  for (const node of ["worker-01", "vm-01"]) kube.addPod({ name: `web-${node}`, node, requests: { cpu: "500m" } });
+}
 
 /** Makes a GPU worker hang and follows its recovery to the end. */
 async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoResult> {
   const { rack, lightsout } = lab;
   const host = rack.host(machine);
   const before = { bootId: host.bootId(), off: host.count.off, on: host.count.on, busy: host.busyMs() };
-  say(`${machine} hangs now: its kernel is dead, its power is on`);
+  say(`${machine} hangs now: its kernel is dead, its power is on, and the pod ${pod} is stuck on it`);
   host.faults.hang = true;
   const recovery = async () => (await lightsout.worker.runs.since(0, machine)).find((summary) => summary.function === "node-lost");
   const journal = await followed(lab, recovery, { withinMs: 3_600_000 });
@@ -48,6 +59,8 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
   const acted = journal.find((entry) => entry.is === "intent");
   const wasteMs = Math.max(0, Math.round((last?.at ?? 0) - (acted?.at ?? 0) - hardwareMs));
   const status = last?.is === "finished" ? last.status : "unfinished";
+  const now = rack.kube.object("pods", pod, "default") as SimPod | undefined;
+  const moved = { pod, to: now?.spec.nodeName ?? null };
   const whole = proof.bootIdChanged && proof.ready && gpus === host.gpus && !node.spec?.unschedulable;
   await lightsout.worker.idle();
   return {
@@ -57,6 +70,7 @@ async function recoverOne(lab: Lab, say: (line: string) => void): Promise<DemoRe
     status,
     powerActions,
     proof,
+    moved,
     hardwareMs,
     wasteMs,
   };
@@ -73,19 +87,18 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
   };
   const stopping = once ? undefined : stopSignal();
   const phone = story === "people" ? await startPhone() : undefined;
+  const racks = { closet: closetRack, bootstrap: { machines: blank }, scale: scalingRack, gpu: gpuRack, people: phone?.lab };
+  const own: Partial<LabOptions> = Object.entries(racks).find(([name]) => name === story)?.[1] ?? {};
   const lab = await startLab({
     log,
     machines: closet,
-    ...phone?.lab,
+    ...own,
     // With a price, watts are measured, and the dashboard shows them.
-    ...(stopping && { more: { watts: { price: 0.3 } } }),
-    ...(story === "closet" && closetRack),
-    ...(story === "bootstrap" && { machines: blank }),
-    ...(story === "scale" && scalingRack),
-    ...(story === "gpu" && gpuRack),
+    more: { ...(stopping && { watts: { price: 0.3 } }), ...own.more },
     ...(store !== undefined && { store }),
     ...(stopping && { listen, stopFile: resolve("STOP") }),
   });
+  if (!story) addPods(lab.rack);
   const end = <Result extends { readonly ok: boolean }>(result: Result, line: (result: Result) => string) => {
     out(json ? JSON.stringify(result) : line(result));
     return result.ok ? 0 : 1;
@@ -101,11 +114,13 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
   };
   try {
     say("A rack of simulated machines runs; BMCs, Talos, kubelets and the Kubernetes API speak their real protocols on loopback");
+    say("The lab trusts every machine from the start. On a real site, trust auto needs a passed drill");
     if (!stopping) return await play();
     if (existsSync("lightsout.yaml")) say("The lightsout.yaml here is not used. To serve it: lightsout serve");
     printAddress(lab.lightsout, out);
     out(`Watch it in your browser: ${lab.lightsout.url}/`);
     const played = play().then(() => {
+      lab.clock.speed(labSpeed);
       for (const line of next(story)) out(line);
     });
     await Promise.race([played.then(() => stopping), stopping]);
@@ -117,18 +132,21 @@ export async function demo(options: DemoOptions & { log: RuntimeLog; out: (line:
   }
 }
 
-/**
- * What to type next. After a start with npm in the checkout there may be no `lightsout` on the path, but npx finds it there. In any other
- * folder, npx would download another project's program.
- */
+/** What to type next. After a start with npm in the checkout there may be no `lightsout` on the path. */
 function next(story: DemoOptions["story"]): string[] {
-  const [where, command] =
-    process.env.npm_package_name === "lightsout" ? ["another terminal in this folder", "npx lightsout"] : ["another terminal", "lightsout"];
-  const tries =
-    story === "scale"
-      ? ["capacity", "scale pool gpu +1", `why ${machine}`]
-      : ["machines", `why ${machine}`, "power cycle worker-01 --plan"];
-  return [`It keeps running until you press Ctrl+C. In ${where}, try:`, ...tries.map((one) => `  ${command} ${one}`)];
+  const isCheckout = process.env.npm_package_name === "lightsout";
+  const tries = {
+    scale: ["capacity", "scale pool gpu +1", `why ${machine}`],
+    gpu: ["gpus", "why gpu-01"],
+    rebuild: ["machines", "why gpu-01"],
+    bootstrap: ["machines", "runs"],
+  };
+  const usual = ["machines", `why ${machine}`, "attention", "power cycle worker-01 --plan"];
+  return [
+    `It keeps running until you press Ctrl+C. In another terminal${isCheckout ? " in this folder" : ""}, try:`,
+    ...(isCheckout ? ['  alias lightsout="$PWD/config/bin.js"'] : []),
+    ...(Object.entries(tries).find(([name]) => name === story)?.[1] ?? usual).map((one) => `  lightsout ${one}`),
+  ];
 }
 
 const took = ({ hardwareMs, wasteMs }: Pick<DemoResult, "hardwareMs" | "wasteMs">) =>
@@ -136,7 +154,7 @@ const took = ({ hardwareMs, wasteMs }: Pick<DemoResult, "hardwareMs" | "wasteMs"
 
 function recoveryLine(result: DemoResult): string {
   if (!result.ok) return `${machine} is not back: ${JSON.stringify(result)}`;
-  return `${machine} is back: off once, on once, new boot id, Ready, ${result.proof.gpus.length} GPUs. ${took(result)}`;
+  return `${machine} is back: off once, on once, new boot id, Ready, ${result.proof.gpus.length} GPUs. ${pod} runs on ${result.moved.to}. ${took(result)}`;
 }
 
 function scaleLine(result: ScaleResult): string {

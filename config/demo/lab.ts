@@ -47,28 +47,27 @@ function declared(rack: Rack, folder: string) {
   };
 }
 
-/**
- * Starts the lab: simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from
- * the start.
- * @param store `embedded` (a temporary file; the default) or the URL of a NATS server
- * @param scale how much faster than real time the machines and the runtime run; default 20
- * @param stopFile default: a file in the lab's temporary folder
- * @param machines default: seven servers, all installed
- * @param more further keys of `lightsout.yaml`
- * @param env the secrets that `more` refers to
- * @param cluster starts another cluster for the rack, and returns its kubeconfig
- */
-export async function startLab(options: {
-  log: RuntimeLog;
-  store?: string;
-  listen?: string;
-  scale?: number;
-  stopFile?: string;
-  machines?: readonly RackMachine[];
-  more?: Readonly<Record<string, unknown>>;
-  env?: Readonly<Record<string, string>>;
-  cluster?: (rack: Rack) => Promise<string>;
-}): Promise<Lab> {
+export interface LabOptions {
+  readonly log: RuntimeLog;
+  /** `embedded` (a temporary file; the default) or the URL of a NATS server. */
+  readonly store?: string;
+  readonly listen?: string;
+  /** How much faster than real time the machines and the runtime run; default 20. */
+  readonly scale?: number;
+  /** Default: a file in the lab's temporary folder. */
+  readonly stopFile?: string;
+  /** Default: seven servers, all installed. */
+  readonly machines?: readonly RackMachine[];
+  /** Further keys of `lightsout.yaml`. */
+  readonly more?: Readonly<Record<string, unknown>>;
+  /** The secrets that `more` refers to. */
+  readonly env?: Readonly<Record<string, string>>;
+  /** Starts another cluster for the rack, and returns its kubeconfig. */
+  readonly cluster?: (rack: Rack) => Promise<string>;
+}
+
+/** Starts the lab: simulated machines that speak real wire protocols, and a Lightsout that is trusted to act on them from the start. */
+export async function startLab(options: LabOptions): Promise<Lab> {
   const { log, store = "embedded", listen = "127.0.0.1:0", scale = labSpeed, stopFile = "./STOP" } = options;
   const folder = mkdtempSync(join(tmpdir(), "lightsout-lab-"));
   const clock = adjustableClock(steadyClock(1), scale);

@@ -17,6 +17,7 @@ function formatFact(fact: Fact): string | undefined {
     case "intent":
       return `${paint("yellow", "→")} ${fact.verb} (guards: ${fact.verdicts.length === 0 ? "none" : fact.verdicts.every((verdict) => verdict.says === "allow") ? `all ${fact.verdicts.length} allow` : "not all allow"})`;
     case "outcome":
+      if (fact.result === "not-done" && fact.sent === false) return `… ${fact.step}: ${fact.seen}`;
       return `${fact.result === "done" || fact.result === "already" ? paint("green", "✔") : paint("red", "✘")} ${fact.step}: ${fact.result}, ${fact.seen}`;
     case "failed":
       return `${paint("yellow", "!")} ${fact.step}: ${fact.error}`;

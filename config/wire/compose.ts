@@ -116,7 +116,7 @@ async function openParts(config: Config, options: ComposeOptions, { opened }: St
   const functions = withBudgets(await loadFunctions(config.functions), config);
   const configs = createMachineConfigs(declarationsOf(config), { writers: writableByOthers });
 
-  const store = shared?.store ?? opened(await openStore(config.store, site, systemClock, log, config.keep));
+  const store = shared?.store ?? opened(await openStore(config.store, site, clock, log, config.keep));
   const listeners = shared?.listeners ?? createListeners();
   const tally = shared?.tally ?? createTally();
   const refused = shared?.refused ?? (() => undefined);

@@ -9,6 +9,7 @@ import {
   type RuntimeLog,
   type StoreFiller,
   type StoreReader,
+  systemClock,
 } from "#events";
 import { type KeepConfig, keptMs } from "../schema/keep.ts";
 import type { Config, StoreConfig } from "../schema/schema.ts";
@@ -45,9 +46,15 @@ export async function openStore(
   log?: Pick<RuntimeLog, "note">,
   keep?: KeepConfig,
 ): Promise<ReadableStore> {
-  const options = { site, clock, ...keptEvents(keep) };
+  // A store waits in real time, also in the lab. The embedded one dates its records as the journals do.
+  const options = { site, clock: systemClock, ...keptEvents(keep) };
   if (store.kind === "embedded") {
-    const opened = await createEmbeddedStore({ ...options, path: store.path, note: (text) => log?.note("warn", text) });
+    const opened = await createEmbeddedStore({
+      ...options,
+      clock: { ...systemClock, now: () => clock.now() },
+      path: store.path,
+      note: (text) => log?.note("warn", text),
+    });
     await clearLeases(opened);
     return opened;
   }

@@ -77,14 +77,14 @@ describe.concurrent("the demo and the lab", { timeout: 300_000 }, () => {
     });
   });
 
-  test("a machine that somebody switched off asks on the phone, and the message ends as back in service", async (context) => {
-    context.expect(await play({ story: "people" })).toMatchObject({
-      exit: 0,
-      ok: true,
-      asked: { text: context.expect.stringContaining("Bring it back?"), buttons: ["Approve", "Refuse", "Hold"] },
-      ended: context.expect.stringMatching(/gpu-02 is back in service.\nsam approved/),
-      powerActions: { beforeApproval: 0, on: 1 },
-    });
+  test("a machine that somebody switched off asks on the phone; with --stay the dashboard outlasts the story", async (context) => {
+    const { said, hears } = start(context, ["demo", "people", "--stay"], { LIGHTSOUT_LISTEN: "127.0.0.1:0", NO_COLOR: "1" });
+    const [, url] = await hears(/in your browser: (http:\S+)[\s\S]*It keeps running/);
+    context
+      .expect(said.out)
+      .toMatch(/Bring it back\?[\s\S]*\[Approve\] \[Refuse\] \[Hold\][\s\S]*gpu-02 is back in service.\n.*sam approved/);
+    context.expect(said.out).toContain("people: done. gpu-02 stayed off until sam approved, was switched on once");
+    context.expect((await fetch(`${url}`)).status).toBe(200);
   });
 
   test("SIGTERM also ends the lab cleanly before the recovery is complete", async (context) => {

@@ -20,7 +20,7 @@ export function serveCommand(program: Command, shell: Shell): void {
     );
 }
 
-type Flags = Pick<DemoOptions, "fault" | "store"> & { readonly once?: boolean };
+type Flags = Pick<DemoOptions, "fault" | "store"> & { readonly once?: boolean; readonly stay?: boolean };
 
 const storyOf = { rollback: "upgrade", boot: "scale", lemon: "gpu", deaf: "closet" } as const;
 
@@ -41,6 +41,7 @@ export function demoCommand(program: Command, shell: Shell): void {
       ]),
     )
     .option("--once", "exit when the story has ended; --json does the same")
+    .addOption(new Option("--stay", "keep running when the story has ended, with the dashboard").conflicts("once"))
     .option("--store <url>", "the event store, such as nats://127.0.0.1:4222 (default: one in this process)")
     .addOption(
       new Option(
@@ -49,14 +50,16 @@ export function demoCommand(program: Command, shell: Shell): void {
       ).choices(Object.keys(storyOf)),
     )
     .action(
-      shell.action((story: DemoOptions["story"], { fault, once, store }: Flags) => {
+      shell.action((story: DemoOptions["story"], { fault, once, stay, store }: Flags) => {
         if (fault !== undefined && story !== storyOf[fault])
           throw new Failure("usage", `--fault ${fault} works only with the story ${storyOf[fault]}`, {
             hint: `lightsout demo ${storyOf[fault]} --fault ${fault}`,
           });
+        if (stay && shell.json)
+          throw new Failure("usage", "--json prints one result and exits, so it cannot go with --stay", { hint: "Leave one of them out" });
         return shell.hooks.demo({
           json: shell.json,
-          once: once === true || shell.json || (story !== undefined && story !== "scale"),
+          once: once === true || shell.json || (!stay && story !== undefined && story !== "scale"),
           ...(story !== undefined && { story }),
           ...(store !== undefined && { store }),
           ...(fault !== undefined && { fault }),

@@ -218,12 +218,15 @@ describe("hooks", () => {
     await run("demo", "--once");
     await run("demo", "upgrade", "--fault", "rollback");
     await run("demo", "scale", "--fault", "boot");
+    await run("demo", "gpu", "--stay");
+    for (const flag of ["--once", "--json"]) expect((await run("demo", "--stay", flag)).exit).toBe(2);
     expect(given).toEqual([
       { json: true, once: true, store: "nats://x" },
       { json: false, once: false },
       { json: false, once: true },
       { json: false, once: true, story: "upgrade", fault: "rollback" },
       { json: false, once: false, story: "scale", fault: "boot" },
+      { json: false, once: false, story: "gpu" },
     ]);
   });
 
