@@ -86,6 +86,8 @@ export interface Talos {
   /** Kernel and Talos messages, one line each. `tail` skips the messages that already exist. */
   dmesg(options?: { follow?: boolean; tail?: boolean }, signal?: AbortSignal): AsyncIterable<string>;
 
+  /** Restarts the kubelet or an extension's service (`ext-…`), or starts it if it does not run. Talos refuses all others. */
+  restartService?(permit: Permit, id: string): Promise<TalosReceipt>;
   /** `default` starts the new kernel by kexec, which skips firmware, boot override and netboot. `force` (1.12) skips the teardown. */
   reboot(permit: Permit, mode: RebootMode): Promise<TalosReceipt>;
   /** Cordons and drains first unless forced. The drain may hang when the Kubernetes API is down. */

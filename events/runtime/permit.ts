@@ -16,6 +16,7 @@ export type ActVerb =
   | "reset-controller"
   | "cordon"
   | "taint-out-of-service"
+  | "service-restart"
   | "os-reboot"
   | "os-shutdown"
   | "os-reset"

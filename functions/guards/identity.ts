@@ -21,7 +21,7 @@ import { wakesOnly } from "../rules/ways.ts";
  * Acts that do not use the BMC, and so must not wait for a BMC that is silent or missing. The API that they use checks the machine's
  * identity itself.
  */
-const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgrade", "os-reboot"];
+const besideBmc: readonly ActVerb[] = ["cordon", "configure", "bootstrap", "upgrade", "os-reboot", "service-restart"];
 
 /** More such acts, for a machine whose outlets show that it is off. */
 const besideBmcWithOutlets: readonly ActVerb[] = ["os-shutdown", "taint-out-of-service"];

@@ -45,6 +45,8 @@ export interface FakeSystem {
   passingAddress: string | undefined;
   stage: "booting" | "installing" | "maintenance" | "running" | "rebooting" | "shutting-down" | "resetting" | "upgrading";
   extensions: { name: string; version: string }[];
+  /** The services that Talos has restarted on request, in order. */
+  readonly restarted: string[];
   dmesg: string[];
   /** Called once, when the kernel next logs a line or stops. */
   readonly followers: Set<() => void>;
@@ -131,6 +133,7 @@ export function createFakeSystem(name: string, installed: { slot: FakeSlot; conf
     passingAddress: undefined,
     stage: installed ? "running" : "booting",
     extensions: [],
+    restarted: [],
     dmesg: [],
     followers: new Set(),
     pulled: new Set(),

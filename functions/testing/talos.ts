@@ -12,6 +12,9 @@ import { createFakeUpgrades } from "./talos-upgrade.ts";
 /** How long `follow` takes to report how a sequence ended. */
 const followMs = 3000;
 
+/** The services of Talos itself. Its API restarts none of them. */
+const ownServices = ["apid", "auditd", "containerd", "cri", "dashboard", "etcd", "machined", "syslogd", "trustd", "udevd"];
+
 /** The Talos API of one fake machine. Like the real one, it requires a permit, checks who answers, and passes the gate last. */
 export function createFakeTalos(context: TalosContext): Talos {
   const { machine, around, read, act, begin, fail, who } = context;
@@ -96,6 +99,18 @@ export function createFakeTalos(context: TalosContext): Talos {
         if (!follow) return;
       }
     },
+    restartService: (permit, id) =>
+      act(permit, "service-restart", () => {
+        const extensions = [machine.sickness.of("failed-extension")?.service, ...system.extensions.map((one) => `ext-${one.name}`)];
+        if (id !== "kubelet" && !extensions.includes(id)) {
+          const why = ownServices.includes(id) ? "doesn't support restart operation via API" : "not defined";
+          // Talos answers both with the status Unknown, which does not say that nothing was done.
+          throw fail(`service ${id} restart`, "LO_TALOS_REFUSED", "unknown", `service "${id}" ${why}`);
+        }
+        system.restarted.push(id);
+        machine.sickness.restarted(id);
+        return { did: "sent", answer: `Service "${id}" restarted` };
+      }),
     reboot: (permit, mode) =>
       act(permit, "os-reboot", () => {
         did.reboot += 1;

@@ -48,6 +48,8 @@ export interface LabScene {
   /** An etcd snapshot that was handed over for recovery. */
   uploaded: Buffer | undefined;
   minor(): number;
+  /** Those of the running system. */
+  extensions(): readonly LabExtension[];
   kubeconfig(): string;
 }
 
@@ -127,6 +129,7 @@ export async function createTalosApi(options: {
     snapshotBreaksAt: undefined,
     uploaded: undefined,
     minor: () => minorOf(os.running().version),
+    extensions: () => extensionsOf(os.running().schematic),
     kubeconfig: options.kubeconfig ?? (() => "apiVersion: v1\nkind: Config\nclusters: []\n"),
   };
   if (roleNow() === "control-plane" && storage.config !== undefined && options.member !== false) membership?.join();
@@ -168,7 +171,7 @@ export async function createTalosApi(options: {
       etcd: membership?.own()?.started === true,
       address,
       discovered: options.discovered?.(),
-      extensions: extensionsOf(os.running().schematic),
+      extensions: scene.extensions(),
     });
   const handler = connectNodeAdapter({
     interceptors: [guard],

@@ -15,6 +15,13 @@ import { pull, pullInto } from "./talos-upgrade.ts";
 
 const partitions = ["EFI", "BIOS", "BOOT", "META", "STATE", "EPHEMERAL"];
 
+/** The services that every Talos runs beside the kubelet. Its API neither starts nor restarts them. */
+const ownServices = ["apid", "auditd", "containerd", "cri", "dashboard", "machined", "syslogd", "udevd"];
+
+/** The service that an extension brings. */
+const serviceOf = ({ name }: { readonly name: string }): string =>
+  `ext-${name === "iscsi-tools" ? "iscsid" : name.startsWith("nvidia-container-toolkit") ? "nvidia-persistenced" : name}`;
+
 /** Talos's machine service over one simulated machine, without the calls about etcd: what it answers, and what it then does. */
 export function machineService(scene: LabScene): Partial<ServiceImpl<typeof MachineService>> {
   const { os, etcd, membership } = scene;
@@ -34,6 +41,13 @@ export function machineService(scene: LabScene): Partial<ServiceImpl<typeof Mach
 
     applyConfiguration: (request) => ({ messages: [applyConfiguration(scene, request)] }),
 
+    serviceRestart({ id }) {
+      const own = [...ownServices, ...(os.reading()?.role === "control-plane" ? ["etcd", "trustd"] : [])];
+      if (own.includes(id)) refuse(Code.Unknown, `service "${id}" doesn't support restart operation via API`);
+      if (id !== "kubelet" && !scene.extensions().map(serviceOf).includes(id)) refuse(Code.Unknown, `service "${id}" not defined`);
+      scene.effects.push(`restart ${id}`);
+      return { messages: [{ resp: `Service "${id}" restarted` }] };
+    },
     reboot({ mode }) {
       scene.effects.push(`reboot ${nameOf(RebootRequest_Mode, mode)}`);
       return { messages: [{ actorId: os.begin("reboot", mode === RebootRequest_Mode.DEFAULT ? "kexec" : "firmware") }] };

@@ -44,6 +44,7 @@ const rules: Readonly<Record<string, Rule>> = {
   "machine.MachineService/EtcdLeaveCluster": { controlPlane: "etcd leave" },
   "machine.MachineService/EtcdRemoveMemberByID": { controlPlane: "etcd remove member" },
   "machine.MachineService/ServiceList": { roles: readers },
+  "machine.MachineService/ServiceRestart": { roles: ["os:operator"] },
   "machine.MachineService/Events": { roles: readers },
   "machine.MachineService/Dmesg": { roles: readers },
   "machine.MachineService/ImagePull": { roles: ["os:operator"] },

@@ -35,6 +35,16 @@ export async function shutdown(client: Client, permit: Permit, force: boolean): 
   });
 }
 
+/** Talos answers when the service has stopped. If the call ends before that, it does not start the service again. */
+const serviceStopMs = 60_000;
+
+export async function restartService(client: Client, permit: Permit, id: string): Promise<TalosReceipt> {
+  const call = { operation: `service ${id} restart`, timeoutMs: serviceStopMs };
+  return await client
+    .admit(permit, "service-restart")
+    .send(MachineService, call, async (calls, options) => sent(onlyMessage(await calls.serviceRestart({ id }, options)).resp));
+}
+
 export async function reset(client: Client, permit: Permit, { graceful, reboot, wipe }: ResetOptions): Promise<TalosReceipt> {
   const request = {
     graceful,

@@ -1,7 +1,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Clock, compareIdentity, DeviceError, type Identity, LightsoutError, readAll, withSerials } from "#events";
 import type { Talos } from "../port.ts";
-import { bootstrap, reboot, reset, rollback, shutdown } from "./acts.ts";
+import { bootstrap, reboot, reset, restartService, rollback, shutdown } from "./acts.ts";
 import { type Client, checkedMessage, createClient } from "./client.ts";
 import { applyConfiguration, diffConfiguration, judgeConfiguration, readConfiguration } from "./config.ts";
 import { createEtcd } from "./etcd.ts";
@@ -99,6 +99,7 @@ export function createMachine(options: MachineOptions): { readonly talos: Talos;
     events: (which = {}, signal) => readEvents(client, which, signal),
     follow: (actor, signal) => followSequence(readEvents(client, { actor, from: "all" }, signal), signal),
     dmesg: (which = {}, signal) => readDmesg(client, which, signal),
+    restartService: (permit, id) => restartService(client, permit, id),
     reboot: (permit, mode) => reboot(client, permit, mode),
     shutdown: (permit, { force = false } = {}) => shutdown(client, permit, force),
     reset: (permit, what) => reset(client, permit, what),

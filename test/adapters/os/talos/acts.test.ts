@@ -12,6 +12,13 @@ const acts: [string, ActVerb, string, (talos: Talos, permit: Permit) => Promise<
   ["reboot", "os-reboot", "Reboot", (talos, permit) => talos.reboot(permit, "default"), "reboot DEFAULT"],
   ["reboot by power cycle", "os-reboot", "Reboot", (talos, permit) => talos.reboot(permit, "power-cycle"), "reboot POWERCYCLE"],
   ["forced reboot", "os-reboot", "Reboot", (talos, permit) => talos.reboot(permit, "force"), "reboot FORCE"],
+  [
+    "restart of the kubelet",
+    "service-restart",
+    "ServiceRestart",
+    async (talos, permit) => talos.restartService?.(permit, "kubelet"),
+    "restart kubelet",
+  ],
   ["shutdown", "os-shutdown", "Shutdown", (talos, permit) => talos.shutdown(permit), "shutdown"],
   ["forced shutdown", "os-shutdown", "Shutdown", (talos, permit) => talos.shutdown(permit, { force: true }), "shutdown force"],
   [
@@ -150,7 +157,7 @@ describe.each(acts)("%s", (name, verb, method, act, effect) => {
 describe("an operator can only reboot and shut down", () => {
   test.each(acts.map(([name, verb, , act]) => [name, verb, act] as const))("%s", async (name, verb, act) => {
     const { box, machine, permit } = await ready(name, ["os:operator"]);
-    const may = ["os-reboot", "os-shutdown"].includes(verb);
+    const may = ["service-restart", "os-reboot", "os-shutdown"].includes(verb);
     expect(
       await act(machine, permit(verb, whose(name))).then(
         () => "done",
@@ -286,4 +293,13 @@ describe("bootstrap", () => {
     expect(await verdict(machine.bootstrap(permit("bootstrap"), { recover: true }))).toBe("LO_TALOS_REFUSED, none");
     expect(etcd.log).toEqual(["join m1"]);
   });
+});
+
+test("Talos restarts the kubelet and the services of extensions, and refuses all others", async () => {
+  const { box, machine, permit } = await createRig();
+  const restart = async (id: string) => machine.restartService?.(permit("service-restart"), id);
+  expect(await restart("ext-iscsid")).toEqual({ did: "sent", answer: 'Service "ext-iscsid" restarted' });
+  await expect(restart("cri")).rejects.toThrow(`service "cri" doesn't support restart operation via API`);
+  await expect(restart("ext-absent")).rejects.toThrow('service "ext-absent" not defined');
+  expect(box.effects).toEqual(["restart ext-iscsid"]);
 });
