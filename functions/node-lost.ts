@@ -5,6 +5,7 @@ import { finishingRecovery } from "./fragments/bring-back.ts";
 import { fence } from "./fragments/fence.ts";
 import { askIfFoundOff, collectEvidence, verifyLoss } from "./fragments/lost.ts";
 import { stayOff } from "./fragments/power.ts";
+import { buttonFirst } from "./fragments/power-button.ts";
 import { noteBefore, proveReturned, returnToService, uncordon } from "./fragments/service.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
 import { switchOn, untilBmcAnswers } from "./fragments/switch-on.ts";
@@ -21,7 +22,7 @@ export default defineFunction(
     ifInterrupted: finishingRecovery,
     on: nodeLost,
     uses: ["inventory", "power", "cluster", "os", "netboot", "restrictions", "policy", "capacity", "mains", "drills"],
-    acts: ["cordon", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],
+    acts: ["cordon", "power-off", "force-off", "mains-off", "taint-out-of-service", "mains-on", "boot-once", "power-on"],
     // Only a person can restart a machine without a BMC or outlets, so it is not cordoned for a recovery that cannot happen.
     certain: ["force-off"],
     aim: "on",
@@ -38,12 +39,14 @@ export default defineFunction(
       throw new RefusedError(`${machine} is not lost: it is asleep`, { hint: `To wake it: lightsout wake ${machine}` });
     if (await step.waitFor("give it a chance to return", nodeReady, { within: ports.inventory.patience(machine) }))
       return returnToService(machine, step, ports);
-    if ((await verifyLoss(machine, incident, step, ports)) === "returned") return returnToService(machine, step, ports);
+    const loss = await verifyLoss(machine, incident, step, ports);
+    if (loss === "returned") return returnToService(machine, step, ports);
     if (await wakeLost(machine, step, ports)) return;
 
     const evidence = await step.read("collect evidence", (signal) => collectEvidence(machine, ports, signal));
     const before = await noteBefore(machine, step, ports);
-    const { isRevival } = await fence(machine, step, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
+    const cutting = loss === "reachable" ? buttonFirst(machine, step, ports) : step;
+    const { isRevival } = await fence(machine, cutting, ports, () => askIfFoundOff(machine, openedAt, evidence, step, ports));
     await clearNextStart(machine, step, ports);
     await stayOff(machine, step, ports);
     await switchOn(machine, step, ports);

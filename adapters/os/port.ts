@@ -14,6 +14,8 @@ export interface Os {
 
 export interface SignOfLife extends Probed {
   readonly service: "kubelet" | "talos";
+  /** The connection was refused. That is no response of the service, but suggests a kernel that still runs. */
+  readonly refused?: true;
 }
 
 /** The result of one try to reach a machine. */

@@ -1,7 +1,7 @@
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { Clock } from "#events";
-import type { Os, Probed, SignOfLife } from "./port.ts";
+import type { Os, SignOfLife } from "./port.ts";
 
 /** Address and ports of a machine's services. */
 export interface ProbeAddress {
@@ -58,7 +58,7 @@ function probe(
   host: string,
   port: number,
   { clock, timeoutMs, signal, names }: { clock: Clock; timeoutMs: number; signal: AbortSignal | undefined; names: Map<string, string> },
-): Promise<Probed> {
+): Promise<Omit<SignOfLife, "service">> {
   return new Promise((resolve, reject) => {
     const done = new AbortController();
     let accepted = false;
@@ -74,14 +74,15 @@ function probe(
       tcp.destroy();
     };
     const at = `${host} ${port}`;
-    const answer = (answered: boolean, seen: string) => {
+    const answer = (answered: boolean, seen: string, isRefused = false) => {
       // Another machine may have this address the next time.
       if (!answered) names.delete(at);
-      end(() => resolve({ answered, seen }));
+      end(() => resolve({ answered, seen, ...(isRefused && { refused: true }) }));
     };
     const stop = () => end(() => reject(signal?.reason));
     const broken = (error: NodeJS.ErrnoException) => {
       if (tcp.bytesRead > 0) answer(true, `answered, but not with a TLS handshake (${error.code ?? error.message})`);
+      else if (error.code === "ECONNREFUSED") answer(false, error.code, true);
       else answer(false, `${error.code ?? error.message}${accepted ? " after the connection was accepted, without any data" : ""}`);
     };
 

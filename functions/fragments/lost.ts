@@ -14,7 +14,7 @@ export async function verifyLoss(
   incident: string | undefined,
   step: Step,
   ports: ProbePorts,
-): Promise<"lost" | "returned"> {
+): Promise<"lost" | "reachable" | "returned"> {
   const look = (signal: AbortSignal) => confirmLost(machine, ports, signal, incident !== undefined);
   const { bmc, mains } = ports.inventory.machine(machine);
   const hasBmcAndOutlets = bmc !== undefined && mains !== undefined;
@@ -32,7 +32,7 @@ export async function verifyLoss(
   );
   const found = sure ?? (await step.read("what stands in the way", look));
   if (found.is === "alive") throw new TerminalError(`The cluster has lost ${machine}, but ${found.why}. Its power was not touched`);
-  return found.is === "returned" ? "returned" : "lost";
+  return found.is === "returned" ? "returned" : found.isReachable ? "reachable" : "lost";
 }
 
 /** Timeout for collecting the evidence. */

@@ -1,7 +1,6 @@
 import type { Inventory } from "#adapters/inventory/port.ts";
 import {
   builtinTypeOf,
-  cutsPower,
   type Entry,
   type EventStore,
   type Guard,
@@ -14,6 +13,7 @@ import {
   type Runs,
   readJournal,
   recoveryRequested,
+  switchesOff,
   switchesOn,
 } from "#events";
 import { bootTimeout } from "../probes/lost.ts";
@@ -37,7 +37,7 @@ export function againGuard(options: {
     concerns: recovers,
     async check(intent) {
       const { machine, run, event } = intent;
-      if (!recovers(intent) || !(intent.verb === "cordon" || cutsPower(intent.verb))) return allow("no new recovery");
+      if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb))) return allow("no new recovery");
       const now = await options.incident(machine);
       const open = now?.state === "open" ? now : undefined;
       const ids = [incidentOf(event), open?.id].filter((id) => id !== undefined);
@@ -60,7 +60,7 @@ export function againGuard(options: {
           if (Date.parse((await options.runs.get(run, machine))?.startedAt ?? "") > at) continue;
         }
         const when = new Date(at).toISOString();
-        return cutsPower(lastSwitch(entries)?.verb ?? "power-on")
+        return switchesOff(lastSwitch(entries)?.verb ?? "power-on")
           ? ask(
               `Run ${other.run} cut its power for this incident at ${when}, and ended before it switched the power on again. Switch it on?`,
             )
@@ -75,7 +75,7 @@ function workedOn(entries: readonly Entry[], incidents: readonly string[]): bool
   return entries.some((entry) => entry.is === "started" && incidents.includes(incidentOf(entry.event) ?? ""));
 }
 
-const lastSwitch = (entries: readonly Entry[]) => lastAct(entries, (verb) => cutsPower(verb) || switchesOn(verb));
+const lastSwitch = (entries: readonly Entry[]) => lastAct(entries, (verb) => switchesOff(verb) || switchesOn(verb));
 
 /** When the run last switched the power of its machine, or may have: an act without an outcome, or with an unknown outcome, counts too. */
 function switchedAt(entries: readonly Entry[]): number | undefined {

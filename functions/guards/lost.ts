@@ -1,4 +1,4 @@
-import { type ActIntent, cutsPower, type Guard, type Incident, recoveryRequested } from "#events";
+import { type ActIntent, type Guard, type Incident, recoveryRequested, switchesOff } from "#events";
 import type { Ports } from "../define.ts";
 import { confirmLost } from "../probes/lost.ts";
 import { recovers } from "../rules/acts.ts";
@@ -31,7 +31,7 @@ export function lostGuard(
   return {
     name: "lost",
     async check(intent) {
-      if (!recovers(intent) || !(intent.verb === "cordon" || cutsPower(intent.verb)))
+      if (!recovers(intent) || !(intent.verb === "cordon" || switchesOff(intent.verb)))
         return allow("this act needs no proof that the machine is lost");
       const loss = await incident(intent.machine);
       const open = loss?.state === "open";
@@ -49,7 +49,7 @@ export function lostGuard(
     },
     /** Checks again whether the machine has come back: a slow BMC can delay the other guards by many seconds. */
     async atGate({ machine, verb, ...intent }) {
-      if (!recovers(intent) || !cutsPower(verb)) return allow("this act needs no proof that the machine is lost");
+      if (!recovers(intent) || !switchesOff(verb)) return allow("this act needs no proof that the machine is lost");
       const ended = endedBy(await incident(machine), { machine, ...intent });
       if (ended !== undefined) return wait(ended);
       const node = await ports.cluster.node(machine, AbortSignal.timeout(gateMs)).catch(() => undefined);

@@ -1,7 +1,7 @@
 import type { PodView } from "#adapters/cluster/port.ts";
 import type { Inventory } from "#adapters/inventory/port.ts";
 import type { ActIntent, Guard } from "#events";
-import { byOperator, disrupts, takesDown } from "../rules/acts.ts";
+import { byOperator, disrupts, recovers, takesDown } from "../rules/acts.ts";
 import { allow, ask, refuse } from "../rules/verdict.ts";
 
 /** Never interrupts a machine that runs Lightsout or its event store, unless a person confirms the machine's name in the request. */
@@ -30,7 +30,7 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
       const { machine } = intent;
       const declared = options.inventory.machine(machine).pet ? [`${machine} is declared a pet`] : [];
       // The run drains the machine first, and asks about the pods that it cannot move. Others may start until the machine goes down.
-      if (byOperator(intent) !== undefined && !takesDown(intent))
+      if (byOperator(intent) !== undefined && (!takesDown(intent) || recovers(intent)))
         return declared[0] === undefined ? allow("a person asked for it") : ask(declared[0]);
       const pods = (await options.pods(machine)).filter((pod) => pod.irreplaceable === "pet");
       const names = pods.map((pod) => `${pod.namespace}/${pod.name}`).toSorted();

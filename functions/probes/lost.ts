@@ -8,7 +8,12 @@ export type ProbePorts = Pick<Ports, "inventory" | "power" | "cluster" | "os">;
  * `lost`: nothing answers. `returned`: the Node is Ready. `alive`: something still answers. `silent`: nothing answers, not even the BMC, so
  * the machine cannot be fenced.
  */
-type Finding = { readonly is: "lost" | "returned" | "alive" | "silent"; readonly why: string };
+type Finding = {
+  readonly is: "lost" | "returned" | "alive" | "silent";
+  readonly why: string;
+  /** It is lost, but refuses connections, so its operating system may still hear the power button. */
+  readonly isReachable?: true;
+};
 
 /**
  * Whether a machine is really lost. NotReady does not mean dead: the Node must be Unknown, and the kubelet, the Talos API and the BMC's own
@@ -40,6 +45,8 @@ export async function confirmLost(machine: string, ports: ProbePorts, signal?: A
   if (activity.firmwareUpdate) return { is: "alive", why: `a firmware update is running: ${activity.raw}` };
   if (activity.busy !== undefined) return { is: "alive", why: activity.busy };
   if (activity.booting) return { is: "alive", why: `it is booting: ${activity.raw}` };
+  if (signs.some(({ refused }) => refused))
+    return { is: "lost", why: `${gone}; it refuses connections, but neither kubelet nor Talos runs (${activity.raw})`, isReachable: true };
   return { is: "lost", why: `${gone}; kubelet, Talos and firmware silent (${activity.raw})` };
 }
 

@@ -178,8 +178,11 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
       const machine = find(name);
       const kubelet = (machine.reports() && !hasMoved(machine)) || machine.host.kubeletAnswers;
       const talos = machine.answers() !== undefined && !machine.system.faults.silent && !hasMoved(machine);
+      // A kernel that runs refuses connections to a port on which nothing listens.
+      const unanswered =
+        machine.up() && !hasMoved(machine) ? { seen: "ECONNREFUSED", refused: true as const } : { seen: "no answer in 3s" };
       return [
-        { service: "kubelet", answered: kubelet, seen: kubelet ? `TLS, CN=${name}` : "no answer in 3s" },
+        { service: "kubelet", answered: kubelet, ...(kubelet ? { seen: `TLS, CN=${name}` } : unanswered) },
         { service: "talos", answered: talos, seen: talos ? "TLS" : "no answer in 3s" },
       ];
     },

@@ -45,7 +45,7 @@ test("a TLS server answers, whoever signed its certificate, and gets only a TLS 
   const port = await listening(server);
   expect(await ask({ kubeletPort: port, talosPort: await closedPort() })).toEqual([
     { service: "kubelet", answered: true, seen: "TLS, CN=w1.lab" },
-    { service: "talos", answered: false, seen: "ECONNREFUSED" },
+    { service: "talos", answered: false, seen: "ECONNREFUSED", refused: true },
   ]);
   expect(received).toBe(0);
 });
