@@ -3,12 +3,22 @@ import { defineFunction } from "./define.ts";
 import { anewWhenBack } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { keepGpuPodsOff, waitForJobs } from "./fragments/gpu-pods.ts";
-import { conclude, examine, examineAgain, prove, repairPorts, type State, whyOutdated } from "./fragments/gpu-repair.ts";
-import { cordonUnless, mayCutMains, restart } from "./fragments/gpu-restart.ts";
+import {
+  conclude,
+  examine,
+  examineAgain,
+  mayCutMains,
+  notedOn,
+  prove,
+  repairPorts,
+  type State,
+  whyOutdated,
+} from "./fragments/gpu-repair.ts";
+import { cordonUnless, restart } from "./fragments/restart.ts";
 import { drain } from "./fragments/service.ts";
 import { prefixed } from "./fragments/steps.ts";
 import nodeLost from "./node-lost.ts";
-import { restartLevels } from "./rules/gpu-repair.ts";
+import { restartLevels } from "./rules/ladder.ts";
 
 const needsRestart = ({ next }: State) => restartLevels.some((level) => level === next);
 
@@ -63,7 +73,7 @@ export default defineFunction(
       const its = prefixed(step, `${level}: `);
       if (level === "mains" && !(await mayCutMains(machine, state.why, its, ports)))
         return conclude(repair, { ...state, next: "set-aside", why: `${state.why}, and nobody agreed to cut its mains` }, step, ports);
-      await restart(level, { machine, ...state }, its, ports);
+      await restart(level, { machine, ...state, note: notedOn(machine, state, level, step, ports) }, its, ports);
       state = await prove(repair, state, state.bootId, its, ports);
     }
     return conclude(repair, state, step, ports);

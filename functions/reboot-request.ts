@@ -3,12 +3,12 @@ import { defineFunction } from "./define.ts";
 import { takingDown, untilBackThenAnew } from "./fragments/bring-back.ts";
 import { detachedOrAgreed } from "./fragments/detached.ts";
 import { untilBack } from "./fragments/gpu-proof.ts";
-import { repairPorts } from "./fragments/gpu-repair.ts";
-import { cordonUnless, restart } from "./fragments/gpu-restart.ts";
+import { notedOn, repairPorts } from "./fragments/gpu-repair.ts";
+import { cordonUnless, restart } from "./fragments/restart.ts";
 import { drain, uncordon } from "./fragments/service.ts";
 import { prefixed, untilItAnswers } from "./fragments/steps.ts";
 import gpuRepair from "./gpu-repair.ts";
-import { allowedLevels } from "./rules/gpu-repair.ts";
+import { allowedLevels } from "./rules/ladder.ts";
 import { seriousFaults } from "./rules/gpu-storms.ts";
 
 /**
@@ -67,7 +67,8 @@ export default defineFunction(
       let isBack = false;
       for (const how of ways) {
         const its = prefixed(step, `${how}: `);
-        await restart(how, { machine, bootId, faults, isDown: how !== ways[0] }, its, ports);
+        const note = notedOn(machine, { bootId, faults }, how, step, ports);
+        await restart(how, { machine, bootId, note, isDown: how !== ways[0] }, its, ports);
         isBack = (await untilBack(machine, bootId, its, ports)) !== undefined;
         if (isBack) break;
       }

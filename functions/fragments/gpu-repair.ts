@@ -1,11 +1,13 @@
 import type { GpuFaults } from "#adapters/inventory/port.ts";
-import { type Step, TerminalError } from "#events";
+import { DeniedError, type Step, TerminalError } from "#events";
 import type { Ports } from "../define.ts";
 import { type Reporting, writeReport } from "../gpus/report.ts";
-import { allowedLevels, type Finding, nextStep } from "../rules/gpu-repair.ts";
+import { type Finding, nextStep } from "../rules/gpu-repair.ts";
 import { inGpuSeries, inGpuStorms, seriousFaults, troublesEver } from "../rules/gpu-storms.ts";
+import { allowedLevels, type RestartLevel } from "../rules/ladder.ts";
 import { allowGpuPods, endGpuMark } from "./gpu-pods.ts";
 import { proveGpus } from "./gpu-proof.ts";
+import { agreeToCut, type Cutting } from "./mains.ts";
 import { uncordon } from "./service.ts";
 import { prefixed } from "./steps.ts";
 
@@ -70,6 +72,23 @@ export async function whyOutdated(machine: string, { bootId }: State, { gpus }: 
   const record = await gpus.of(machine);
   if (seriousFaults(record).length === 0) return "its faults have ended";
   return record.boot && record.boot.id !== bootId ? "it was restarted" : null;
+}
+
+/** Notes a restart on the faults that it is for. */
+export const notedOn =
+  (machine: string, { bootId, faults }: Pick<Finding, "bootId" | "faults">, how: RestartLevel, step: Step, { gpus }: Pick<Ports, "gpus">) =>
+  async (): Promise<unknown> =>
+    faults.length > 0 && gpus.noteRepair(machine, faults, { how, bootId, run: step.self.run });
+
+/** Asks a person whether the machine's outlets may be switched off. No answer in a day counts as no. */
+export async function mayCutMains(machine: string, why: string, step: Step, ports: Cutting): Promise<boolean> {
+  try {
+    await agreeToCut(machine, `${machine} still has ${why}. Cut its mains? If not, the GPU is set aside.`, step, ports);
+    return true;
+  } catch (error) {
+    if (error instanceof DeniedError) return false;
+    throw error;
+  }
 }
 
 /** Proves the repair after a restart. If the proof fails, decides what comes next. */

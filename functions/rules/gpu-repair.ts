@@ -1,32 +1,13 @@
-import type { Inventory, Machine } from "#adapters/inventory/port.ts";
-import { faultsOfGpu, type GpuFault, type GpuRepair, listed, type MachineGpus, parseRate, type Rate } from "#events";
+import type { Inventory } from "#adapters/inventory/port.ts";
+import { faultsOfGpu, type GpuFault, listed, type MachineGpus, parseRate, type Rate } from "#events";
 import { seriousFaults } from "./gpu-storms.ts";
 import { isSerious, judgeFault } from "./gpu-verdict.ts";
+import { levelNames, nextLevel, type RestartLevel, restartLevels } from "./ladder.ts";
 import type { Policy } from "./policy.ts";
-import { wakesOnly } from "./ways.ts";
-
-/** The ways to restart a machine for its GPUs, from the weakest to the strongest. */
-export const restartLevels = ["reboot", "cold-cycle", "mains"] as const satisfies readonly GpuRepair["how"][];
-export type RestartLevel = (typeof restartLevels)[number];
-
-export const levelNames: Readonly<Record<RestartLevel, string>> = {
-  reboot: "a reboot through the firmware",
-  "cold-cycle": "a cold cycle",
-  mains: "a cut of the mains",
-};
 
 /** Whether the site lets Lightsout restart any machine for its GPUs. */
 export const repairsGpus = ({ inventory, policy }: { readonly inventory: Inventory; readonly policy: Policy }): boolean =>
   policy.rebootLabel !== undefined || inventory.machines().some(({ gpuFaults }) => gpuFaults);
-
-/** Whether the machine has a BMC that can switch it off. */
-export const hasBmcThatCuts = (machine: Machine): boolean => machine.bmc !== undefined && !wakesOnly(machine);
-
-/** The levels that `gpuFaults` allows, and that the machine has the means for. */
-export function allowedLevels(machine: Machine, upTo: RestartLevel, hasTalos: boolean): RestartLevel[] {
-  const has = { reboot: hasTalos, "cold-cycle": hasBmcThatCuts(machine), mains: machine.mains !== undefined };
-  return restartLevels.slice(0, restartLevels.indexOf(upTo) + 1).filter((level) => has[level]);
-}
 
 /** What a repair does next, and what it has found. */
 export type Finding = {
@@ -123,8 +104,8 @@ function levelFor(fault: GpuFault, open: readonly GpuFault[], allowed: readonly 
   const { remedy } = judgeFault(fault);
   if (remedy === "replace") return undefined;
   const tried = triedFor(fault, open);
-  const left = allowed.filter((level) => tried.every((one) => restartLevels.indexOf(one) < restartLevels.indexOf(level)));
-  return left.find((level) => remedy !== "cold-cycle" || level !== "reboot") ?? left[0];
+  const least = remedy === "cold-cycle" ? remedy : "reboot";
+  return nextLevel(restartLevels, { allowed, tried, least }) ?? nextLevel(restartLevels, { allowed, tried });
 }
 
 function whyHopeless(faults: readonly GpuFault[], open: readonly GpuFault[], flaw: string | undefined): string {

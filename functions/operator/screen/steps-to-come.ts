@@ -13,13 +13,14 @@ import {
 } from "#events";
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
-import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/gpu-repair.ts";
+import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
 import { cutQuestion, isOfWake, takesPods } from "../../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 
 /** What each act does, in the order in which runbooks do them. */
 export const actWords: Readonly<Record<ActVerb, string>> = {
+  "service-restart": "Restart one of its services",
   cordon: "Take it out of scheduling",
   "etcd-remove-member": "Remove its etcd member",
   "os-reset": "Wipe its system disk",
@@ -148,6 +149,8 @@ function needlessActs({ member, order, spec }: Run): ActVerb[] {
   if (member && !member.machine.bmc) needless.push(...throughBmc);
   if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
   if (order.hard === true) needless.push("os-shutdown", "power-off");
+  // Only a lost machine that still answers gets its power button pressed, and that is a part of the cut.
+  if (spec.acts.includes("taint-out-of-service")) needless.push("power-off");
   if (order.hard === false) needless.push("force-off");
   const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(spec.id);
   if (isOnByThen && !spec.acts.some((verb) => offVerbs.includes(verb))) needless.push("power-on");

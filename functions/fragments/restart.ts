@@ -1,12 +1,12 @@
-import { type Act, DeniedError, milliseconds, type Step } from "#events";
+import { type Act, milliseconds, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { hasBmcThatCuts, type RestartLevel } from "../rules/gpu-repair.ts";
+import { hasBmcThatCuts, type RestartLevel } from "../rules/ladder.ts";
 import { isFulfilled, notNeeded } from "../rules/journals.ts";
 import { needsAgent } from "../rules/ways.ts";
 import { clearNextStart } from "./boot.ts";
 import { actWhenDrained } from "./drained.ts";
 import { forfeitLeadership } from "./etcd.ts";
-import { agreeToCut, type Cutting, cutMains } from "./mains.ts";
+import { type Cutting, cutMains } from "./mains.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { startedSince } from "./restarted.ts";
 import { cordoning } from "./service.ts";
@@ -15,15 +15,16 @@ import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted 
 import { switchOn } from "./switch-on.ts";
 import { reboot } from "./talos.ts";
 
-type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "gpus" | "storage">;
+/** The ports that are needed to restart a machine at any level. */
+export type Restarting = Cutting & Pick<Ports, "talos" | "netboot" | "history" | "storage">;
 
 /** One restart of a drained machine. */
 interface Restart {
   readonly machine: string;
   /** The boot that it ends. If somebody else ends that boot first, nothing is sent. */
   readonly bootId: string;
-  /** The faults that it is for. */
-  readonly faults: readonly string[];
+  /** Records the attempt. It may be called more than once. */
+  readonly note: () => Promise<unknown>;
   /** The machine has not come back from an earlier restart, so it cannot be asked to shut down. */
   readonly isDown?: boolean;
 }
@@ -50,25 +51,16 @@ export async function cordonUnless(
   return seen.startsWith(notNeeded) ? seen.slice(notNeeded.length) : null;
 }
 
-/** Restarts a machine in one way, and notes that on its faults. Nothing is sent or noted if somebody else has restarted it. */
-export async function restart(how: RestartLevel, order: Restart, step: Step, ports: Restarting): Promise<void> {
-  const { bootId, faults, machine } = order;
-  const note = async () => (faults.length > 0 ? ports.gpus.noteRepair(machine, faults, { how, bootId, run: step.self.run }) : undefined);
-  // Record the attempt before the request is sent, so that no later run repeats it, however this one ends.
-  const noted: Adapt = (act) => ({ ...act, perform: (permit) => note().then(() => act.perform(permit)) });
-  await clearNextStart(machine, step, ports);
-  if (await ways[how](order, noted, step, ports)) await step.run("note the attempt", note);
-}
+/** Records an attempt before its request is sent, so that no later run repeats it, however this one ends. */
+export const notedFirst =
+  (note: Restart["note"]): Adapt =>
+  (act) => ({ ...act, perform: (permit) => note().then(() => act.perform(permit)) });
 
-/** Asks a person whether the machine's outlets may be switched off. No answer in a day counts as no. */
-export async function mayCutMains(machine: string, why: string, step: Step, ports: Restarting): Promise<boolean> {
-  try {
-    await agreeToCut(machine, `${machine} still has ${why}. Cut its mains? If not, the GPU is set aside.`, step, ports);
-    return true;
-  } catch (error) {
-    if (error instanceof DeniedError) return false;
-    throw error;
-  }
+/** Restarts a machine in one way, and notes that. Nothing is sent or noted if somebody else has restarted it. */
+export async function restart(how: RestartLevel, order: Restart, step: Step, ports: Restarting): Promise<void> {
+  const { machine, note } = order;
+  await clearNextStart(machine, step, ports);
+  if (await ways[how](order, notedFirst(note), step, ports)) await step.run("note the attempt", async () => void (await note()));
 }
 
 /** Returns false if somebody else has restarted the machine first. */
