@@ -53,7 +53,7 @@ export default defineFunction(
     await proveReturned(machine, step, ports, before.bootId, before.system);
     await uncordon(machine, step, ports);
 
-    const message = `brought back and proven by run ${step.self.run}`;
+    const message = `brought back and verified by run ${step.self.run}`;
     await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRecovered", message, type: "Normal" }));
     if (isRevival) await untilBmcAnswers(machine, step, ports);
   },

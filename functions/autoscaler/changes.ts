@@ -22,7 +22,7 @@ export function addWakes({ fleet, pool }: Omit<PoolState, "orders">, count: numb
     if (free.size < count) {
       const held = pool.members
         .filter((one) => one.state === "asleep" && !one.run && !free.has(one) && !orders.has(one.name))
-        .map((one) => `${one.name} (${whyNotWoken(one, fleet.now) ?? "a limit of watts"})`);
+        .map((one) => `${one.name} (${whyNotWoken(one, fleet.now) ?? "a power cap"})`);
       const why = held.length > 0 ? `not ${listed(held)}` : "no other one sleeps";
       throw new RefusedError(`only ${free.size} of ${count} machines of pool ${pool.name} can be woken: ${why}`);
     }

@@ -104,7 +104,7 @@ export function whyNotWoken(member: Member, now: number): string | undefined {
 export function neverSleeps({ bmc, carriesLightsout, mains, pet, pool, role }: Machine, scale: Scale | undefined): string | undefined {
   if (!scale) return `its pool ${pool} has no scale: in lightsout.yaml`;
   if (role === "control-plane") return "it is a control plane";
-  if (pet) return "it is a pet";
+  if (pet) return "it is marked as a pet";
   if (carriesLightsout) return "it runs Lightsout";
   return bmc || mains ? undefined : "it has no BMC that could wake it";
 }

@@ -56,7 +56,7 @@ export async function proveOutlets(
   await restoreMains(machine, step, ports, { as: "back on" });
   const failed = async (what: string, hint: string) => {
     await step.run("forget what an earlier drill has shown", () => ports.drills.forgetOutlets(machine));
-    return new TerminalError(`The drill has not proven the outlets of ${machine}: ${what}`, { hint });
+    return new TerminalError(`The drill has not verified the outlets of ${machine}: ${what}`, { hint });
   };
   if (cut.result === "already") return failed("they were off before it went down", "Compare its cords with mains: in lightsout.yaml");
   if (whyUnproven(ports.inventory.machine(machine), { outlets }) !== undefined)

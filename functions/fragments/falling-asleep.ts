@@ -39,7 +39,7 @@ export async function requireMaySleep(
   const mark = marks.find((kind) => kind !== "cordon" && kind !== "no-mains");
   const why =
     neverSleeps(facts, ports.policy.scale.get(facts.pool)) ??
-    (mark && `an earlier run has left it with the mark ${mark}`) ??
+    (mark && `an earlier run has left a cleanup pending: ${mark}`) ??
     (await ports.storage.nodes(signal)).get(facts.node) ??
     (await ports.capacity.lacksDrill(machine));
   if (why !== undefined) throw staysAwake(machine, why);

@@ -18,7 +18,7 @@ export function mainsGuard(ports: Pick<Ports, "drills" | "inventory" | "mains" |
     const tried = isCutByOutlets(machine) ? undefined : await ports.restrictions.failedRevivalOf(name);
     if (tried && !(await bmcAnswers(name, ports))) return refuse(revivalFailed(name, tried.run).message);
     const about = concernsOf(machine, await ports.drills.of(name), ids);
-    if (about.length === 0) return allow("its drill has proven its outlets");
+    if (about.length === 0) return allow("its drill has verified its outlets");
     // A sleep is not urgent enough to ask a person.
     if (sleeps(intent)) return refuse(`${about.join("; ")}: lightsout drill ${name}`);
     return { ...ask(`For ${name}, ${about.join("; ")}`), about };

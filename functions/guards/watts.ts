@@ -34,7 +34,7 @@ const askMs = 10_000;
 
 const cuts = (verb: ActVerb) => switchesOff(verb) || verb === "os-reset";
 const answer = (veto: string | undefined): Answer =>
-  veto === undefined ? allow("within the limit of watts") : wait(`${veto}. Switch another machine off, or raise the limit`);
+  veto === undefined ? allow("within the power cap") : wait(`${veto}. Switch another machine off, or raise the limit`);
 
 /**
  * With a limit in `watts:`, a machine is switched on only if all machines that are on, each at the most that it has drawn, stay within the

@@ -36,7 +36,9 @@ export function petGuard(options: { inventory: Inventory; pods: (machine: string
       const names = pods.map((pod) => `${pod.namespace}/${pod.name}`).toSorted();
       const running = names.length === 0 ? [] : [`Pets run on ${machine}: ${names.join(", ")}`];
       const reasons = [...declared, ...running];
-      return reasons.length === 0 ? allow("no pets on it") : { ...ask(reasons.join(". ")), about: [...declared, ...names] };
+      return reasons.length === 0
+        ? allow("nothing on it is marked as a pet")
+        : { ...ask(reasons.join(". ")), about: [...declared, ...names] };
     },
   };
 }

@@ -127,7 +127,7 @@ function causesOf(fleet: Fleet, only: readonly string[] | undefined): CauseRow[]
     if (machines) return { state: "waking", detail: listed(machines.map(({ machine }) => machine)) };
     if (!load) return { state: "waiting", detail: "the cluster cannot be read" };
     if (pods) return { state: "waiting", detail: `${pods.length} pending. Next: lightsout why pod ${pods[0]?.name}` };
-    if (cause === airingCause) return { state: "waiting", detail: "sleepers are aired one at a time, outside quiet hours" };
+    if (cause === airingCause) return { state: "waiting", detail: "periodic wakes go one at a time, outside quiet hours" };
     const pool = pools.get(poolOf(demand) ?? "");
     if (!pool) return { state: "met", detail: "no pod is pending" };
     const wanted = request ? (request.awake ?? 1) : pool.scale.minAt(fleet.now);

@@ -31,7 +31,7 @@ export function judgeIdentity(
   const byUuid = uuid !== undefined && bmcUuid !== undefined;
   const bySerial = serial !== undefined && serials.some((one) => sameSerial(one, serial));
   if (!byUuid && !bySerial)
-    return refuse(`the identity of ${name} cannot be proven: set its uuid or serial in the inventory, as the BMC reports it`, "unproven");
+    return refuse(`the identity of ${name} cannot be verified: set its uuid or serial in the inventory, as the BMC reports it`, "unproven");
   const two = `BMC and inventory agree by ${byUuid ? "uuid" : "serial"}`;
   if (!node) return allow(`${two}; there is no Node to compare`);
   if (isPlaceholderUuid(node.systemUUID)) return untied(node, name, `${two}, but the Node reports no usable uuid`);

@@ -43,6 +43,7 @@ test("an installed package runs the demo, which ends with its proof and prints n
     status: "ok",
     powerActions: { off: 1, on: 1 },
     proof: { bootIdChanged: true, ready: true, gpus: ["gpu-02/gpu-0", "gpu-02/gpu-1"] },
+    moved: { pod: "db-0", to: "gpu-01" },
   });
   expect(result.hardwareMs).toBeGreaterThan(90_000);
   expect(result.wasteMs).toBeGreaterThanOrEqual(0);

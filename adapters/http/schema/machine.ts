@@ -41,7 +41,7 @@ const objection = component<Objection>()(
       code: text.describe("tells the guard's reasons apart, such as asleep; the guard's name if it gives no code"),
       reason: z.string(),
     })
-    .describe("a guard's objection to an act that nobody has asked for yet"),
+    .describe("why a guard would block an act that nobody has asked for yet"),
 );
 
 const way = component<Way>()(
@@ -54,7 +54,7 @@ const way = component<Way>()(
       proves: z.array(z.string()),
       limits: z.array(z.string()),
     })
-    .describe("one way to switch a machine, and what it can do and prove, in words for people"),
+    .describe("one power method of a machine, and what it can do and prove, in words for people"),
 );
 
 const status = component<MachineStatus>()(
@@ -202,7 +202,7 @@ const incident = component<Incident>()(
       workloads: z.array(z.string()).exactOptional(),
       suspects: z.array(z.string()).exactOptional().describe("workloads that could have taken it down"),
     })
-    .describe("a lost machine, from leaving Ready until its proven return; times are milliseconds since 1970"),
+    .describe("a lost machine, from leaving Ready until its verified return; times are milliseconds since 1970"),
 );
 
 export const why = component<Why>()(

@@ -111,7 +111,7 @@ export function createIpmiPower(options: IpmiPowerOptions): Power & SelfDescribi
     },
     async state(signal) {
       const status = (await statusAsUser(signal)) ?? (await read("read power state", signal, (bmc) => bmc.need(getChassisStatus)));
-      return { state: status.on ? "on" : "off", raw: `${status.on ? "on" : "off"} (chassis status ${status.raw})` };
+      return { state: status.on ? "on" : "off", raw: status.on ? "on" : "off" };
     },
     async on(permit) {
       admit(permit, machine, "power-on");

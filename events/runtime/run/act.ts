@@ -160,7 +160,7 @@ function refuseIfUnanswered({ journal }: RunContext, { machine, verb }: Act): vo
   const open = unansweredBefore(journal.entries, verb);
   if (!open) return;
   throw new TerminalError(`${verb} was not sent to ${machine}: ${open.verb} got no answer before, and may still be carried out`, {
-    hint: "After an order without an answer, no other way may switch the machine on or restart it. Look at the machine",
+    hint: "After an order without an answer, no other power method may switch the machine on or restart it. Look at the machine",
   });
 }
 

@@ -73,7 +73,8 @@ function whyNotWaiting(pod: unknown, { daemonSet, deleting }: PodRead): string |
 const localStorage = "it has local storage";
 
 function whyUnmovable(pod: unknown, { irreplaceable, owner }: PodRead): string | undefined {
-  if (irreplaceable) return { pet: "it is a pet", unmanaged: "it has no controller", "local-volume": localStorage }[irreplaceable];
+  if (irreplaceable)
+    return { pet: "it is marked as a pet", unmanaged: "it has no controller", "local-volume": localStorage }[irreplaceable];
   const safe = annotation(pod, "safe-to-evict");
   if (safe === "true") return undefined;
   if (hasDataIn("emptyDir", pod)) return localStorage;

@@ -90,7 +90,7 @@ test("DaemonSets reduce the template, other pods what is free, and finished or e
 test.each([
   [undefined, {}, {}],
   ["it has no controller", {}, { ownerReferences: [] }],
-  ["it is a pet", {}, { labels: { "lightsout.dev/pet": "true" } }],
+  ["it is marked as a pet", {}, { labels: { "lightsout.dev/pet": "true" } }],
   ["it has local storage", { volumes: [{ name: "tmp", emptyDir: {} }] }, {}],
   ["it has local storage", mounts, {}],
   ["it is marked as not safe to evict", {}, annotated("safe-to-evict", "false")],
