@@ -1,6 +1,7 @@
 import { driftFound, type Step } from "#events";
 import { defineFunction, type Ports } from "./define.ts";
 import { beginningAnew } from "./fragments/bring-back.ts";
+import { driftText } from "./fragments/drift.ts";
 import { agreeToEvict, unlessItEvictsMore } from "./fragments/evicting.ts";
 import { settleNode } from "./fragments/settle.ts";
 import { noteSleep } from "./fragments/sleeper.ts";
@@ -20,16 +21,23 @@ export default defineFunction(
   async ({ event, step, ports }) => {
     const { drift, machine } = event.data;
     const allowed = ports.policy.drift.repair.filter((may) => drift.some(({ of }) => of === may));
-    if (allowed.length === 0 || (await noteSleep(machine, step, ports))) return;
+    const leave = (why: string) => {
+      step.endsAs("needless");
+      return why;
+    };
+    const others = drift.filter(({ of }) => !allowed.some((may) => may === of));
+    const remains = others.length === 0 ? undefined : `it runs ${others.map(driftText).join(", ")}`;
+    if (allowed.length === 0) return leave(remains ?? "nothing differs");
+    if (await noteSleep(machine, step, ports)) return leave("it is asleep");
     const repair = settleNode(machine, allowed, ports);
     const { is } = await step.read("see whether it still differs", async (signal) => ({ ...(await repair.observe(signal)) }));
-    if (is === "done") return;
+    if (is === "done") return leave(remains ?? "it no longer differs");
     for (let times = 1; ; times += 1) {
       const again = times === 1 ? "" : ` (${times})`;
       const act = allowed.includes("taints") ? unlessItEvictsMore(repair, await agreeToEvict(machine, again, step, ports), ports) : repair;
       if (times === 1) await agreeToRepeat(machine, allowed, step, ports);
       const { seen } = await step.act(`put ${allowed.join(" and ")} right${again}`, act, { attempts: 5 });
-      if (seen !== evictsMore) return;
+      if (seen !== evictsMore) return remains && `only its ${allowed.join(" and ")}; ${remains}`;
     }
   },
 );

@@ -1,4 +1,4 @@
-import { componentUpgradeRequested, kubernetesUpgradeRequested } from "#events";
+import { componentUpgradeRequested, kubernetesUpgradeRequested, listed } from "#events";
 import { defineFunction } from "./define.ts";
 import { mustDispatch, quietPause, untilItsTurn, untilQuietHoursEnd } from "./fragments/dispatch.ts";
 import { planKubernetes, pullImages, requireControlPlaneImages, switchOnFirst } from "./fragments/kubernetes.ts";
@@ -20,7 +20,10 @@ export default defineFunction(
     const plan = await step.read("what runs, and what is to be done", (signal) => planKubernetes(version, ports, signal), {
       timeout: "5m",
     });
-    if (plan.steps.length === 0) return;
+    if (plan.steps.length === 0) {
+      step.endsAs("needless");
+      return `it already runs Kubernetes ${version}${except(plan.later)}`;
+    }
     const ask = `Upgrade Kubernetes from ${plan.from} to ${version}, in ${plan.steps.length} steps, one machine at a time?`;
     await step.approve("agree to the plan", { ask, plan, within: "24h", kinds: ["fleet"] });
 
@@ -38,6 +41,9 @@ export default defineFunction(
       const data = { component, machine, version, now };
       await mustDispatch({ name, event: componentUpgradeRequested, data, within: "2h", pause: quietPause(step, ports) }, step, ports);
     }
-    await step.read("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }));
+    const left = await step.read("who is left for another time", () => ({ ...plan.later, ...stillOff, ...unpulled }));
+    return `Kubernetes ${plan.from === version ? "" : `${plan.from} to `}${version}${except(left)}`;
   },
 );
+
+const except = (left: object): string => (Object.keys(left).length === 0 ? "" : `; left for later: ${listed(Object.keys(left))}`);

@@ -1,7 +1,7 @@
 import { listed, rolloutRequested } from "#events";
 import { defineFunction } from "./define.ts";
 import { untilItsTurn } from "./fragments/dispatch.ts";
-import { planRollout, rollOut } from "./fragments/rollout.ts";
+import { planRollout, rollOut, rolloutResult } from "./fragments/rollout.ts";
 
 /** Bring a pool, or every machine, to a version of Talos: canaries first, one machine at a time. It stops at the first failure. */
 export default defineFunction(
@@ -23,6 +23,8 @@ export default defineFunction(
       await step.approve("agree to the order", { ask, plan, within: "24h", kinds: ["fleet"] });
     }
     await untilItsTurn("rollout", step, ports);
-    await rollOut(plan, step, ports, event.data.now);
+    const upgraded = await rollOut(plan, step, ports, event.data.now);
+    if (upgraded.length === 0) step.endsAs("needless");
+    return rolloutResult(plan, upgraded);
   },
 );

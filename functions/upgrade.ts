@@ -45,15 +45,19 @@ export default defineFunction(
     const { machine, cold, confirm, schematic } = event.data;
     const target = await first.read("what it should run", () => ({ ...targetOf(machine, event.data.version, ports) }));
     const request = { target, again: confirm === machine, schematic };
+    const already = () => {
+      first.endsAs("needless");
+      return cold ? notStartedCold : `it already runs Talos ${target.version}`;
+    };
     const sleep = await noteSleep(machine, first, ports);
     const saved = sleep && systemBeforeSleep(sleep);
     if (saved) {
-      if (runsTarget(saved, target)) return cold ? notStartedCold : undefined;
+      if (runsTarget(saved, target)) return already();
       await first.read("see that it is worth a wake", (signal) => requireUpgradable(machine, saved, { ...request, sleep }, ports, signal));
     }
     const step = await wakeFirst(event, sleep, first, ports);
     const before = await step.read("what it runs", (signal) => runningNow(machine, ports, signal), { planned: saved ?? undefined });
-    if (runsTarget(before, target)) return cold ? notStartedCold : undefined;
+    if (runsTarget(before, target)) return already();
     await step.read("see that it may go there", (signal) => requireUpgradable(machine, before, request, ports, signal), {
       planned: saved ? "it may" : undefined,
     });
@@ -76,6 +80,8 @@ export default defineFunction(
     await requireUpgraded(machine, outcome, target, step);
     const proven = () => ({ profile: ports.configs.declared(machine).profile, version: target.version, schematic: target.schematic });
     if (ports.policy.scale.size > 0) await step.run("sleepers may wake with this system", () => ports.capacity.noteProven(proven()));
-    return cold && started.restart !== "ours" ? notStartedCold : undefined;
+    return cold && started.restart !== "ours" ? notStartedCold : change(before.version, target.version);
   },
 );
+
+const change = (from: string, to: string): string => (from === to ? `Talos ${to}, with the declared schematic` : `Talos ${from} to ${to}`);

@@ -80,6 +80,7 @@ export function createMachineConfigs(
   };
 
   return {
+    versions: declarationOf,
     has(machine) {
       const declaration = declarationOf(machine);
       return declaration?.version !== undefined && declaration.schematic !== undefined;

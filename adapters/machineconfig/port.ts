@@ -8,6 +8,8 @@ export interface MachineConfigs {
   declared(machine: string): Declared;
   /** Whether `declared` returns a result for this machine. Check this first when you go through all machines. */
   has(machine: string): boolean;
+  /** Only the declared versions, for lists of thousands; `undefined` if nothing is declared. */
+  versions?(machine: string): { readonly version?: string | undefined; readonly kubernetes?: string | undefined } | undefined;
   /**
    * The whole machine configuration. It is a secret: never journal, log or show it. Files are read again for every call. Throws
    * `LO_MACHINE_CONFIG` and `LO_CONFIG_PATCH` if the configuration cannot be composed.

@@ -2,6 +2,7 @@ import type { ActVerb, AttentionEntry, Incident, LedgerEntry, RunSummary, Verdic
 import type { HardwareRow } from "./hardware.ts";
 import type { RefusedBoot } from "./netboot.ts";
 import type { MachineStatus } from "./status.ts";
+import type { RunStory } from "./story.ts";
 
 export interface InventoryEntry {
   readonly name: string;
@@ -60,6 +61,7 @@ export interface MachineRow extends Trusted {
   /** The last drill that the machine passed. */
   readonly drill?: DrillRow;
   readonly gpus: string;
+  readonly versions?: MachineVersions;
   /** Absent until its BMC has been read, and if that cannot tell. */
   readonly hardware?: HardwareRow;
   readonly want?: string;
@@ -75,6 +77,23 @@ export interface MachineRow extends Trusted {
   readonly run?: string;
   /** The guards' current objections to acting on the machine; empty if there are none. */
   readonly objections: readonly Objection[];
+}
+
+/** One program's version, such as `v1.13.9`. What is unknown or not declared is absent. */
+export interface RunningVersion {
+  readonly running?: string;
+  readonly declared?: string;
+}
+
+/** What a machine runs, and what is declared for it. */
+export interface MachineVersions {
+  readonly talos: RunningVersion;
+  /** That of its kubelet. */
+  readonly kubernetes: RunningVersion;
+  /** The machine does not serve now: `running` is what it ran when it was last seen. */
+  readonly lastKnown?: true;
+  /** Set only if it runs another version than the declared one, such as `runs Talos v1.14.0, but v1.13.9 is declared`. */
+  readonly drift?: string;
 }
 
 /** Which machines are lost now, and what they have in common. */
@@ -144,6 +163,8 @@ export interface Why extends Trusted {
   /** Who stated that the machine is off, until when that counts, and why. */
   readonly attested?: string;
   readonly drill?: DrillRow;
+  readonly status?: MachineStatus;
+  readonly versions?: MachineVersions;
   /** Clients that asked to boot as this machine during its last arm and were refused. */
   readonly refusedBoots: readonly RefusedBoot[];
   /** What earlier runs left on the machine and no run will undo. */
@@ -157,7 +178,7 @@ export interface Why extends Trusted {
 }
 
 /** A recent run, and the guards' last verdicts. */
-export interface WhyRun {
+export interface WhyRun extends Partial<RunStory> {
   readonly summary: RunSummary;
   readonly verdicts: readonly Verdict[];
   /** The act that the guards judged. `at` is ISO 8601; `verb` is absent if they held the act back before it started. */

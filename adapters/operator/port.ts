@@ -6,6 +6,7 @@ import type { Figures, Summary } from "./figures.ts";
 import type { GpuFilter, GpuList } from "./gpus.ts";
 import type { InventoryEntry, MachineFilter, MachineList, Outage, Way, Why } from "./machines.ts";
 import type { NetbootApi } from "./netboot.ts";
+import type { RunStory } from "./story.ts";
 
 export type * from "./audit.ts";
 export type * from "./capacity.ts";
@@ -17,6 +18,7 @@ export type * from "./machines.ts";
 export type * from "./netboot.ts";
 export type * from "./screen.ts";
 export * from "./status.ts";
+export type * from "./story.ts";
 
 /** An event whose sender and conditions were checked. Only `submitEvent` creates one, so no interface can skip those checks. */
 export type CheckedEvent = Incoming & { readonly checked: never };
@@ -40,6 +42,8 @@ export interface OperatorApi extends ConsoleApi {
    * run's id begins so; otherwise throws LO_RUN_AMBIGUOUS.
    */
   run(id: string): Promise<{ readonly summary: RunSummary; readonly journal: readonly Entry[] } | undefined>;
+  /** Who or what started a run, and what it does or how it ended. Reads the store only the first time. */
+  story?(summary: RunSummary): Promise<RunStory>;
   /** Calls `onEntry` for every journal entry of the run: first for the existing entries, then for new ones as they are written. */
   follow(id: string, onEntry: (entry: Entry, seq: number) => void): Promise<Stop>;
   /** Everything that needs a person, urgent entries first. */

@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import type { Declared } from "#adapters/machineconfig/port.ts";
-import { DeviceError, explain, LightsoutError, UnsupportedError } from "#events";
+import { DeviceError, explain, LightsoutError, listed as named, UnsupportedError } from "#events";
 import type { Ports } from "../define.ts";
 import type { Drift } from "../fleet/history.ts";
 
@@ -33,6 +33,37 @@ export async function compare(machine: string, ports: Comparing, signal: AbortSi
   };
   await Promise.all(Object.entries(looks(machine, ports, signal)).map(look));
   return { drift: drift.toSorted((a, b) => (a.of < b.of ? -1 : 1)), before, unread };
+}
+
+const aspects: Readonly<Record<Aspect, string>> = {
+  version: "Talos",
+  kubernetes: "Kubernetes",
+  schematic: "the schematic",
+  extensions: "the extensions",
+  labels: "the labels",
+  taints: "the taints",
+  "boot-order": "the boot device",
+  configuration: "another configuration",
+};
+
+/** One difference in words, without the machine's name. */
+export const driftText = ({ declared, of, running }: Drift): string =>
+  of === "configuration" ? `${aspects[of]} (${running})` : `${aspects[of]} ${running} (declared: ${declared})`;
+
+/** What a comparison has found. Machines with the same differences are named together. */
+export function driftResult(compared: ReadonlyMap<string, readonly Drift[]>, unread: readonly string[], asleep: number): string {
+  const differing = [...compared].filter(([, drift]) => drift.length > 0);
+  const alike = Map.groupBy(differing, ([, drift]) => drift.map(driftText).join(", "));
+  const unsure = new Set([...differing.map(([machine]) => machine), ...unread]);
+  const fine = [...compared.keys()].filter((machine) => !unsure.has(machine));
+  const run = (names: readonly string[], what: string) => `${named(names)} ${names.length === 1 ? "runs" : "run"} ${what}`;
+  const parts = [
+    ...[...alike].map(([text, some]) => run([...new Map(some).keys()], text)),
+    unread.length > 0 && `not all could be read of ${named(unread)}`,
+    fine.length > 0 && run(fine, "what is declared"),
+    asleep > 0 && `${asleep} asleep and not compared`,
+  ];
+  return parts.filter(Boolean).join("; ") || "no machine has a declared configuration";
 }
 
 interface Difference {

@@ -1,4 +1,14 @@
-import { type Duration, explain, filterAsync, milliseconds, RefusedError, type Step, TerminalError, upgradeRequested } from "#events";
+import {
+  type Duration,
+  explain,
+  filterAsync,
+  listed,
+  milliseconds,
+  RefusedError,
+  type Step,
+  TerminalError,
+  upgradeRequested,
+} from "#events";
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { controlPlanesOf } from "../probes/etcd-picture.ts";
@@ -27,6 +37,8 @@ export type RolloutPlan = {
   readonly asleep?: readonly string[];
   /** The machines that already run the version. */
   readonly there: readonly string[];
+  /** The versions that those run. Absent in the journals of earlier versions. */
+  readonly theyRun?: readonly string[];
   /** The machines that are left alone, and why. */
   readonly left: { readonly [machine: string]: string };
 };
@@ -65,6 +77,7 @@ export async function planRollout(
     ...(asleep.length > 0 && { asleep }),
     order: order.map((one) => ({ ...one, ...(versions.get(one.machine) ?? { from: "", to: "" }) })),
     there: found.flatMap(({ is, machine }) => (is === "there" ? [machine] : [])),
+    theyRun: [...new Set(found.flatMap(({ is, to }) => (is === "there" ? [to] : [])))],
     left: Object.fromEntries(found.flatMap(({ is, machine, why }) => (is === "left" ? [[machine, why]] : []))),
   };
 }
@@ -87,7 +100,7 @@ async function stateOf(machine: string, version: string | undefined, ports: Roll
     const sleep = await sleepNow(machine, ports);
     const now = sleep ? systemBeforeSleep(sleep) : await runningNow(machine, ports, signal);
     if (!now) return state("left", `it is asleep, and its Talos could not be asked before: lightsout upgrade ${machine}`);
-    if (runsTarget(now, target)) return state("there");
+    if (runsTarget(now, target)) return state("there", "", now.version, target.version);
     await requireFit(machine, now, { target, again: false, sleep }, ports, signal);
     return { ...state("due", "", now.version, target.version), sleeps: sleep !== null };
   } catch (error) {
@@ -107,7 +120,7 @@ function namedOnly(machine: string, { inventory }: RolloutPorts): string | undef
 /**
  * Upgrades the machines one after another. Stops at the first failure, and reports which machines were upgraded and which were not started.
  */
-export async function rollOut({ order }: RolloutPlan, step: Step, ports: RolloutPorts, now = false): Promise<void> {
+export async function rollOut({ order }: RolloutPlan, step: Step, ports: RolloutPorts, now = false): Promise<Planned[]> {
   const done: Planned[] = [];
   const canaries: Planned[] = [];
   for (const [index, next] of order.entries()) {
@@ -139,6 +152,22 @@ export async function rollOut({ order }: RolloutPlan, step: Step, ports: Rollout
     canaries.push(next);
     if (soaks && !(await soaked(next, step, ports))) stop(`${machine} did not stay healthy after its upgrade to ${to}`);
   }
+  return done;
+}
+
+/** What a rollout has changed, what it has found done, and which machines it has left alone. */
+export function rolloutResult({ left, order, there, theyRun = [] }: RolloutPlan, upgraded: readonly Planned[]): string {
+  const changes = Map.groupBy(upgraded, ({ from, to }) => `from Talos ${from} to ${to}`);
+  const done = new Set(upgraded);
+  const alone = [...Object.keys(left), ...order.flatMap((one) => (done.has(one) ? [] : one.machine))];
+  const all = upgraded.length + alone.length === 0 ? "All " : "";
+  const already = there.length === 1 ? `${there[0]} already runs` : `${all}${there.length} already run`;
+  const parts = [
+    ...[...changes].map(([change, some]) => `${some.length === 1 ? some[0]?.machine : `${some.length} machines`} ${change}`),
+    there.length > 0 && `${already} ${listed(theyRun) || "that version"}`,
+    alone.length > 0 && `left alone: ${listed(alone)}`,
+  ];
+  return parts.filter(Boolean).join("; ") || "it has no machines";
 }
 
 const list = (names: readonly string[]): string => (names.length === 0 ? "none" : names.join(", "));

@@ -11,6 +11,7 @@ import { wakesOnly } from "../rules/ways.ts";
 import { type FleetSources, type FleetView, viewFleet } from "./fleet-view.ts";
 import { gpuCountText } from "./gpus.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysWith } from "./machine-state.ts";
+import { readVersions, type VersionsOf } from "./machine-versions.ts";
 import { createPreflight, type Objection } from "./preflight.ts";
 
 /** How many machines are judged at the same time. */
@@ -45,7 +46,7 @@ export async function listMachines(options: MachineListOptions, wanted: MachineF
   // Asking a BMC may pin its certificate, which the picture of the fleet does not show yet.
   const pinOf = (machine: string) => options.pinOf(machine, (live ? options : look).runtime.store);
   const factsOf = await readFacts(options, look);
-  const listing = { look, objections, pinOf, live, drills: options.drills };
+  const listing = { look, objections, pinOf, live, drills: options.drills, versionsOf: await readVersions(options) };
   const machines: MachineRow[] = [];
   for (let at = 0; at < page.length; at += atOnce) {
     // An act must not wait until thousands of machines are listed.
@@ -63,18 +64,18 @@ interface Listing {
   readonly pinOf: (machine: string) => Promise<string | undefined>;
   readonly live: boolean;
   readonly drills: boolean;
+  readonly versionsOf: VersionsOf;
 }
 
-async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinOf }: Listing): Promise<MachineRow> {
+async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinOf, versionsOf }: Listing): Promise<MachineRow> {
   const { entry: ledger, incident, machine, node } = facts;
   const { nodes, runtime } = look;
   const { bmc, name, node: nodeName, pool, role } = machine;
-  const [holder, trusted, { seen, can, isRead, isConfigured, seemsOff }, drill, holds, against] = await Promise.all([
+  const [holder, trusted, { seen, can, isRead, isConfigured, seemsOff }, drill, against] = await Promise.all([
     runtime.claims.holder(name),
     trustedNow(machine, look, drills),
     askBmc(machine, node, look),
     drillOf(machine, look),
-    holdsOn(machine, look, nodes ? node : "silent"),
     objections(name),
   ]);
   // The picture has no reading of a machine that has no device, or whose device is silent. A person's word may stand for one.
@@ -106,10 +107,11 @@ async function rowOf(facts: MachineFacts, { drills, live, look, objections, pinO
     ...trusted,
     ...(drill && { drill }),
     gpus: await gpuCountText(machine, node, runtime),
+    versions: versionsOf(facts, status),
     ...(hardware && { hardware }),
     ...(ledger.want && { want: ledger.want }),
     ...(ledger.asleep && { asleep: true }),
-    holds,
+    holds: facts.hold ? await holdsOn(machine, look, nodes ? node : "silent") : [],
     ...(ledger.quarantine && { quarantine: ledger.quarantine.reason }),
     ...(incident &&
       status.states.includes("lost") && {

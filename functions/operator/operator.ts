@@ -36,6 +36,7 @@ import { readLosses } from "./losses.ts";
 import { heldByStore, waysNow } from "./machine-state.ts";
 import { listMachines, type MachineListOptions } from "./machines.ts";
 import { scorecard } from "./shadow.ts";
+import { createStories } from "./story.ts";
 import type { Tally } from "./tally.ts";
 import { explainMachine } from "./why.ts";
 
@@ -94,6 +95,7 @@ export function createOperatorApi(options: OperatorOptions): OperatorApi {
       const summary = await find(id);
       return summary && { summary, journal: await journalOf(summary) };
     },
+    story: createStories(runtime, runs),
     async follow(id, onEntry) {
       const summary = await find(id);
       if (!summary) throw new LightsoutError("LO_UNKNOWN_RUN", `there is no run ${id}`, { hint: "lightsout runs" });

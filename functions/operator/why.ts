@@ -5,6 +5,8 @@ import { readFacts } from "../fleet/read-facts.ts";
 import { statusOf } from "../fleet/status.ts";
 import { type FleetSources, viewFleet } from "./fleet-view.ts";
 import { drillOf, holdsOn, leftOn, trustedNow, waysNow } from "./machine-state.ts";
+import { readVersions } from "./machine-versions.ts";
+import { createStories } from "./story.ts";
 
 const recentRuns = 5;
 
@@ -18,6 +20,7 @@ export async function explainMachine(
   const { nodes, runtime } = look;
   const node = nodes ? nodes.get(name) : "silent";
   const facts = (await readFacts(options, look))(machine);
+  const status = statusOf(facts);
   const holder = await runtime.claims.holder(name);
   const [attention, ledger, incident, trusted, holds, freeze, attested, drill, arm, runs] = await Promise.all([
     runtime.attention.all(),
@@ -47,12 +50,14 @@ export async function explainMachine(
     ...(freeze && { frozen: freeze.reason }),
     ...(attested && { attested: `off, by ${attested.by} until ${attested.until}: ${attested.reason}` }),
     ...(drill && { drill }),
+    status,
+    versions: (await readVersions(options))(facts, status),
     refusedBoots: (arm?.refused ?? []).map(refusedBoot),
     left: leftOn(facts),
     silent: [...(node === "silent" ? ["the cluster's API"] : []), ...(look.silent.has(name) ? ["its BMC"] : [])],
     runs,
   };
-  return { ...found, answer: answerTo(found, statusOf(facts)) };
+  return { ...found, answer: answerTo(found, status) };
 }
 
 /**
@@ -62,6 +67,7 @@ export async function explainMachine(
 async function runsAbout(name: string, holder: Claim | undefined, { runtime, runs }: FleetSources): Promise<Why["runs"]> {
   const rank = ({ run, status }: RunSummary) =>
     status === "asking" || status === "parked" ? 0 : run === holder?.run ? 1 : status === "finished" ? 3 : 2;
+  const tell = createStories(runtime, runs);
   const mine: RunSummary[] = [];
   for await (const run of runs.newest(name)) {
     if (run.status === "finished" && mine.length >= recentRuns) break;
@@ -76,6 +82,7 @@ async function runsAbout(name: string, holder: Claim | undefined, { runtime, run
         const last = entries.at(-1);
         return {
           summary,
+          ...(await tell(summary)),
           verdicts: judged?.verdicts ?? [],
           ...(judged && {
             act: { step: judged.step, at: new Date(judged.at).toISOString(), ...(judged.is === "intent" && { verb: judged.verb }) },
@@ -119,14 +126,16 @@ const answers: Words<(found: Found) => string | undefined> = {
   "out-of-service": meantOff,
 };
 
-function lastNews({ incident, left, now, runs: [latest], trust }: Found): string {
+function lastNews({ incident, left, now, runs, trust }: Found): string {
+  const [latest] = runs;
   if (left.length > 0) return `An earlier run left this on it: ${left.join("; ")}`;
   if (trust === "observe") return "Its trust is observe: Lightsout shows what it would do, but does nothing";
   // A run that ended before the loss says nothing about it.
   if (incident?.state === "open" && (!latest || Date.parse(latest.summary.updatedAt) < incident.openedAt))
     return `It has been lost for ${humanDuration(Date.parse(now) - incident.openedAt)}: ${incident.reason}`;
-  if (latest?.ended !== undefined) return `The last run, ${latest.summary.function}, ended ${latest.ended}`;
-  return "Nothing has happened to it that Lightsout knows of";
+  // A run that only looked, such as a comparison with what is declared, must not hide why the machine was restarted.
+  const told = runs.find(({ act, summary }) => act !== undefined || summary.outcome?.status !== "ok") ?? latest;
+  return told ? `${told.says} (${told.cause?.text})` : "Nothing has happened to it that Lightsout knows of";
 }
 
 /** What a run is doing now. A step's name says what the run looks for, not what it has found. */

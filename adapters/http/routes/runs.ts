@@ -15,7 +15,7 @@ import { ProblemError } from "../problem.ts";
 import { json, type Route, type RouteRequest, route } from "../route.ts";
 import { accepted as acceptedSchema } from "../schema/fleet.ts";
 import { entry } from "../schema/journal.ts";
-import { runSummary } from "../schema/run.ts";
+import { runSummary, story } from "../schema/run.ts";
 import { accepted, sendsEvent, submit } from "../submit.ts";
 
 const filters = z.strictObject({
@@ -50,7 +50,7 @@ export const runRoutes: readonly Route[] = [
     query: filters,
     responses: {
       200: z.strictObject({
-        runs: z.array(runSummary),
+        runs: z.array(runSummary.extend(story)),
         total: z.int().describe("how many runs match"),
         more: z.boolean().describe("whether there are others"),
       }),
@@ -65,9 +65,12 @@ export const runRoutes: readonly Route[] = [
     path: "/v1/runs/:id",
     needs: "viewer",
     summary: "a run and its journal",
-    responses: { 200: z.strictObject({ summary: runSummary, journal: z.array(entry) }) },
+    responses: { 200: z.strictObject({ summary: runSummary, journal: z.array(entry), ...story }) },
     errors: ["run"],
-    handle: async ({ operator, param }) => json(await findRun(operator, param("id"))),
+    async handle({ operator, param }) {
+      const run = await findRun(operator, param("id"));
+      return json({ ...run, ...(await operator.story?.(run.summary)) });
+    },
   }),
   route({
     id: "followRun",
@@ -161,8 +164,9 @@ async function list({ operator, query: want }: RouteRequest<z.output<typeof filt
   const lists = await Promise.all(oneByOne ? [...machines].map((machine) => newest(machine)) : [newest()]);
   const found = lists.flatMap((one) => one.found);
   const total = lists.reduce((sum, one) => sum + one.total, 0);
+  const shown = (lists.length === 1 ? found : found.toSorted(inOrderOfIndex)).slice(0, want.limit);
   return json({
-    runs: (lists.length === 1 ? found : found.toSorted(inOrderOfIndex)).slice(0, want.limit),
+    runs: await Promise.all(shown.map(async (run) => ({ ...run, ...(await operator.story?.(run)) }))),
     total,
     more: total > want.limit,
   });

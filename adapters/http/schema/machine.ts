@@ -2,11 +2,11 @@ import { z } from "zod";
 import type { Way } from "#adapters/operator/machines.ts";
 import { type MachineStatus, nodeStates, statusStates } from "#adapters/operator/status.ts";
 import type { Incident, LedgerEntry } from "#events";
-import type { DrillRow, InventoryEntry, MachineRow, Objection, PlannedRun, Why } from "../../operator/port.ts";
+import type { DrillRow, InventoryEntry, MachineRow, MachineVersions, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
-import { obligation, runStatus, runSummary, switched, timestamp, verb, verdict } from "./run.ts";
+import { obligation, runStatus, runSummary, story, switched, timestamp, verb, verdict } from "./run.ts";
 
 const text = z.string().exactOptional();
 
@@ -70,6 +70,20 @@ const status = component<MachineStatus>()(
     .describe("the status of a machine, from the latest facts about it"),
 );
 
+const version = z.strictObject({ running: text, declared: text });
+
+const versions = component<MachineVersions>()(
+  "MachineVersions",
+  z
+    .strictObject({
+      talos: version,
+      kubernetes: version.describe("that of its kubelet"),
+      lastKnown: z.literal(true).exactOptional().describe("it does not serve now: `running` is what it ran when it was last seen"),
+      drift: text.describe("set only if it runs another version than the declared one; for people"),
+    })
+    .describe("what a machine runs, and what is declared for it"),
+);
+
 export const inventoryEntry = component<InventoryEntry>()(
   "InventoryEntry",
   z.strictObject({ name: z.string(), pool: z.string(), rack: text }).describe("a machine of the inventory"),
@@ -102,6 +116,7 @@ export const machineRow = component<MachineRow>()(
       ...trusted,
       drill: drill.exactOptional(),
       gpus: z.string(),
+      versions: versions.exactOptional(),
       hardware: hardwareRow.exactOptional(),
       want: z.string().exactOptional(),
       asleep: z.literal(true).exactOptional().describe("it is off, and whoever needs it may wake it"),
@@ -220,6 +235,8 @@ export const why = component<Why>()(
       frozen: text,
       attested: text.describe("who stated that it is off, if its BMC cannot report that"),
       drill: drill.exactOptional(),
+      status: status.exactOptional(),
+      versions: versions.exactOptional(),
       refusedBoots: z.array(refusedBoot).describe("who asked to boot as this machine when it was last armed, and was refused"),
       left: z.array(z.string()).describe("what runs have set on it and no run will undo"),
       silent: z.array(z.string()).describe("what did not answer in time and is missing here"),
@@ -227,6 +244,7 @@ export const why = component<Why>()(
         .array(
           z.strictObject({
             summary: runSummary,
+            ...story,
             verdicts: z.array(verdict),
             act: z.strictObject({ step: z.string(), verb: verb.exactOptional(), at: timestamp }).exactOptional(),
             ended: text,

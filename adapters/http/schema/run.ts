@@ -1,5 +1,6 @@
 import { z } from "zod";
 import type { ActVerb, Obligation, RunOutcome, RunSummary, Switched, Verdict } from "#events";
+import type { RunCause } from "../../operator/port.ts";
 import { component } from "./component.ts";
 
 /** A time as in every response: ISO 8601, in UTC. */
@@ -107,3 +108,22 @@ export const runSummary = component<RunSummary>()(
     })
     .describe("one function's work on one event"),
 );
+
+const cause = component<RunCause>()(
+  "RunCause",
+  z
+    .strictObject({
+      is: z.enum(["person", "lightsout", "program", "run"]),
+      by: z.string().describe("who began it all, also if another run started this one"),
+      reason: z.string().exactOptional().describe("the reason that was given with the event"),
+      parent: z.string().exactOptional().describe("the run that started it"),
+      text: z.string().describe("for people; with the cause of the parent"),
+    })
+    .describe("who or what started a run"),
+);
+
+/** The fields that tell a run's story. */
+export const story = {
+  cause: cause.exactOptional(),
+  says: z.string().exactOptional().describe("one sentence on what it does or how it ended"),
+};

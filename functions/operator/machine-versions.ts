@@ -1,0 +1,41 @@
+import type { MachineStatus, MachineVersions, RunningVersion } from "#adapters/operator/port.ts";
+import { encodeToken, type RuntimeContext, talosVersionIn } from "#events";
+import type { Ports } from "../define.ts";
+import { type Learned, learnedKey } from "../fleet/records.ts";
+import type { MachineFacts } from "../fleet/status.ts";
+
+export type VersionsOf = (facts: Pick<MachineFacts, "machine" | "node">, status: MachineStatus) => MachineVersions;
+
+/** What the watcher of Talos has last noted of a machine. */
+type Seen = { readonly boot?: { readonly version: string } };
+
+const versionOf = (running: string | undefined, declared: string | undefined): RunningVersion =>
+  running && declared ? { running, declared } : running ? { running } : declared ? { declared } : {};
+
+const differs = (name: string, { declared, running }: RunningVersion): string | undefined =>
+  running && declared && running !== declared ? `${name} ${running}, but ${declared} is declared` : undefined;
+
+/** Returns a function that looks up a machine's versions in the fleet picture. It asks no device and no API. */
+export async function readVersions(sources: {
+  readonly runtime: Pick<RuntimeContext, "picture">;
+  readonly ports: Pick<Ports, "configs">;
+}): Promise<VersionsOf> {
+  const { picture } = sources.runtime;
+  const { configs } = sources.ports;
+  const [seen, learned] = await Promise.all([picture.records<Seen>("seen"), picture.records<Learned>("capacity")]);
+  const declaredFor = configs.versions ?? ((name: string) => (configs.has(name) ? configs.declared(name) : undefined));
+  return ({ machine: { name }, node }, status) => {
+    const serves = status.node === "ready";
+    const sleep = serves ? undefined : learned.get(learnedKey(name))?.value.sleep;
+    // A Node that does not report may have booted another system since, and then Talos knows better.
+    const booted = () => sleep?.system?.version ?? seen.get(encodeToken(name))?.value.boot?.version;
+    const onNode = talosVersionIn(node?.osImage || sleep?.osImage);
+    const declared = declaredFor(name);
+    const talos = versionOf(serves ? (onNode ?? booted()) : (booted() ?? onNode), declared?.version);
+    const kubernetes = versionOf(node?.kubeletVersion || sleep?.kubelet, declared?.kubernetes);
+    const [one, other] = [differs("Talos", talos), differs("Kubernetes", kubernetes)];
+    const drift = one && other ? `${one}, and ${other}` : (one ?? other);
+    const isOld = !serves && !status.states.includes("on") && Boolean(talos.running ?? kubernetes.running);
+    return { talos, kubernetes, ...(isOld && { lastKnown: true }), ...(drift && { drift: `runs ${drift}` }) };
+  };
+}

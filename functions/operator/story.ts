@@ -1,0 +1,148 @@
+import type { RunCause, RunStory } from "#adapters/operator/port.ts";
+import {
+  builtinTypeOf,
+  type CloudEvent,
+  type Entry,
+  isObject,
+  nodeLost,
+  outcomeOfRun,
+  type RunStatus,
+  type RunSummary,
+  type Runs,
+  type RuntimeContext,
+  runOfSource,
+} from "#events";
+
+type Phrases = readonly [doing: string, done: string, notDone: string];
+
+const passive = (done: string): Phrases => [`is being ${done}`, `was ${done}`, `was not ${done}`];
+const recovery: Phrases = ["is being recovered", "was lost, and is back in service", "was not recovered"];
+const gpuRepair: Phrases = ["has its GPUs repaired", "had its GPU faults handled", "was not repaired"];
+
+/** What a function does to its subject. Others, such as a site's own, are told by their id. */
+const phrases: Readonly<Record<string, Phrases>> = {
+  "node-lost": recovery,
+  recover: recovery,
+  "recover-each": passive("recovered, one machine at a time"),
+  "gpu-repair": gpuRepair,
+  "gpu-repair-now": gpuRepair,
+  "gpu-release": passive("opened to GPU pods"),
+  "reboot-request": passive("rebooted for NVSentinel"),
+  "power-cycle": passive("switched off and on"),
+  "power-on": passive("switched on"),
+  "power-off": passive("switched off"),
+  wake: ["is waking", "was woken", "was not woken"],
+  sleep: ["is going to sleep", "went to sleep", "did not go to sleep"],
+  drill: ["is in a drill", "passed its drill", "did not pass its drill"],
+  upgrade: passive("upgraded"),
+  rollout: passive("upgraded"),
+  "kubernetes-upgrade": passive("upgraded"),
+  rebuild: passive("rebuilt"),
+  install: passive("installed"),
+  "scale-up": passive("planned"),
+  "battery-off": passive("shut down to spare a battery"),
+  "battery-back": passive("started after a power failure"),
+  "drift-check": passive("compared with what is declared"),
+  "drift-repair": ["is being set as declared", "was set as declared", "was left as it is"],
+};
+
+const sites: Readonly<Record<string, string>> = { cluster: "The cluster", fleet: "The fleet", capacity: "Capacity" };
+
+const endings: Readonly<Record<Exclude<RunStatus, "ok">, string>> = {
+  failed: "failed",
+  refused: "was refused",
+  observed: "was only observed",
+  denied: "was not approved",
+  cancelled: "was cancelled",
+  superseded: "gave way to another run",
+};
+
+/** What a run does or how it ended, without the details. A run that was cut short may have acted, so nothing is claimed about its machine. */
+export function headlineOf(summary: RunSummary): string {
+  const { function: name, guard, key, status } = summary;
+  const subject = name === "rollout" && key !== "cluster" ? `The pool ${key}` : Object.hasOwn(sites, key) ? sites[key] : key;
+  const phrase = Object.hasOwn(phrases, name) ? phrases[name] : undefined;
+  const say = (index: 0 | 1 | 2, otherwise: string) => (phrase ? `${subject} ${phrase[index]}` : `${name} for ${key} ${otherwise}`);
+  const outcome = outcomeOfRun(summary);
+  if (status === "asking" || status === "parked") return `${name} for ${key} waits for a person`;
+  if (!outcome) return guard !== undefined || status === "queued" ? `${name} for ${key} waits` : say(0, "is running");
+  if (outcome.status !== "ok") return `${name} for ${key} ${endings[outcome.status]}`;
+  return outcome.code === "needless" ? say(2, "had nothing to do") : say(1, "has finished");
+}
+
+/** `headlineOf` with the run's result, or with what holds it up. Reads nothing. */
+export function sentenceOf(summary: RunSummary): string {
+  const { guard, reason, status } = summary;
+  const isHeldUp = guard !== undefined || status === "asking" || status === "parked";
+  const detail = status === "finished" ? outcomeOfRun(summary)?.detail : isHeldUp && reason;
+  return detail ? `${headlineOf(summary)}: ${detail}` : headlineOf(summary);
+}
+
+/** The parts of Lightsout that start runs, by the last part of their events' source. */
+const parts: Readonly<Record<string, string>> = {
+  scaler: "the scaler",
+  autoscaler: "cluster-autoscaler",
+  schedule: "a schedule",
+  ups: "its UPS",
+  gpus: "a GPU fault",
+  bmc: "its BMC",
+  talos: "a change in its Talos",
+  serving: "its kubelet's request for a certificate",
+};
+
+type Trigger = Pick<CloudEvent<unknown>, "type" | "source" | "lsactor" | "lsowner"> & { readonly data?: unknown };
+
+function ownCause(event: Trigger, site: string): RunCause {
+  const { data, lsactor, source, type } = event;
+  const given: unknown = isObject(data) && Reflect.get(data, "reason");
+  const reason = typeof given === "string" && given !== "" ? given : undefined;
+  const cause = (is: RunCause["is"], by: string, what: string): RunCause =>
+    reason === undefined ? { is, by, text: what } : { is, by, reason, text: `${what}: ${reason}` };
+  const isLoss = builtinTypeOf(event) === nodeLost.type;
+  if (lsactor !== undefined) return cause("person", lsactor, `${isLoss ? "reported lost" : "ordered"} by ${lsactor}`);
+  if (!source.startsWith(`lightsout/${site}/`)) {
+    const by = source.replace(/^lightsout\//, "");
+    return cause("program", by, isLoss ? `reported lost by ${by}` : `${type} from ${by}`);
+  }
+  if (isLoss) return cause("lightsout", "Lightsout", "its Node was lost");
+  const part = parts[source.slice(`lightsout/${site}/`.length)];
+  return cause("lightsout", part ?? "Lightsout", `started by ${part ?? `the event ${type}`}`);
+}
+
+/** Runs can start each other without end. */
+const maxParents = 4;
+/** A cause never changes, so a list that is shown again reads no journal. */
+const maxKept = 5000;
+
+/** Returns a function that tells a run's story. It reads the first entry of the run's journal, and those of its parents. */
+export function createStories(
+  { site, store }: Pick<RuntimeContext, "site" | "store">,
+  runs: Pick<Runs, "get">,
+): (summary: RunSummary) => Promise<RunStory> {
+  const causes = new Map<string, RunCause>();
+  const parents = new Map<string, RunSummary | undefined>();
+  const remembered = async <Value>(kept: Map<string, Value>, run: string, find: () => Promise<Value>): Promise<Value> => {
+    const value = kept.get(run) ?? (await find());
+    if (kept.size >= maxKept) kept.clear();
+    kept.set(run, value);
+    return value;
+  };
+
+  async function read({ event, subject }: RunSummary, depth: number): Promise<RunCause> {
+    const [first] = await store.log.read("journal", subject, { limit: 1 });
+    const started = first?.data as Entry | undefined;
+    // The summary outlives the journal, and still knows the event's type and source.
+    const own = ownCause(started?.is === "started" ? started.event : event, site);
+    const id = runOfSource(site, event.source);
+    if (id === undefined) return own;
+    const parent = depth < maxParents ? await remembered(parents, id, () => runs.get(id)) : undefined;
+    const before = parent && (await causeOf(parent, depth + 1));
+    const part = `part of ${parent ? parent.function : "another run"}`;
+    const why = own.reason === undefined || own.reason === parent?.function ? part : `${own.reason}; ${part}`;
+    const origin = before ?? (own.is === "person" ? { by: own.by, text: `ordered by ${own.by}` } : undefined);
+    return { ...own, is: "run", by: origin?.by ?? own.by, parent: id, text: origin ? `${why}, ${origin.text}` : why };
+  }
+  const causeOf = (summary: RunSummary, depth: number): Promise<RunCause> => remembered(causes, summary.run, () => read(summary, depth));
+
+  return async (summary) => ({ cause: await causeOf(summary, 0), says: sentenceOf(summary) });
+}
