@@ -1,3 +1,4 @@
+import { cli } from "./cli.ts";
 import { dashboard } from "./dashboard.ts";
 import { fleet, workers } from "./fleet.ts";
 import { latency } from "./latency.ts";
@@ -11,6 +12,7 @@ import { wake } from "./wake.ts";
 
 /** `npm run bench -- <name>`: figures side by side in one run, ending with one JSON line whose `ratios` hold them. */
 const benches: Readonly<Record<string, () => Promise<Readonly<Record<string, number>>>>> = {
+  cli,
   dashboard,
   fleet,
   latency,
