@@ -1,4 +1,3 @@
-import { readdirSync, readFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { createCli, exitCodes } from "#adapters/cli/mod.ts";
@@ -10,8 +9,7 @@ import { loadFunctions } from "#config/wire/functions.ts";
 import { builtinEvents } from "#events";
 import { createGuards } from "#functions/guards/mod.ts";
 import { createFakeOperator } from "#test/adapters/http/operator.ts";
-
-const root = new URL("../../", import.meta.url);
+import { files, read } from "./pages.ts";
 
 /** The pages in docs/ that have generated parts. */
 export const generatedPages = ["reference.md", "contributing/promises.md"];
@@ -48,28 +46,20 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 
 const code = (text: string) => `\`${text}\``;
 
-/** The tests that hold each promise, by `promise-7`: a test says so in its name. */
+/** The files whose tests hold each promise, by `promise-7`: a test says so in its name. */
 function promises(): Readonly<Record<string, string>> {
-  const files = readdirSync(new URL("test", root), { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".test.ts"));
-  const held = new Map<string, string[]>();
-  for (const file of files.toSorted()) {
-    for (const [, numbers = "", name = ""] of readFileSync(new URL(`test/${file}`, root), "utf8").matchAll(
-      /["`]promise ([\d and]+): (.+?)["`][,:]\s/g,
-    )) {
-      // A test with several cases names the case in brackets at the end.
-      const title = name.replace(/ \([^()]*[$%][^()]*\)$/, "");
-      for (const number of numbers.split(" and ")) held.set(number, [...(held.get(number) ?? []), `- ${title} (${code(`test/${file}`)})`]);
-    }
-  }
-  return Object.fromEntries([...held].map(([number, tests]) => [`promise-${number}`, tests.join("\n")]));
+  const held = new Map<string, Set<string>>();
+  for (const file of files("test/**/*.test.ts"))
+    for (const [, numbers = ""] of read(file).matchAll(/["`]promise ([\d and]+): /g))
+      for (const number of numbers.split(" and ")) held.set(number, (held.get(number) ?? new Set<string>()).add(code(file)));
+  return Object.fromEntries([...held].map(([number, tests]) => [`promise-${number}`, `Tests: ${[...tests].join(", ")}`]));
 }
 
 /** Reads the TSDoc above each declaration, by the declared name. */
 function sentences(folder: string, declaration: RegExp): ReadonlyMap<string, string> {
   const found = new Map<string, string>();
-  for (const file of readdirSync(new URL(folder, root)).filter((name) => name.endsWith(".ts"))) {
-    const source = readFileSync(new URL(`${folder}/${file}`, root), "utf8");
-    for (const [, doc = "", name = ""] of source.matchAll(
+  for (const file of files(`${folder}/*.ts`)) {
+    for (const [, doc = "", name = ""] of read(file).matchAll(
       new RegExp(/\/\*\*((?:(?!\*\/)[\s\S])*?)\*\/\n/.source + declaration.source, "g"),
     ))
       found.set(
