@@ -42,6 +42,7 @@ export { createGpuRecords, faultsOfGpu, gpusKey, isGpuRepair, isGpusKey, maxGpuF
 export type { Hardware, HardwareSeen, PartFault, PartHealth, PartKind } from "./hardware-seen.ts";
 export { hardwareKey, partKinds, worstHealth } from "./hardware-seen.ts";
 export { cut, harmless, harmlessJson } from "./harmless.ts";
+export { healthKey, isHealthKey } from "./health-key.ts";
 export {
   compareIdentity,
   type Identity,

@@ -27,6 +27,7 @@ import type {
 import { LightsoutError } from "#events";
 import type { OldPorts } from "./compat/deprecated.ts";
 import { withOldResult } from "./compat/old-result.ts";
+import type { Diagnoses } from "./diagnosis/port.ts";
 import type { ChildRuns } from "./fleet/child-runs.ts";
 import type { Drills } from "./fleet/drills.ts";
 import type { History } from "./fleet/history.ts";
@@ -61,6 +62,7 @@ export interface Ports {
   readonly drills: Drills;
   readonly restrictions: MachineRestrictions;
   readonly history: History;
+  readonly diagnoses: Diagnoses;
   readonly gpus: Gpus;
   readonly gpuRepairs: GpuRepairs;
   readonly capacity: Capacity;
@@ -91,6 +93,7 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
   drills: true,
   restrictions: true,
   history: true,
+  diagnoses: true,
   gpus: true,
   gpuRepairs: true,
   capacity: true,

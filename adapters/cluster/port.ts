@@ -158,6 +158,10 @@ export interface NodeView {
   /** The Ready condition; `missing` when the Node has none yet. */
   readonly ready: "true" | "false" | "unknown" | "missing";
   readonly readyReason?: string;
+  /** The message of a Ready condition that is False, such as `container runtime is down`. */
+  readonly readyMessage?: string;
+  /** Its other conditions that are True, such as `DiskPressure`, without those in `gpuReports`. */
+  readonly conditions?: readonly NodeCondition[];
   /** When the Ready condition last changed, by the API server's clock. All workers see the same value. */
   readonly readySince?: string;
   readonly controlPlane: boolean;
@@ -179,6 +183,15 @@ export interface NodeView {
   readonly leaseRenewed?: string;
   readonly leaseSeconds?: number;
   readonly addresses: readonly string[];
+}
+
+/** A condition of a Node, from its kubelet or from a program such as node-problem-detector. */
+export interface NodeCondition {
+  readonly type: string;
+  readonly reason?: string;
+  readonly message?: string;
+  /** When it became True, by the clock of its writer. */
+  readonly since?: string;
 }
 
 /** A fault of a GPU as a program in the cluster reports it. */

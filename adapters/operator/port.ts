@@ -11,6 +11,7 @@ import type { RunStory } from "./story.ts";
 export type * from "./audit.ts";
 export type * from "./capacity.ts";
 export type * from "./console.ts";
+export * from "./diagnosis.ts";
 export type * from "./figures.ts";
 export type * from "./gpus.ts";
 export type * from "./hardware.ts";

@@ -1,4 +1,5 @@
 import type { Obligation } from "#events";
+import type { Diagnosis } from "./diagnosis.ts";
 
 /** All that can hold for a machine, the most important first. This order is the only ranking of states. */
 export const statusStates = [
@@ -52,6 +53,8 @@ export interface MachineStatus {
   readonly node: (typeof nodeStates)[number];
   /** What earlier runs left on it and no run will undo. */
   readonly left: readonly Obligation["kind"][];
+  /** Why it does not serve. Absent if it serves, is meant to be off, or the cluster does not answer. */
+  readonly diagnosis?: Diagnosis;
 }
 
 /** The words of an interface. It need not have one for every state. */

@@ -37,6 +37,17 @@ export interface MachineStatus {
   readonly unmet: readonly { readonly name: string; readonly reason: string }[];
 }
 
+/** A service of Talos, such as `kubelet`, `cri`, or `ext-nvidia-persistenced` of an extension. */
+export interface TalosService {
+  readonly name: string;
+  /** As Talos names it: `Initialized`, `Starting`, `Waiting`, `Preparing`, `Running`, `Stopping`, `Finished`, `Failed` or `Skipped`. */
+  readonly state: string;
+  /** Absent if it has no health check, or that has not run yet. */
+  readonly healthy?: boolean;
+  /** Its last event. */
+  readonly message?: string;
+}
+
 /** SMBIOS values as Talos reads them, with the uuid in lower case. Empty values are left out. */
 export interface SystemInformation {
   readonly uuid?: string;

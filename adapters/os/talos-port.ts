@@ -11,6 +11,7 @@ import type {
   TalosMember,
   TalosNode,
   TalosPresence,
+  TalosService,
   TalosVersion,
 } from "./talos-facts.ts";
 
@@ -60,6 +61,7 @@ export interface Talos {
   extensions(signal?: AbortSignal): Promise<readonly Extension[]>;
   /** Check stage and ready together: most stages always report "ready". */
   status(signal?: AbortSignal): Promise<MachineStatus>;
+  services?(signal?: AbortSignal): Promise<readonly TalosService[]>;
   /** True until the boot after an upgrade is confirmed. If the machine fails before that, it boots the old version again. */
   upgradePending(signal?: AbortSignal): Promise<boolean>;
   system(signal?: AbortSignal): Promise<SystemInformation>;

@@ -23,6 +23,7 @@ import {
 } from "#events";
 import { oldPortsOf } from "#functions/compat/deprecated.ts";
 import type { Ports } from "#functions/define.ts";
+import { createDiagnoses } from "#functions/diagnosis/diagnoses.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
@@ -43,7 +44,7 @@ import { retentionOf } from "./stores.ts";
 /** Ports to external systems. The others are created from the configuration and the store. */
 type WorldPorts = Omit<
   Ports,
-  "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "gpus" | "gpuRepairs" | "capacity" | "policy"
+  "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "diagnoses" | "gpus" | "gpuRepairs" | "capacity" | "policy"
 >;
 
 export interface SiteWorker {
@@ -95,7 +96,11 @@ export function createSiteWorker(
     gpuRepairs: createGpuRepairs(store),
     policy: policyOf(config),
   };
-  const ports: Ports = { ...others, capacity: createCapacity({ runtime, ports: others, stopFile: stopped }, { needsDrills: drills }) };
+  const ports: Ports = {
+    ...others,
+    diagnoses: createDiagnoses({ runtime, ports: others }),
+    capacity: createCapacity({ runtime, ports: others, stopFile: stopped }, { needsDrills: drills }),
+  };
 
   const storm = stormLimits(config);
   const guardsOver: SiteWorker["guardsOver"] = (sources) => createGuards({ stopFile: stopped, ...sources, storm, drills });

@@ -8,6 +8,7 @@ import {
   createRuns,
   encodeToken,
   gpusKey,
+  healthKey,
   type Incident,
   type LedgerEntry,
   latestPower,
@@ -20,6 +21,7 @@ import {
   settingsOf,
 } from "#events";
 import type { Ports } from "../define.ts";
+import type { HealthRecord } from "../rules/diagnosis-facts.ts";
 import { annotationText } from "../rules/holds.ts";
 import { waitsForPerson } from "./fleet.ts";
 import { readPhases } from "./read-fleet.ts";
@@ -35,7 +37,13 @@ interface Known {
 
 /** Reads the fleet picture once, and returns a function that looks up the facts of a machine. It asks no device and no API. */
 export async function readFacts(
-  { ports, runtime }: { readonly runtime: RuntimeContext; readonly ports: Ports },
+  {
+    ports,
+    runtime,
+  }: {
+    readonly runtime: Pick<RuntimeContext, "clock" | "picture" | "site" | "specs">;
+    readonly ports: Omit<Ports, "capacity" | "diagnoses">;
+  },
   known: Known,
 ): Promise<(machine: Machine) => MachineFacts> {
   const { clock, picture, site, specs } = runtime;
@@ -86,6 +94,7 @@ export async function readFacts(
       phase: phaseOf(machine),
       left: marksLeft(node, entry, claims.get(key)?.value, site),
       gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
+      health: seen.get(healthKey(name))?.value as HealthRecord | undefined,
     };
   };
 }

@@ -14,6 +14,8 @@ import {
   type PowerSeen,
   type RunSummary,
 } from "#events";
+import { diagnose } from "../rules/diagnosis.ts";
+import type { HealthRecord, Symptoms } from "../rules/diagnosis-facts.ts";
 import { judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
@@ -38,6 +40,8 @@ export interface MachineFacts {
   readonly phase: MachineState | undefined;
   readonly left: readonly Mark[];
   readonly gpus: MachineGpus | undefined;
+  /** What is remembered of its troubles. */
+  readonly health?: HealthRecord | undefined;
 }
 
 /** Derives the status of a machine. Reads nothing. */
@@ -46,7 +50,20 @@ export function statusOf(facts: MachineFacts): MachineStatus {
   const seen = { power, node: nodeOf(facts, power) };
   const states: StatusState[] = [];
   for (const { holds, state } of ranked) if (holds(facts, seen)) states.push(state);
-  return { state: states[0] ?? "unknown", states, power, node: seen.node, left: facts.left.map(({ kind }) => kind) };
+  const status = { state: states[0] ?? "unknown", states, power, node: seen.node, left: facts.left.map(({ kind }) => kind) };
+  const diagnosis = facts.health?.trouble && shouldServe(facts) ? diagnose(symptomsOf(facts)) : undefined;
+  return diagnosis ? { ...status, diagnosis } : status;
+}
+
+/** Whether nobody has ordered it off, and it does not sleep. */
+export const shouldServe = (facts: MachineFacts): boolean => facts.entry.want !== "off" && !sleeps(facts);
+
+/** What the rules of diagnoses see of a machine. */
+export function symptomsOf(facts: MachineFacts): Symptoms {
+  const { cluster, health, machine, node, now } = facts;
+  const power = powerOf(facts);
+  const seen = { power, node: nodeOf(facts, power) };
+  return { now, machine, cluster, node, seen, record: health, hasGpuDevices: hasGpuDevices(facts), isLost: isLost(facts, seen) };
 }
 
 type Rule = (facts: MachineFacts, seen: Pick<MachineStatus, "node" | "power">) => boolean;

@@ -237,6 +237,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     shed: createShed(createMemoryStore({ clock }), () => clock.now()),
     childRuns: noChildRuns,
     capacity: noCapacity(clock),
+    diagnoses: { of: async () => undefined, all: async () => new Map() },
     drills,
     restrictions,
     history,

@@ -14,6 +14,7 @@ import {
 import { createRuns } from "#events/runs.ts";
 import { createSettings } from "#events/settings.ts";
 import type { Ports } from "#functions/define.ts";
+import { createDiagnoses } from "#functions/diagnosis/diagnoses.ts";
 import { createChildRuns } from "#functions/fleet/child-runs.ts";
 import { createDrills } from "#functions/fleet/drills.ts";
 import { createHistory } from "#functions/fleet/history.ts";
@@ -79,7 +80,11 @@ export function assemble(options: {
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };
   const sources = { runtime: base.runtime, ports: others, stopFile };
-  const ports: Ports = { ...others, capacity: createCapacity(sources, { needsDrills: options.drills ?? false }) };
+  const ports: Ports = {
+    ...others,
+    diagnoses: createDiagnoses(sources),
+    capacity: createCapacity(sources, { needsDrills: options.drills ?? false }),
+  };
   const worker = createWorkerOn(base, {
     ports: { ...ports },
     makeSafe: createMakeSafe(ports),

@@ -6,7 +6,7 @@ import { field, items, textAt } from "./json.ts";
 import { follow } from "./watch.ts";
 
 /** The conditions that NVSentinel (github.com/NVIDIA/NVSentinel) sets to True at a fault. */
-const conditionTypes = /^(Gpu\w{1,30}(Watch|Error)|SysLogs(XIDError|SXIDError|GPUFallenOff)|NVSwitchFatalError)$/;
+export const conditionTypes = /^(Gpu\w{1,30}(Watch|Error)|SysLogs(XIDError|SXIDError|GPUFallenOff)|NVSwitchFatalError)$/;
 const actions = new Map<string, GpuReport["asks"]>([
   ["COMPONENT_RESET", "reset"],
   ["RESTART_VM", "reboot"],

@@ -1,5 +1,6 @@
-import { countsGpus, type NodeView } from "../port.ts";
-import { conditionReports } from "./gpu-reports.ts";
+import { cut } from "#events";
+import { countsGpus, type NodeCondition, type NodeView } from "../port.ts";
+import { conditionReports, conditionTypes as gpuConditions } from "./gpu-reports.ts";
 import { entries, field, items, strings, text } from "./json.ts";
 import { quantity } from "./requests.ts";
 
@@ -25,6 +26,10 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
   const condition = readyOf(node);
   const readyReason = text(field(condition, "reason"));
   const readySince = text(field(condition, "lastTransitionTime"));
+  const readyMessage = readiness(condition) === "false" ? text(field(condition, "message")) : undefined;
+  const conditions = items(field(node, "status", "conditions"))
+    .flatMap(trueCondition)
+    .slice(0, maxConditions);
   const taints = items(field(node, "spec", "taints")).flatMap(taintText);
   const cordonedBy = cordonOwner(node);
   const memory = quantity(field(node, "status", "capacity", "memory"));
@@ -40,6 +45,8 @@ export function nodeView(node: unknown, lease: unknown, machineOf: (node: string
     kubeletVersion: info("kubeletVersion"),
     ready: readiness(condition),
     ...(readyReason === undefined ? {} : { readyReason }),
+    ...(readyMessage && { readyMessage: cut(readyMessage, maxMessage) }),
+    ...(conditions.length > 0 && { conditions }),
     ...(readySince === undefined ? {} : { readySince }),
     controlPlane: Object.hasOwn(labels, "node-role.kubernetes.io/control-plane"),
     unschedulable: isUnschedulable(node),
@@ -112,6 +119,16 @@ function readiness(condition: unknown): NodeView["ready"] {
   if (condition === undefined) return "missing";
   const status = field(condition, "status");
   return status === "True" ? "true" : status === "False" ? "false" : "unknown";
+}
+
+/** Views of all Nodes stay in memory. */
+const maxConditions = 16;
+const maxMessage = 500;
+
+function trueCondition(condition: unknown): NodeCondition[] {
+  const [type, reason, message, since] = ["type", "reason", "message", "lastTransitionTime"].map((key) => text(field(condition, key)));
+  if (field(condition, "status") !== "True" || !type || type === "Ready" || gpuConditions.test(type)) return [];
+  return [{ type, ...(reason && { reason }), ...(message && { message: cut(message, maxMessage) }), ...(since && { since }) }];
 }
 
 function taintText(taint: unknown): string[] {

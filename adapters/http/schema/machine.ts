@@ -4,6 +4,7 @@ import { type MachineStatus, nodeStates, statusStates } from "#adapters/operator
 import type { Incident, LedgerEntry } from "#events";
 import type { DrillRow, InventoryEntry, MachineRow, MachineVersions, Objection, PlannedRun, Why } from "../../operator/port.ts";
 import { component } from "./component.ts";
+import { diagnosis } from "./diagnosis.ts";
 import { attentionEntry, refusedBoot } from "./fleet.ts";
 import { hardwareRow } from "./hardware.ts";
 import { obligation, runStatus, runSummary, story, switched, timestamp, verb, verdict } from "./run.ts";
@@ -66,6 +67,7 @@ const status = component<MachineStatus>()(
       power: z.enum(["on", "off", "unknown"]),
       node: z.enum(nodeStates).describe("silent: its kubelet does not report; unknown: the cluster does not answer"),
       left: z.array(obligation.shape.kind).describe("what runs have set on it and no run will undo"),
+      diagnosis: diagnosis.exactOptional(),
     })
     .describe("the status of a machine, from the latest facts about it"),
 );

@@ -1,0 +1,9 @@
+import type { Diagnosis } from "#adapters/operator/port.ts";
+
+/** Why machines that should serve do not. */
+export interface Diagnoses {
+  /** The diagnosis of a machine, from the fleet picture; `undefined` if it serves, or is meant to be off. Asks no device. */
+  of(machine: string): Promise<Diagnosis | undefined>;
+  /** The same for all machines that have one, by name. */
+  all(): Promise<ReadonlyMap<string, Diagnosis>>;
+}

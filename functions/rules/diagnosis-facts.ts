@@ -1,0 +1,122 @@
+import { keepsGpuPodsOff, type NodeCondition, type NodeView } from "#adapters/cluster/port.ts";
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { MachineStatus } from "#adapters/operator/port.ts";
+import type { MachineStatus as TalosStatus, TalosPresence, TalosService } from "#adapters/os/port.ts";
+import type { LogEntry } from "#adapters/power/port.ts";
+import type { PartFault } from "#events";
+
+// What a diagnosis rests on. Times are milliseconds since the epoch.
+
+/** What the operating system of a machine has answered. */
+export interface OsReading {
+  /** When it first answered like this. */
+  readonly at: number;
+  /** Absent without a talosconfig or an address. */
+  readonly talos?: TalosPresence;
+  readonly status?: TalosStatus;
+  /** Only those that are not well. */
+  readonly services?: readonly TalosService[];
+  /** Why Talos could not be read, although it answers. */
+  readonly unread?: { readonly why: string; readonly isExpired: boolean };
+  /** Which ports answer. Absent if no address is known. */
+  readonly answering?: readonly ("kubelet" | "talos")[];
+  /** Its Node is Ready at these addresses, while its Talos is not found at the one in the inventory. */
+  readonly movedTo?: readonly string[];
+}
+
+/** What the BMC of a machine has answered. */
+export interface BmcReading {
+  readonly at: number;
+  readonly faults: readonly PartFault[];
+  /** The last telling lines of its log, the newest last. */
+  readonly log: readonly LogEntry[];
+}
+
+/** From the first moment at which a machine does not serve, until it has served for a while. */
+export interface Trouble {
+  readonly since: number;
+  /** Set while it does not serve. */
+  readonly downSince?: number;
+  /** Set while it serves again. */
+  readonly servingSince?: number;
+  /** When a new boot was last seen. */
+  readonly bootedAt?: number;
+  /** What its kubelet last gave as the reason for not being Ready. */
+  readonly said?: { readonly at: number; readonly text: string };
+  /** A Ready Node of no machine that has this machine's uuid. */
+  readonly twin?: string;
+  readonly bmc?: BmcReading;
+}
+
+/** What is remembered of a machine. One that has no GPUs and no recent trouble has no record. */
+export interface HealthRecord {
+  readonly machine: string;
+  readonly trouble?: Trouble;
+  readonly os?: OsReading;
+  /** The last boot ids, and when the newest was first seen. */
+  readonly boots?: { readonly ids: readonly string[]; readonly at: number };
+  /** When it stopped serving, and when it restarted, without a run or a hold that explains it. */
+  readonly outages?: readonly number[];
+  readonly restarts?: readonly number[];
+  /** The most GPUs that its Node has offered with this `gpuSetup`. */
+  readonly gpus?: { readonly had: number; readonly setup: string };
+  /** How many cards the DRA driver offers in this boot. */
+  readonly draGpus?: number;
+}
+
+/** All that the rules see of a machine. */
+export interface Symptoms {
+  readonly now: number;
+  readonly machine: Machine;
+  readonly cluster: "answers" | "silent" | "none";
+  readonly node: NodeView | undefined;
+  readonly seen: Pick<MachineStatus, "node" | "power">;
+  readonly record: HealthRecord | undefined;
+  /** Its GPUs are known to be handed out as devices, which a Node does not count. */
+  readonly hasGpuDevices: boolean;
+  readonly isLost: boolean;
+}
+
+/** The labels with which a person changes how many GPUs a Node counts. */
+const setupLabels = ["nvidia.com/mig.config", "nvidia.com/device-plugin.config", "nvidia.com/gpu.workload.config"];
+
+/** Stands for all that a person decides about the number of GPUs. When it changes, the number from before says nothing. */
+export const gpuSetup = (machine: Machine, node: NodeView): string => [machine.gpus, ...setupLabels.map((key) => node.labels[key])].join();
+
+/** How many GPUs a Ready Node offers and should offer, if it offers fewer. One that takes no GPU pods needs none. */
+export function lackOfGpus({ hasGpuDevices, machine, node, record }: Symptoms): { offered: number; expected: number } | undefined {
+  if (node?.ready !== "true" || hasGpuDevices || keepsGpuPodsOff(node)) return undefined;
+  const { allocatable, capacity } = node.gpus;
+  const byDra = capacity === 0 ? (record?.draGpus ?? 0) : 0;
+  const had = byDra === 0 && record?.gpus?.setup === gpuSetup(machine, node) ? record.gpus.had : 0;
+  const [offered, expected] = [allocatable + byDra, Math.max(machine.gpus, capacity, had)];
+  return offered < expected ? { offered, expected } : undefined;
+}
+
+/** The keys of taints that a Node has from its start until an agent on it, or a controller, is ready. */
+const startupKeys =
+  /\/agent-not-ready$|^(node\.cloudprovider\.kubernetes\.io\/uninitialized|node\.cluster\.x-k8s\.io\/uninitialized|node\.kubernetes\.io\/(not-ready|network-unavailable)|karpenter\.sh\/unregistered|cni\.istio\.io\/not-ready)$|^((startup|ignore)-taint\.cluster-autoscaler\.kubernetes\.io|readiness\.k8s\.io)\//;
+
+/** The key of a startup taint that keeps pods off the Node. */
+export function startupTaint(node: NodeView | undefined): string | undefined {
+  for (const taint of node?.taints ?? []) {
+    const [key = ""] = taint.split(/[=:]/, 1);
+    if (startupKeys.test(key) && !taint.endsWith(":PreferNoSchedule")) return key;
+  }
+  return undefined;
+}
+
+/** True is good for some conditions, such as `EtcdIsVoter` or `KernelReady`, and only announces something for others. */
+const badIfTrue = /Pressure$|Unavailable$|Unhealthy$|Problem|Error|Fail|Deadlock|Corrupt|Read[Oo]nly|^Frequent|^XfsShutdown$/;
+
+/** The conditions of a Node that name a problem. Those of a silent kubelet are out of date. */
+export const problemsOf = (node: NodeView | undefined): readonly NodeCondition[] =>
+  node?.conditions?.filter(({ type }) => badIfTrue.test(type) && !/^No[A-Z]/.test(type)) ?? [];
+
+/** Whether the machine fails to serve at this moment. Without a cluster, only its power tells. */
+export function isDown(symptoms: Symptoms): boolean {
+  const { cluster, node, record, seen } = symptoms;
+  if (cluster === "none") return seen.power === "off";
+  if (seen.node !== "ready" || record?.os?.movedTo) return true;
+  return problemsOf(node).length > 0 || lackOfGpus(symptoms) !== undefined || startupTaint(node) !== undefined;
+}

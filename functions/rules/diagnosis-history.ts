@@ -1,0 +1,96 @@
+import { gpuSetup, type HealthRecord, isDown, type Symptoms, type Trouble } from "./diagnosis-facts.ts";
+
+const minuteMs = 60_000;
+
+/** A trouble ends when the machine has served for this long. */
+const settledMs = 30 * minuteMs;
+/** Outages and restarts are counted over this time. */
+const windowMs = 6 * 60 * minuteMs;
+/** So many of them are no accident. */
+const often = { outages: 4, restarts: 3 } as const;
+const maxKept = 50;
+/** Talos knows a boot before the Node does, so an id may be seen again after a newer one. */
+const keptBoots = 4;
+
+/** The times of outages or restarts, if there are too many and they have not stopped: twice their usual gap has not passed without one. */
+export function repeated(record: HealthRecord | undefined, what: keyof typeof often, now: number): readonly number[] | undefined {
+  const times = record?.[what] ?? [];
+  const [first = 0, last = 0] = [times[0], times.at(-1)];
+  if (times.length < often[what]) return undefined;
+  return now - last < Math.max(settledMs, (2 * (last - first)) / (times.length - 1)) ? times : undefined;
+}
+
+/** Whether it flaps or keeps restarting. */
+export const isChronic = (record: HealthRecord | undefined, now: number): boolean =>
+  (repeated(record, "outages", now) ?? repeated(record, "restarts", now)) !== undefined;
+
+const withTime = (times: readonly number[] = [], now: number) => [...times.filter((at) => now - at < windowMs), now].slice(-maxKept);
+
+/** Notes a boot. What the system answered before it says nothing now. */
+export function withBoot(record: HealthRecord, id: string, now: number, isUnasked: boolean): HealthRecord {
+  if (record.boots?.ids.includes(id)) return record;
+  const { draGpus: _, os: _os, trouble, ...rest } = record;
+  const boots = { ids: [...(record.boots?.ids ?? []), id].slice(-keptBoots), at: now };
+  const restarts = isUnasked ? { restarts: withTime(record.restarts, now) } : {};
+  // A restart can be so quick that the Node stays Ready.
+  const troubled = trouble ?? (isUnasked ? { since: now, servingSince: now } : undefined);
+  return { ...rest, boots, ...restarts, ...(troubled && { trouble: { ...troubled, bootedAt: now } }) };
+}
+
+/** Notes how many GPUs its Node offers, if that is more than ever. */
+export function withGpus(record: HealthRecord, { machine, node }: Symptoms): HealthRecord {
+  if (node?.ready !== "true" || (node.gpus.allocatable === 0 && !record.gpus)) return record;
+  const setup = gpuSetup(machine, node);
+  if (record.gpus?.setup === setup)
+    return node.gpus.allocatable > record.gpus.had ? { ...record, gpus: { had: node.gpus.allocatable, setup } } : record;
+  // The Node may still show the number from before the change.
+  return { ...record, gpus: { had: 0, setup } };
+}
+
+/**
+ * Notes whether the machine serves.
+ *
+ * @param seen `isUnasked`: it has served until now, and no run or hold explains an outage
+ */
+export function withService(
+  symptoms: Symptoms,
+  record: HealthRecord,
+  seen: { isUnasked: boolean; twin: string | undefined },
+): HealthRecord {
+  const { node, now } = symptoms;
+  const { trouble } = record;
+  if (!isDown({ ...symptoms, record })) return trouble ? withServing(record, trouble, now) : record;
+  const { servingSince: _, twin: _twin, ...kept }: Trouble = trouble ?? { since: now };
+  const text = node?.ready === "false" ? (node.readyMessage ?? node.readyReason) : undefined;
+  const begins = kept.downSince === undefined;
+  const { os, ...rest } = record;
+  return {
+    ...rest,
+    // What it answered before this outage says nothing about it.
+    ...(os && (!begins || os.movedTo) && { os }),
+    ...(begins && seen.isUnasked && { outages: withTime(record.outages, now) }),
+    trouble: {
+      ...kept,
+      downSince: kept.downSince ?? now,
+      // The kubelet's message may hold a duration, which changes all the time.
+      ...(text !== undefined && (kept.said?.at ?? 0) < (kept.downSince ?? now) && { said: { at: now, text } }),
+      ...(seen.twin !== undefined && { twin: seen.twin }),
+    },
+  };
+}
+
+function withServing(record: HealthRecord, trouble: Trouble, now: number): HealthRecord {
+  const { downSince: _, twin: _twin, servingSince = now, ...kept } = trouble;
+  const { os: _os, trouble: _trouble, ...rest } = record;
+  const isOver = now - Math.max(servingSince, kept.bootedAt ?? 0) >= settledMs && !isChronic(record, now);
+  return isOver ? rest : { ...rest, trouble: { ...kept, servingSince } };
+}
+
+/** What stays of a record while its machine is meant to be off. Its next boot is asked for. */
+export function withoutTrouble({ trouble: _, os: _os, boots: _boots, draGpus: _dra, ...rest }: HealthRecord): HealthRecord {
+  return rest;
+}
+
+/** Whether a record holds anything that a later diagnosis needs. */
+export const isWorthKeeping = ({ draGpus, gpus, os, outages = [], restarts = [], trouble }: HealthRecord, now: number): boolean =>
+  (trouble ?? gpus ?? draGpus ?? os?.movedTo) !== undefined || [...outages, ...restarts].some((at) => now - at < windowMs);

@@ -1,0 +1,57 @@
+import type { Diagnosis, DiagnosisCode, Clue, NextStep } from "#adapters/operator/port.ts";
+import { causes, type Finding } from "./diagnosis-causes.ts";
+import { allEvidence } from "./diagnosis-evidence.ts";
+import { isDown, type Symptoms } from "./diagnosis-facts.ts";
+import { isChronic } from "./diagnosis-history.ts";
+
+/** A trouble lasts when the machine has not served for this long, counted from its last boot at the earliest. */
+const lastingMs = 5 * 60_000;
+const maxEvidence = 10;
+
+/** With these causes pods hang in Terminating, even if the kubelet reports. */
+const keepPods: readonly DiagnosisCode[] = ["runtime-down", "kubelet-down", "shutdown-stuck", "drive-failed"];
+
+/** Why a machine that should serve does not; `undefined` if it serves, or nothing can be known. Reads nothing. */
+export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
+  const { cluster, machine, now, record, seen } = symptoms;
+  const trouble = record?.trouble;
+  if (!trouble || cluster === "silent") return undefined;
+  const [down, chronic] = [isDown(symptoms), isChronic(record, now)];
+  const finding = down || chronic ? firstCause(symptoms) : undefined;
+  if (!finding) return undefined;
+  const { code, remedy, subject, summary } = finding;
+  const repeats = code === "flapping" || code === "restarting" || !down;
+  const downSince = trouble.downSince ?? now;
+  const isExamined = record.os !== undefined || seen.power === "off";
+  return {
+    code,
+    ...(subject !== undefined && { subject }),
+    summary,
+    cause: `${machine.name}@${new Date(trouble.since).toISOString()}`,
+    since: new Date(repeats ? trouble.since : downSince).toISOString(),
+    lasting: repeats || (isExamined && now - Math.max(downSince, trouble.bootedAt ?? 0) >= lastingMs),
+    evidence: distinct([...finding.evidence, ...allEvidence(symptoms)]).slice(0, maxEvidence),
+    next: nextStep(finding, symptoms),
+    ...(remedy && { remedy }),
+    podsCanEnd: (seen.node === "ready" || seen.node === "not-ready") && !keepPods.includes(code) && subject !== "KernelDeadlock",
+  };
+}
+
+function firstCause(symptoms: Symptoms): Finding | undefined {
+  for (const rule of causes) {
+    const finding = rule(symptoms);
+    if (finding) return finding;
+  }
+  return undefined;
+}
+
+const distinct = (all: readonly Clue[]): Clue[] => all.filter((one, at) => all.findIndex(({ text }) => text === one.text) === at);
+
+function nextStep({ code, hands, remedy }: Finding, { isLost, machine }: Symptoms): NextStep {
+  const { bmc, mains, name } = machine;
+  const isSwitched = (bmc ?? mains) !== undefined;
+  if (code === "off" && isSwitched) return { command: `lightsout power on ${name}` };
+  if (code === "silent" && isLost && isSwitched) return { command: `lightsout recover ${name}` };
+  if (code === "shutdown-stuck") return isSwitched ? { command: `lightsout power cycle ${name} --hard` } : { hands };
+  return remedy && remedy.level !== "hands" ? { command: `lightsout repair ${name}` } : { hands };
+}
