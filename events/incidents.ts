@@ -1,5 +1,6 @@
 import { nodeLost, recoveryRequested } from "./catalogue/node.ts";
 import { stableId } from "./define-event.ts";
+import type { RunStatus } from "./journal.ts";
 import { createRecords } from "./records.ts";
 import { type EventStore, encodeToken } from "./store.ts";
 
@@ -18,7 +19,7 @@ export interface Incident {
   /** Set if nobody observed how the machine was lost: the reason to ask a person before anything is done. */
   readonly doubt?: string;
   /** Why the last recovery did not succeed. */
-  readonly last?: { readonly run: string; readonly why: string };
+  readonly last?: { readonly run: string; readonly why: string; readonly status?: RunStatus };
   /**
    * Set if a person has ended the recovery. No other recovery starts until a person wants the machine back. A closed incident has it if the
    * recovery was ended before anybody saw that the machine was lost.

@@ -9,7 +9,7 @@ import { type EventStore, encodeToken } from "./store.ts";
 export interface LedgerEntry extends DesiredPower {
   readonly machine: string;
   /** Set while the machine must be left alone, until a person releases it. */
-  readonly quarantine?: { readonly reason: string; readonly run: string; readonly since: string };
+  readonly quarantine?: { readonly reason: string; readonly run: string; readonly since: string; readonly after?: QuarantineCause };
   /**
    * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines
    * would start a second cluster. So it is kept off until it is reinstalled, or a person has started it and it is a member of etcd.
@@ -42,6 +42,9 @@ export interface LedgerEntry extends DesiredPower {
   /** An act with an unknown outcome. The next run on the machine waits this long before it does anything. */
   readonly unsettled?: { readonly run: string; readonly verb: ActVerb; readonly settleMs: number };
 }
+
+/** `guard`: a guard has asked for it. `os-restart`: the run last told the operating system to go down, and has not touched the power. */
+export type QuarantineCause = "guard" | "os-restart";
 
 /** One ledger, read and written by recovery, scaling and upgrades alike. */
 export interface Ledger {

@@ -1,3 +1,4 @@
+export { type Advice, byHand } from "./attention/advice.ts";
 export { keepAttention, type Source } from "./attention/keeper.ts";
 export type { Attention, AttentionEntry, NewEntry } from "./attention/list.ts";
 export { createAttention } from "./attention/list.ts";

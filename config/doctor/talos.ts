@@ -33,7 +33,7 @@ export async function openTalosFor(
       "its certificate",
       expiresAt,
       options.now,
-      "Make a new one on a control plane: talosctl config new",
+      "Make a new one: talosctl config new while this one is valid, else talosctl gen config --with-secrets --output-types talosconfig",
     );
     const role = roles.includes("os:admin")
       ? ok("role", "os:admin")

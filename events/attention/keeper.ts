@@ -175,6 +175,7 @@ async function readSite(
     ledger,
     incidents: byMachine(incidents, ({ value }) => value.state === "open"),
     power: { get: powerOf },
+    isReady: (machine) => (nodeOf.has(machine) ? nodeOf.get(machine)?.ready === "true" : undefined),
     offOrSilent,
     specs,
     placeOf,

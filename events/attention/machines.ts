@@ -3,6 +3,7 @@ import type { Obligation } from "../journal.ts";
 import { isAsleep, type LedgerEntry, oldEtcdText, switchedOffBy } from "../ledger.ts";
 import type { RunSummary } from "../runs.ts";
 import { builtinTypeOf } from "../shadowing.ts";
+import { adviceForHalfInstalled, adviceForLoss, adviceForMarks, adviceForQuarantine, byHand } from "./advice.ts";
 import { onSinceBackup } from "./restored.ts";
 import { hasBmcAndOutlets, silentBmcs } from "./silent.ts";
 import { byPlace, type Found, isDown, isMissed, isOff, listed, patienceMs, type SiteRecords, severityOfDown } from "./site.ts";
@@ -43,7 +44,8 @@ const isStoppedMidway = ({ function: name, obligations = [], status }: RunSummar
   (status === "parked" || (status === "asking" && obligations.length > 0)) && specs.some(({ aim, id }) => id === name && aim !== undefined);
 
 const quarantined = (site: SiteRecords): Found[] =>
-  [...site.ledger.values()].flatMap(({ machine, quarantine }) => {
+  [...site.ledger.values()].flatMap((entry) => {
+    const { machine, quarantine } = entry;
     if (!quarantine) return [];
     if (!site.placeOf(machine)) return removedDuringRun(machine, quarantine, site);
     return {
@@ -51,7 +53,7 @@ const quarantined = (site: SiteRecords): Found[] =>
       severity: isMissed(machine, site) ? "urgent" : "normal",
       what: `${machine} is quarantined until somebody releases it: ${quarantine.reason}`,
       machines: [machine],
-      commands: [`lightsout why ${machine}`, `lightsout release ${machine}`],
+      ...adviceForQuarantine(entry, site),
       since: quarantine.since,
     };
   });
@@ -66,7 +68,12 @@ const withOldEtcd = (site: SiteRecords): Found[] =>
       what: `${machine} ${isOn ? "is on, but should be off" : "is kept off"}: ${oldEtcdText(oldEtcd)}`,
       why: "If the restore has succeeded, rebuild it. If not, it may have the only good data: confirm that it may start",
       machines: [machine],
-      commands: [`lightsout rebuild ${machine}`, `lightsout power on ${machine} --confirm ${machine}`],
+      ...byHand(
+        "Check whether the restored cluster has its data",
+        machine,
+        `lightsout rebuild ${machine}`,
+        `lightsout power on ${machine} --confirm ${machine}`,
+      ),
     };
   });
 
@@ -91,7 +98,8 @@ function removedDuringRun(
       what: `${machine} was removed from lightsout.yaml while a run was working on it: check whether it is off`,
       why: reason,
       machines: [machine],
-      commands: [...marks.map(({ undo }) => undo), `lightsout show ${run}`],
+      hands: `Switch ${machine} on if it is off and should serve, or write it in lightsout.yaml again`,
+      commands: [`lightsout show ${run}`, ...marks.map(({ undo }) => undo)],
       since,
     },
   ];
@@ -107,9 +115,9 @@ function removedAsleep({ ledger, now, placeOf }: SiteRecords): Found[] {
     .map(({ machine }) => machine);
   if (machines.length === 0) return [];
   const what = `Nothing wakes sleepers that were removed from lightsout.yaml: ${listed(machines)}`;
-  const why = "Write each in the file again, and wake or retire it before you remove it";
-  const commands = [`lightsout wake ${machines[0]}`, `lightsout retire ${machines[0]}`];
-  return [{ id: "removed-asleep", severity: "news", what, why, machines, commands }];
+  const hands = "Write each in the file again, and wake or retire it before you remove it";
+  const commands = ["lightsout config check", `lightsout wake ${machines[0]}`, `lightsout retire ${machines[0]}`];
+  return [{ id: "removed-asleep", severity: "news", what, hands, machines, commands }];
 }
 
 /**
@@ -153,17 +161,15 @@ const marked = (site: SiteRecords): Found[] =>
     const bmcLacksMains = obligations.some(({ kind }) => kind === "no-mains") && hasBmcAndOutlets(machine, site);
     if (want === "off" && !bmcLacksMains) return [];
     const half = obligations.find(({ kind }) => kind === "half-installed");
-    // Only a restart shows which version the machine starts.
-    const restart = site.placeOf(machine)?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`;
-    const has = (mark: Obligation["kind"]) => obligations.some(({ kind }) => kind === mark);
-    const remedy = has("pending-upgrade") ? restart : `lightsout ${has("no-gpu-pods") ? "gpus repair" : "power on"} ${machine}`;
+    const advice = adviceForMarks(machine, obligations, site);
     return {
       id: `left/${machine}`,
       severity: half || (bmcLacksMains && want !== "off") ? "urgent" : "normal",
       what: `${machine} is still ${obligations.map(({ kind }) => markTexts[kind]).join(", ")}`,
       why: `Run ${run} left it like this`,
       machines: [machine],
-      commands: [...(half ? [half.undo] : new Set([remedy, ...obligations.map(({ undo }) => undo)])), `lightsout show ${run}`],
+      ...advice,
+      commands: [...advice.commands, `lightsout show ${run}`],
     };
   });
 
@@ -180,14 +186,10 @@ const halfInstalled = (site: SiteRecords): Found[] =>
       severity: "urgent" as const,
       what: `${machine} is still half installed, and a restart may not bring it back`,
       machines: [machine],
-      commands: [half.undo, `lightsout why ${machine}`],
+      ...adviceForHalfInstalled(half),
       afterMs: patienceMs,
     };
   });
-
-/** Whether there is a hold on exactly this machine. A hold on its pool or its rack covers other machines too. */
-const isHeldAlone = (machine: string, { holds }: SiteRecords): boolean =>
-  holds.some(({ name, scope }) => scope === "machine" && name === machine);
 
 function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): Found[] {
   const off = site.offOrSilent
@@ -203,13 +205,10 @@ function foundOff(site: SiteRecords, unattended: (machine: string) => boolean): 
     severity: severityOfDown(found.machines, site),
     what: `${who} off: a Lightsout run switched ${found.machines.length === 1 ? "it" : "them"} off and has ended`,
     why: `${machine}: ${run.function} (run ${run.run})`,
-    commands: [
-      // With trust `observe`, Lightsout does not even carry out what a person requests.
-      ...(run.ended === "observed" ? [`lightsout trust ${machine} ask`] : []),
-      `lightsout power on ${machine}`,
-      `lightsout power off ${machine}`,
-      `lightsout show ${run.run}`,
-    ],
+    // With trust `observe`, Lightsout does not even carry out what a person requests.
+    ...(run.ended === "observed"
+      ? byHand(`Switch ${machine} on: its trust is observe`, machine, `lightsout trust ${machine} ask`, `lightsout power on ${machine}`)
+      : { commands: [`lightsout power on ${machine}`, `lightsout power off ${machine}`, `lightsout show ${run.run}`] }),
   }));
   const theirs = byPlace("off", "pdu:", byOthers, site.placeOf).map(({ first: { machine, unproven }, who, ...found }) => ({
     ...found,
@@ -227,13 +226,13 @@ function lost(site: SiteRecords, unattended: (machine: string) => boolean): Foun
   const gone = [...site.incidents.values()]
     // If a person ended the recovery, people know about the loss. But a machine that is off stays listed, and so does one that may be.
     .filter(({ ended, machine }) => (!ended || mayBeOff(machine)) && unattended(machine) && !isOff(machine, site))
-    .map(({ last, machine, openedAt, reason }) => ({ machine, last, reason, since: new Date(openedAt).toISOString() }));
-  return byPlace("lost", "switch:", gone, site.placeOf).map(({ first: { last, machine, reason }, who, ...found }) => ({
+    .map((incident) => ({ ...incident, since: new Date(incident.openedAt).toISOString() }));
+  return byPlace("lost", "switch:", gone, site.placeOf).map(({ first, who, ...found }) => ({
     ...found,
     severity: severityOfDown(found.machines, site),
     what: `${who} lost, and nothing is being done about it`,
-    why: last ? `${machine}: ${last.why}` : reason,
-    commands: [`lightsout why ${machine}`, recoveryCommand(machine, site)],
+    why: first.last ? `${first.machine}: ${first.last.why}` : first.reason,
+    ...adviceForLoss(first, site),
     afterMs: patienceMs,
   }));
 }
@@ -254,13 +253,4 @@ export function lostControlPlanes(site: SiteRecords, others: readonly Found[]): 
       afterMs: 2 * 60_000,
     };
   });
-}
-
-/** The command that leads to the recovery of a lost machine. */
-function recoveryCommand(machine: string, site: SiteRecords): string {
-  if (isHeldAlone(machine, site)) return `lightsout release ${machine}`;
-  // Without a BMC or outlets, a person has to cut the power and attest that the machine is off.
-  const { bmc, mains } = site.placeOf(machine) ?? {};
-  if (!bmc && !mains) return `lightsout attest ${machine} off --reason "its cord is pulled"`;
-  return `lightsout recover ${machine}`;
 }

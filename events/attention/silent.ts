@@ -38,6 +38,7 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
   // Several BMCs that fall silent together have lost their network, and cutting their mains does not help.
   const revive = ([machine, other]: readonly string[]) =>
     machine !== undefined && other === undefined && hasBmcAndOutlets(machine, site) ? [`lightsout revive ${machine}`] : [];
+  const checkCables = ({ length }: readonly string[]) => `Check the network and the power of ${length === 1 ? its : their}`;
   return [
     ...byPlace(`${id}-lost`, "switch:", stuck, site.placeOf).map(({ first: { why }, who, ...found }) => {
       const run = recoveryOf(found.machines);
@@ -46,6 +47,7 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
         severity: severityOfDown(found.machines, site),
         what: `${who} down and cannot be brought back: no answer from ${found.machines.length === 1 ? its : their}`,
         why: run ? `${why}. ${run.function} of ${run.key} (run ${run.run}) waits for it` : why,
+        ...(revive(found.machines).length === 0 && { hands: checkCables(found.machines) }),
         commands: [...revive(found.machines), `lightsout why ${found.machines[0]}`, "lightsout doctor"],
         afterMs: patienceMs,
       };
@@ -55,6 +57,7 @@ function unanswered(id: string, silent: readonly Silent[], site: SiteRecords, [i
       severity: "normal" as const,
       what: `${who} out of reach: no answer from ${found.machines.length === 1 ? its : their}`,
       why,
+      hands: checkCables(found.machines),
       commands: ["lightsout doctor", ...revive(found.machines)],
       afterMs: patienceMs,
     })),
@@ -69,6 +72,7 @@ function failedRevivalEntry({ machine, since, why }: Silent, site: SiteRecords):
     what: `The BMC of ${machine} needs a person on site: it does not answer, although run ${run} has cut its mains`,
     why,
     machines: [machine],
+    hands: `Check the network cable and the cords of ${machine}, or have its BMC replaced`,
     commands: [`lightsout show ${run}`, "lightsout doctor"],
     since,
     // A BMC needs minutes to start.

@@ -34,6 +34,8 @@ export interface SiteRecords {
   readonly ledger: ReadonlyMap<string, LedgerEntry>;
   readonly incidents: ReadonlyMap<string, Incident>;
   readonly power: Pick<ReadonlyMap<string, PowerSeen>, "get">;
+  /** Whether its Node was last seen Ready; `undefined` if none was seen. */
+  readonly isReady: (machine: string) => boolean | undefined;
   /** The machines that were last seen off, or whose BMC does not answer. */
   readonly offOrSilent: readonly PowerSeen[];
   readonly freeze: { readonly reason: string; readonly by: string; readonly since: string } | undefined;

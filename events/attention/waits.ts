@@ -4,6 +4,7 @@ import { reviveRequested } from "../catalogue/power.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
+import { byHand } from "./advice.ts";
 import type { AttentionEntry } from "./list.ts";
 import { type Found, isDown, isMissed, listed, patienceMs, type SiteRecords } from "./site.ts";
 
@@ -91,7 +92,8 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
     case "parked": {
       const decisions = ["happened", "did-not-happen", "abandon"].map((word) => `lightsout resume ${run} ${word}`);
       const what = `${nameOf(root)} waits for a person to check: ${reason}`;
-      return [{ ...about, ...also, run, what, commands: [show, ...decisions] }];
+      const hands = `Find out on ${root.key} whether the step "${root.step}" has happened, and tell the run`;
+      return [{ ...about, ...also, run, what, hands, commands: [show, ...decisions] }];
     }
     case "behind": {
       const what = `${listed(others)} ${others.length === 1 ? "waits" : "wait"} for the end of ${nameOf(root)}`;
@@ -107,10 +109,15 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = id.startsWith("held/budget");
       const isForPerson = spent || id === "held/gpu-storm";
-      const next = isForPerson
-        ? [orderInstead(builtinTypeOf(root.event), root.key)]
-        : machines.slice(0, 1).map((one) => `lightsout why ${one}`);
-      return [{ ...about, ...why, what, commands: [...next, cancel], afterMs: isForPerson ? 0 : patienceMs }];
+      const advice = isForPerson
+        ? byHand(
+            "Find out why machines fail so often, before you order one more restart",
+            root.key,
+            orderInstead(builtinTypeOf(root.event), root.key),
+            cancel,
+          )
+        : { commands: [...machines.slice(0, 1).map((one) => `lightsout why ${one}`), cancel] };
+      return [{ ...about, ...why, what, ...advice, afterMs: isForPerson ? 0 : patienceMs }];
     }
     default:
       // For a freeze or a hold, `ofFreezeAndHolds` lists the runs that wait.
@@ -142,7 +149,13 @@ function ofFreezeAndHolds(waits: ReadonlyMap<string, Wait>, site: SiteRecords): 
   return [
     ...(freeze ? entriesFor("freeze", freeze, isOwn ? Number.NEGATIVE_INFINITY : freezeMs) : []).map((found) => {
       const severity = isOwn ? "urgent" : found.severity;
-      return { ...found, severity, what: `${freeze?.by} has frozen everything: ${freeze?.reason}`, commands: ["lightsout unfreeze"] };
+      const advice = isOwn
+        ? {
+            hands: "Check that every BMC and outlet in lightsout.yaml belongs to its machine",
+            commands: ["lightsout doctor", "lightsout unfreeze"],
+          }
+        : { commands: ["lightsout unfreeze"] };
+      return { ...found, severity, what: `${freeze?.by} has frozen everything: ${freeze?.reason}`, ...advice };
     }),
     ...holds.flatMap((hold) => {
       const whom = hold.scope === "machine" ? hold.name : `${hold.scope} ${hold.name}`;

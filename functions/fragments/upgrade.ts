@@ -2,6 +2,7 @@ import { DeviceError, explain, RefusedError, type Step, TerminalError, upgradeRo
 import type { Ports } from "../define.ts";
 import type { Sleep } from "../fleet/records.ts";
 import { upgradeObstacle } from "../rules/upgrade-path.ts";
+import { nodeIfReachable } from "./restarted.ts";
 import { untilItServes } from "./service.ts";
 import { type Running, runningNow } from "./talos.ts";
 
@@ -91,7 +92,7 @@ export async function requireFit(
     );
   }
   if (now.stage !== "running" || !now.ready)
-    refuse(`its Talos is ${now.stage}${now.ready ? "" : ", not ready"}`, `talosctl -n ${machine} health`);
+    refuse(`its Talos is ${now.stage}${now.ready ? "" : ", not ready"}`, `lightsout why ${machine}`);
   if (!sleep && node?.ready !== "true") refuse("its Node is not Ready", `kubectl describe node ${node?.name ?? machine}`);
 }
 
@@ -103,7 +104,7 @@ export interface Started {
 
 /** How an upgrade ended, with what the machine ran and its boot id at that time. */
 export type Outcome = {
-  readonly is: "upgraded" | "rolled-back" | "interrupted" | "wrong-image" | "never-restarted" | "lost";
+  readonly is: "upgraded" | "rolled-back" | "interrupted" | "wrong-image" | "never-restarted" | "moved" | "lost";
   readonly seen: string;
   readonly bootId: string | null;
 };
@@ -144,6 +145,12 @@ async function whyNot(machine: string, before: Running, ports: Upgrading, signal
       .state(signal)
       .then(({ raw }) => `power ${raw}`, explain);
     if (!(error instanceof DeviceError)) throw error;
+    const { address } = ports.inventory.machine(machine);
+    const node = await nodeIfReachable(machine, ports, signal);
+    if (address !== undefined && node?.ready === "true" && node.addresses.length > 0 && !node.addresses.includes(address)) {
+      const seen = `nothing answers at ${address}, but its Node is Ready at ${node.addresses.join(", ")} and runs ${node.osImage}`;
+      return { is: "moved", seen, bootId: node.bootID };
+    }
     return { is: "lost", seen: `${error.message}; ${power}`, bootId: null };
   }
 }
@@ -164,10 +171,12 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
       },
     );
   }
+  const cycle = `lightsout release ${machine}, then lightsout power cycle ${machine} --hard`;
   const hints = {
     "wrong-image": `Compare the schematic in lightsout.yaml with the installer that was pulled: ${target.image}`,
-    "never-restarted": `${target.version} is installed and starts at the next reboot: talosctl -n ${machine} reboot, or rollback`,
-    lost: `Look at its console. It is not power-cycled automatically. To reinstall it: lightsout rebuild ${machine}`,
+    "never-restarted": `${target.version} is installed and starts at the next boot. To end a reboot that hangs: ${cycle}`,
+    moved: `Give it its old address again, or write the new one in lightsout.yaml. Then: lightsout release ${machine}`,
+    lost: `It is not power-cycled automatically. To do that: ${cycle}. If it does not start then, look at its console`,
   } as const;
   throw new TerminalError(`${machine} is not upgraded (${is}): ${seen}. It stays cordoned`, { hint: hints[is] });
 }

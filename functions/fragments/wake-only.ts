@@ -56,7 +56,7 @@ export async function wakeLost(machine: string, run: Step, ports: Pick<Ports, "i
   if (facts.foundOff !== "power-on" || (await step.act("try to wake it", unasked, { attempts: 1 })).result === "left-undone") {
     const ask =
       `${machine} is lost, and Lightsout can only wake it: silence does not prove that it is off, so its volumes stay attached. ` +
-      `If it hangs, switch it off by hand. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;
+      `If it hangs, switch it off by hand. If it is off, somebody may be working on it. Wake it now? To free its volumes instead: lightsout attest ${machine} off --reason "I saw it off"`;
     const question = { ask, plan: { machine }, within: "24h", needless: look, doneWhenOvertaken: true } as const;
     await orBackInService(machine, step, ports, () => step.approve("look at it", question));
     const found = await step.read("see what has become of it", look);

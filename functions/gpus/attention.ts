@@ -36,9 +36,10 @@ function entryOf(id: string, [first, ...more]: readonly Judged[]): Found[] {
       ...{ id, machines, severity: needsRepair(first) ? "normal" : "news" },
       what: `${gpu} of ${listed(machines)}: ${cause}. ${needs[remedy]}${unrepaired}`,
       why: `${why} · ${machine}: ${fault.signs[0]?.text}`,
+      ...(remedy === "replace" && { hands: "Have the card checked or replaced" }),
       commands: [
-        only ? `lightsout gpus ${machine}` : "lightsout gpus --faults",
         ...(restarts ? [`lightsout ${mayRepair ? "gpus repair" : "power cycle"} ${machine}`] : []),
+        only ? `lightsout gpus ${machine}` : "lightsout gpus --faults",
         `lightsout gpus dismiss ${machine}`,
       ],
       ...(restarts && mayRepair && { afterMs: patienceMs }),

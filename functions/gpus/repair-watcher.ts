@@ -192,6 +192,7 @@ export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "g
       what: `GPU ${names} of ${machine} is set aside: ${cards[0]?.lemon?.why}`,
       why: `${machine} takes ${rest}. That ends when the card is replaced, or when somebody releases it`,
       machines: [machine],
+      hands: "Have the card replaced; the report is for its vendor",
       commands: [`lightsout gpus report ${machine}`, `lightsout gpus release ${machine}`],
       since: new Date(cards[0]?.lemon?.at ?? 0).toISOString(),
     };

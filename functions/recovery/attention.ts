@@ -1,5 +1,7 @@
 import { cordonedByUs, isForgotten, type NodeView, type Picture } from "#adapters/cluster/port.ts";
 import {
+  type Advice,
+  byHand,
   byPlace,
   createSeenHealthy,
   type Found,
@@ -157,6 +159,12 @@ export function findInCluster({
     );
   };
   const overlooked = findOverlooked(runtime, placeOf);
+  const adviceFor = (machine: string, remedy: string): Advice => {
+    const { bmc, mains } = placeOf(machine) ?? {};
+    const retire = `lightsout retire ${machine}`;
+    if (!bmc && !mains) return byHand(`Switch ${machine} off and on`, machine, retire);
+    return { commands: [`lightsout ${remedy} ${machine}`, `lightsout why ${machine}`, retire] };
+  };
   const findOverlookedNow = async (picture: Picture) => {
     const { deleted, neverServed } = await overlooked(picture);
     const report = (trouble: string, machines: typeof deleted, what: string, remedy: string) =>
@@ -165,7 +173,7 @@ export function findInCluster({
           ...found,
           severity: "normal",
           what: `${who} ${what}`,
-          commands: [`lightsout why ${machine}`, `lightsout ${remedy} ${machine}`, `lightsout retire ${machine}`],
+          ...adviceFor(machine, remedy),
           afterMs: patienceMs,
         }),
       );
@@ -182,7 +190,8 @@ export function findInCluster({
       if (!last) return [];
       if (last.reachable) return [...(await findCordoned()), ...(await findTainted()), ...(await findOverlookedNow(last))];
       const what = "The cluster's API does not answer: Lightsout cannot see whether machines are lost";
-      return [{ id: "cluster", severity: "urgent", what, machines: [], commands: ["lightsout doctor"], afterMs: patienceMs }];
+      const hands = "Check the control planes, and the network between them and Lightsout";
+      return [{ id: "cluster", severity: "urgent", what, hands, machines: [], commands: ["lightsout doctor"], afterMs: patienceMs }];
     },
   };
 }

@@ -73,6 +73,7 @@ function entryOf({ calm, group }: Storm, outage: Outage, { cooldownMs }: StormLi
         : `Too many machines of ${group} were lost at once: no recovery begins until ${until}`,
     ...(shared.length > 0 ? { why: shared.join("; ") } : {}),
     machines: lost.map(({ name }) => name),
+    ...(until === undefined && { hands: "Check the switches and the power that these machines share" }),
     commands: [
       "lightsout recover",
       ...lost.slice(0, 1).flatMap(({ name }) => [`lightsout recover ${name}`, `lightsout hold ${name} --reason "out of service"`]),

@@ -1,4 +1,4 @@
-import { byPlace, type Found, patienceMs } from "#events";
+import { byHand, byPlace, type Found, patienceMs } from "#events";
 import type { Ports } from "../define.ts";
 import { type Fleet, isAwake, whyNotWoken } from "../fleet/fleet.ts";
 import { isRecent, wornBy } from "../fleet/records.ts";
@@ -22,7 +22,10 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
     const subjects = stopped.shapes ? [`pod ${pod}`] : machines;
     const commands = [...subjects.map((subject) => `lightsout why ${subject}`), `lightsout scale retry ${cause}`];
     const severity = !stopped.shapes && pod !== undefined ? "urgent" : "normal";
-    return [{ id: `demand/${cause}`, severity, what: `No more machines are woken for ${cause}`, why: stopped.why, machines, commands }];
+    const hands = stopped.shapes ? "Find out what the scheduler has against the woken machines" : "Mend what has made the wakes fail";
+    return [
+      { id: `demand/${cause}`, severity, what: `No more machines are woken for ${cause}`, why: stopped.why, hands, machines, commands },
+    ];
   });
   const short = [...pools.values()].flatMap(({ members, name, scale }): Found[] => {
     const [awake, minimum] = [members.filter(isAwake).length, scale.minAt(now)];
@@ -43,7 +46,7 @@ export function findInCapacity(fleet: Fleet, ports: Judging): Found[] {
       ...found,
       severity: "normal",
       what: `${who} meant to sleep, but on and not in service: somebody may be working there`,
-      commands: [`lightsout why ${machine}`, `lightsout power cycle ${machine}`],
+      ...byHand(`Find out whether somebody works on ${machine}`, machine, `lightsout power cycle ${machine}`),
       afterMs: bootMs + patienceMs,
     }),
   );

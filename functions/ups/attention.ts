@@ -46,6 +46,7 @@ export function entriesOfStuck(way: "off" | "back", stuck: readonly Stuck[]): Ne
       what: `${what}: ${listed(machines)}`,
       why: `${first.machine}: ${first.why}`,
       machines,
+      hands: way === "off" ? "Shut them down, or restore mains" : "Look at their consoles, and switch them on",
       commands: [`lightsout why ${first.machine}`],
     },
   ];

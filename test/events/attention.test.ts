@@ -46,7 +46,7 @@ test("a machine that is half installed is listed with its remedy, also while a r
   const [run] = site.runs;
   const waits = { ...run, guard: "budget", obligations: [half] } as SiteRecords["runs"][number];
   expect(entriesOfMachines({ ...site, power: new Map(), offOrSilent: [], runs: [waits] })).toMatchObject([
-    { id: "left/gpu-01", severity: "urgent", commands: ["lightsout rebuild gpu-01", "lightsout why gpu-01"] },
+    { id: "left/gpu-01", severity: "urgent", commands: ["lightsout why gpu-01", "lightsout rebuild gpu-01"] },
   ]);
 });
 

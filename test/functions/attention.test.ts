@@ -62,7 +62,7 @@ test("a machine that was lost before Lightsout saw it healthy is on the list unt
   });
   expect(await rig.entry("before/rack a")).toMatchObject({
     machines: ["gpu-02"],
-    commands: ["lightsout why gpu-02", "lightsout recover gpu-02", "lightsout retire gpu-02"],
+    commands: ["lightsout recover gpu-02", "lightsout why gpu-02", "lightsout retire gpu-02"],
   });
   rig.world.machine("gpu-02").press("off");
   rig.world.machine("gpu-02").press("on", 1000);
@@ -158,7 +158,7 @@ test("a machine whose Node was deleted is on the list until it has a Node again 
   node.exists = false;
   expect(await rig.entry("node/rack a")).toMatchObject({
     what: "gpu-02 is without a Node: somebody deleted it, so Lightsout cannot see whether the machine works",
-    commands: ["lightsout why gpu-02", "lightsout power cycle gpu-02", "lightsout retire gpu-02"],
+    commands: ["lightsout power cycle gpu-02", "lightsout why gpu-02", "lightsout retire gpu-02"],
   });
   node.exists = true;
   await rig.over("node/rack a");

@@ -589,7 +589,7 @@ describe("storms and budgets", () => {
     const [entry, ...others] = await listed();
     expect([entry?.machines.length, others]).toEqual([60, []]);
     expect(entry?.what).toMatch(/60 machines have GPU faults at once \(60 with driver 580.95.05, 60 with Xid 119/);
-    expect(entry?.commands[0]).toMatch(/^lightsout gpus repair gpu-/);
+    expect(entry?.commands[1]).toMatch(/^lightsout gpus repair gpu-/);
     expect(await end(rig.say("gpu-repair-requested", { machine }))).toMatch(/^ok: repaired/);
     expect(world.machines().filter(({ did, node }) => did.reboot > 0 || keepsGpuPodsOff(node))).toEqual([world.machine(machine)]);
   });
@@ -649,7 +649,9 @@ describe("storms and budgets", () => {
     await fail({ xid: 119, curedBy: "reboot" });
     await end(nth());
     await fail({ gpu: 1 });
-    expect(await listed()).toMatchObject([{ id: "held/budget", commands: [`lightsout gpus repair ${machine}`, expect.anything()] }]);
+    expect(await listed()).toMatchObject([
+      { id: "held/budget", commands: ["lightsout why gpu-02", `lightsout gpus repair ${machine}`, expect.anything()] },
+    ]);
     expect([restarts(), state()]).toEqual([{ ...cycledOnce, reboot: 1 }, aside]);
   });
 });

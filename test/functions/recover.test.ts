@@ -94,6 +94,7 @@ test("a storm is one entry on the list of what needs a person, and ends ten minu
   expect(await entries()).toEqual([
     {
       id: "storm/the fleet",
+      hands: "Check the switches and the power that these machines share",
       severity: "urgent",
       what: "4 of 10 machines of the fleet are lost at once: suspect the network, not the machines. No recovery begins",
       why: "4 of them share switch:a, which has 5 machines",

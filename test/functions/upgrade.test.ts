@@ -44,7 +44,7 @@ test("a version that only starts by kexec is detected by a cold restart", async 
   const run = await ask(rig, "gpu-01", { cold: true });
   expect(await rig.ended(run)).toBe("failed");
   expect(await lastOf(rig, run)).toContain("not upgraded (lost)");
-  expect(await lastOf(rig, run)).toContain("lightsout rebuild gpu-01");
+  expect(await lastOf(rig, run)).toContain("lightsout power cycle gpu-01 --hard");
   expect(rig.world.machine("gpu-01").did).toMatchObject({ upgrade: 1, reboot: 1, off: 0, on: 0 });
 });
 

@@ -297,4 +297,11 @@ export const mended: readonly Kept[] = [
     ]),
     wol: true,
   },
+  {
+    ...kept("the question before a wake does not say that somebody may have shut the machine down", shutDownByHand, [
+      happening(600, "types poweroff soon after a start", "worker-2", hours, 11),
+    ]),
+    days: 0.03,
+    wol: true,
+  },
 ];

@@ -162,7 +162,17 @@ const ledgerEntry = component<LedgerEntry>()(
     .strictObject({
       ...desiredPower.shape,
       machine: z.string(),
-      quarantine: z.strictObject({ reason: z.string(), run: z.string(), since: z.string() }).exactOptional(),
+      quarantine: z
+        .strictObject({
+          reason: z.string(),
+          run: z.string(),
+          since: z.string(),
+          after: z
+            .enum(["guard", "os-restart"])
+            .exactOptional()
+            .describe("a guard has asked for it, or a restart through the operating system has failed"),
+        })
+        .exactOptional(),
       oldEtcd: z
         .strictObject({ snapshot: z.string() })
         .exactOptional()
@@ -210,7 +220,10 @@ const incident = component<Incident>()(
       round: z.int(),
       bootID: text,
       doubt: text.describe("why a person is asked before anything is done about it"),
-      last: z.strictObject({ run: z.string(), why: z.string() }).exactOptional().describe("the last recovery, if it did not succeed"),
+      last: z
+        .strictObject({ run: z.string(), why: z.string(), status: runStatus.exactOptional() })
+        .exactOptional()
+        .describe("the last recovery, if it did not succeed"),
       ended: z.strictObject({ why: z.string(), at: z.number() }).exactOptional().describe("a person has ended its recovery"),
       position: z
         .int()

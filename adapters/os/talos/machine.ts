@@ -134,7 +134,7 @@ function checkValidity({ context, validFrom, expiresAt }: Talosconfig, now: numb
   const why = now >= expiresAt ? `expired on ${date(expiresAt)}` : now < validFrom ? `is not valid before ${date(validFrom)}` : undefined;
   if (why === undefined) return;
   throw new LightsoutError("LO_CONFIG", `the certificate in the talosconfig (context ${context}) ${why}`, {
-    hint: "Make a new talosconfig on a control plane, and check the clock of this host",
+    hint: "Check the clock of this host. A new talosconfig needs the cluster's secrets: talosctl gen config --with-secrets --output-types talosconfig",
   });
 }
 

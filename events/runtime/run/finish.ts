@@ -10,7 +10,7 @@ import { encodeToken } from "../../store.ts";
 import { machineOf, type RunName, type RuntimeContext } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
 import { cancelChildren } from "./endings.ts";
-import { needsQuarantine } from "./marks.ts";
+import { needsQuarantine, quarantineCause } from "./marks.ts";
 import { notePower, settleOrder } from "./orders.ts";
 
 /**
@@ -77,6 +77,7 @@ export async function recordLeftovers(
   if (obligations.length === 0 && !intent && !quarantine) return;
   const reason = `${name.function} ended ${status}: ${finished.reason ?? status}`;
   const since = new Date(finished.at).toISOString();
+  const cause = quarantineCause(entries);
   const after = await runtime.ledger.change(machine, (now) => {
     if (now.turn !== name.run) return now;
     const { turn: _, ...rest } = now;
@@ -84,7 +85,7 @@ export async function recordLeftovers(
       ...rest,
       ...(obligations.length > 0 ? { left: { run: name.run, obligations, ...(before.length > 0 && { before }) } } : {}),
       ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs } } : {}),
-      ...(quarantine ? { quarantine: now.quarantine ?? { reason, run: name.run, since } } : {}),
+      ...(quarantine ? { quarantine: now.quarantine ?? { reason, run: name.run, since, ...(cause && { after: cause }) } } : {}),
     };
   });
   if (after.quarantine?.run !== name.run) return;

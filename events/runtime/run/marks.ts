@@ -3,9 +3,11 @@ import { powerCycle } from "../../catalogue/power.ts";
 import type { EventDefinition } from "../../define-event.ts";
 import { RefusedError } from "../../errors.ts";
 import { type Entry, isFinished, type Obligation, type RunStatus, readJournal } from "../../journal.ts";
-import { openObligations, unresolvedIntent } from "../../journal-queries.ts";
+import { lastAct, openObligations, unresolvedIntent } from "../../journal-queries.ts";
+import type { QuarantineCause } from "../../ledger.ts";
 import { createRuns } from "../../runs.ts";
 import type { RuntimeContext } from "../context.ts";
+import type { ActVerb } from "../permit.ts";
 
 /** The statuses with which a run ends because of a person's decision. That person knows why the machine is in its present state. */
 const causedByPerson: readonly RunStatus[] = ["superseded", "cancelled", "denied", "observed"];
@@ -18,7 +20,7 @@ const causedByPerson: readonly RunStatus[] = ["superseded", "cancelled", "denied
  * @param keeps the marks that the function leaves on purpose when it succeeds
  */
 export function needsQuarantine(entries: readonly Entry[], status: RunStatus, keeps: readonly Obligation["kind"][]): boolean {
-  const refusals = entries.flatMap((entry) => (entry.is === "judged" ? entry.verdicts : [])).filter(({ says }) => says === "refuse");
+  const refusals = refusalsIn(entries);
   if (refusals.some(({ quarantine }) => quarantine)) return true;
   if (causedByPerson.includes(status) || refusals.length > 0) return false;
   // Keeping GPU pods off harms nothing, and a quarantine would keep the machine from being recovered.
@@ -27,6 +29,19 @@ export function needsQuarantine(entries: readonly Entry[], status: RunStatus, ke
   if (status === "ok") return own.some(({ kind }) => !keeps.includes(kind));
   const acted = entries.some((entry) => entry.is === "intent");
   return own.length > 0 || (acted && open.length > 0) || unresolvedIntent(entries) !== undefined;
+}
+
+const refusalsIn = (entries: readonly Entry[]) =>
+  entries.flatMap((entry) => (entry.is === "judged" ? entry.verdicts : [])).filter(({ says }) => says === "refuse");
+
+const throughOs: readonly ActVerb[] = ["os-reboot", "os-shutdown", "power-off", "upgrade"];
+const beyondOs: readonly ActVerb[] = ["force-off", "mains-off", "power-on", "mains-on", "reset", "os-reset", "configure"];
+
+/** What led to a quarantine, as far as the advice depends on it. */
+export function quarantineCause(entries: readonly Entry[]): QuarantineCause | undefined {
+  if (refusalsIn(entries).some(({ quarantine }) => quarantine)) return "guard";
+  const last = lastAct(entries, (verb) => throughOs.includes(verb) || beyondOs.includes(verb));
+  return last && throughOs.includes(last.verb) ? "os-restart" : undefined;
 }
 
 /**

@@ -1,0 +1,75 @@
+// What a person should do next about a machine. The first command is accepted now and helps. It never wipes a disk, and never passes a
+// guard: where only that is left, a person has to look first, and the advice has `hands`.
+import type { Incident } from "../incidents.ts";
+import type { Obligation } from "../journal.ts";
+import type { LedgerEntry } from "../ledger.ts";
+import type { AttentionEntry } from "./list.ts";
+import type { Place, SiteRecords } from "./site.ts";
+
+export type Advice = Pick<AttentionEntry, "commands" | "hands">;
+
+/** Advice for what no command mends. Its first command only shows the machine, so it does no harm before the work is done. */
+export const byHand = (hands: string, machine: string, ...afterwards: readonly string[]): Advice => ({
+  hands,
+  commands: [`lightsout why ${machine}`, ...afterwards],
+});
+
+const canBeCut = ({ bmc, mains }: Partial<Place> = {}): boolean =>
+  mains !== undefined || (bmc !== undefined && bmc.can?.includes("off") !== false);
+
+const lookAt = (machine: string): string =>
+  `Look at the console of ${machine}, and mend what keeps it from starting and joining the cluster`;
+
+/** A release is enough for a machine that has come back. After a restart through its operating system, a power cycle is still untried. */
+export function adviceForQuarantine({ machine, quarantine, want }: LedgerEntry, site: SiteRecords): Advice {
+  const [release, why] = [`lightsout release ${machine}`, `lightsout why ${machine}`];
+  if (quarantine?.after === "guard")
+    return byHand(`Compare ${machine}, its BMC and its Node with lightsout.yaml, and correct what differs`, machine, release);
+  if (quarantine?.after === "os-restart" && (want === "off" || !site.isReady(machine)) && canBeCut(site.placeOf(machine)))
+    return { commands: [release, `lightsout power ${want === "off" ? "off" : "cycle"} ${machine} --hard`, why] };
+  return site.isReady(machine) ? { commands: [release, why] } : byHand(lookAt(machine), machine, release);
+}
+
+/** Only a new installation helps, and that wipes the disk. */
+export const adviceForHalfInstalled = ({ machine, undo }: Obligation): Advice =>
+  byHand(`Check that nothing on the system disk of ${machine} is needed: only a rebuild brings it back`, machine, undo);
+
+/** How to remove what runs have left on a machine that is meant to serve. */
+export function adviceForMarks(machine: string, obligations: readonly Obligation[], site: SiteRecords): Advice {
+  const find = (mark: Obligation["kind"]) => obligations.find(({ kind }) => kind === mark);
+  const half = find("half-installed");
+  if (half) return adviceForHalfInstalled(half);
+  const place = site.placeOf(machine);
+  const undos = obligations.map(({ undo }) => undo);
+  const first = (...commands: string[]): Advice => ({ commands: [...new Set([...commands, ...undos])] });
+  const powerOn = `lightsout power on ${machine}`;
+  if (find("no-mains") || site.power.get(machine)?.state === "off") return first(powerOn);
+  const isReady = site.isReady(machine) ?? !site.incidents.has(machine);
+  if (find("pending-upgrade")) {
+    // Only a restart shows which version the machine starts. One that is not Ready can be neither drained nor asked to shut down.
+    if (isReady) return first(place?.bmc ? `lightsout power cycle ${machine}` : `talosctl -n ${machine} reboot`);
+    if (canBeCut(place)) return first(`lightsout power cycle ${machine} --hard`);
+    return byHand(`Switch ${machine} off and on`, machine, powerOn);
+  }
+  const remedy = find("no-gpu-pods") ? `lightsout gpus repair ${machine}` : powerOn;
+  // Both wait for a Ready Node. Why it is not Ready has an entry of its own.
+  return isReady ? first(remedy) : first(`lightsout why ${machine}`, remedy);
+}
+
+/** A recovery is offered only if another one would not end as the last did. */
+export function adviceForLoss({ last, machine }: Incident, site: SiteRecords): Advice {
+  const [recover, why] = [`lightsout recover ${machine}`, `lightsout why ${machine}`];
+  const { bmc, mains } = site.placeOf(machine) ?? {};
+  if (site.holds.some(({ name, scope }) => scope === "machine" && name === machine))
+    return { commands: [`lightsout release ${machine}`, why] };
+  if (!bmc && !mains)
+    return byHand(
+      `Pull the cord of ${machine}: nothing else can switch it off`,
+      machine,
+      `lightsout attest ${machine} off --reason "its cord is pulled"`,
+    );
+  if (!last || last.status === "denied") return { commands: [recover, why] };
+  if (last.status === "observed")
+    return byHand(`Switch ${machine} off and on: its trust is observe`, machine, `lightsout trust ${machine} ask`);
+  return byHand(last.status === "refused" ? `Settle what the guard has found on ${machine}` : lookAt(machine), machine, recover);
+}
