@@ -12,13 +12,24 @@ import { init } from "#config/init/init.ts";
 import { parseConfig } from "#config/load.ts";
 import { personLink } from "#config/person-link.ts";
 import { jsonSchema } from "#config/schema/json.ts";
+import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
+import { createFakeTime, createFakeWorld, testRun } from "#functions/testing/mod.ts";
 import { files, pages, read, root } from "./pages.ts";
 import { words } from "./transcript.ts";
 
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
-test("the README shows the current node-lost function", () => {
-  expect(read("README.md")).toContain(`\`\`\`ts\n${read("functions/node-lost.ts")}\`\`\``);
+test("the README's function cycles a machine once, and returns it to service", async ({ onTestFinished }) => {
+  const folder = mkdtempSync(join(tmpdir(), "lightsout-docs-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  writeFileSync(join(folder, "own.mjs"), /^```ts\n(.*?)^```$/ms.exec(read("README.md"))?.[1] ?? "");
+  const own = (await loadFunctions(folder)).find((one) => !isBuiltin(one));
+  const time = createFakeTime();
+  const world = createFakeWorld(time.clock(), { machines: ["worker-01", "worker-02"] });
+  const { status, lines } = await testRun(own, { data: { machine: "worker-01" }, ports: { ...world.ports }, time });
+  expect(status, lines.join("\n")).toBe("ok");
+  const { did, node } = world.machine("worker-01");
+  expect([did.off, did.on, node.unschedulable]).toEqual([1, 1, false]);
 });
 
 test("the README lists every page, and CONTRIBUTING.md those for contributors", () => {
