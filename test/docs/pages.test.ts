@@ -1,13 +1,14 @@
-import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { startLab } from "#config/demo/lab.ts";
+import { pages, read } from "./pages.ts";
 import { typePage } from "./typed.ts";
 
-test("the tutorial's commands print what it shows", { timeout: 600_000 }, async (context) => {
+// Both spend most of their time waiting for a lab.
+test.concurrent("the tutorial's commands print what it shows", { timeout: 600_000 }, async (context) => {
   await typePage("docs/tutorial.md", context);
 });
 
-test("a run with an unknown outcome prints what the page on crashes shows", { timeout: 600_000 }, async (context) => {
+test.concurrent("a run with an unknown outcome prints what the page on crashes shows", { timeout: 600_000 }, async (context) => {
   const { lightsout, rack, close } = await startLab({ log: { fact: () => undefined, note: () => undefined } });
   context.onTestFinished(close);
   const { count, faults, onChange, power } = rack.host("gpu-01");
@@ -27,7 +28,5 @@ test("a run with an unknown outcome prints what the page on crashes shows", { ti
 });
 
 test("every page that shows commands with their output is tested here", () => {
-  const docs = new URL("../../docs/", import.meta.url);
-  const shown = readdirSync(docs).filter((page) => readFileSync(new URL(page, docs), "utf8").includes("```console"));
-  expect(shown).toEqual(["crash.md", "tutorial.md"]);
+  expect(pages.filter((page) => read(page).includes("```console"))).toEqual(["docs/crash.md", "docs/tutorial.md"]);
 });

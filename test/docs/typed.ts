@@ -1,15 +1,14 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, type TestContext } from "vitest";
 import { createCli } from "#adapters/cli/mod.ts";
+import { read, root } from "./pages.ts";
 import { comparison, type Shown, transcript, words } from "./transcript.ts";
 
-const root = new URL("../../", import.meta.url);
-const read = (path: string) => readFileSync(new URL(path, root), "utf8");
 const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
 
 /** A command that only reads is repeated until its output matches the page. */
@@ -43,16 +42,24 @@ export async function typePage(
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
   };
-  for (const part of transcript(read(page))) {
+  const parts = transcript(read(page));
+  /** A script that ends by itself has its own lab, so it need not wait for the commands before it. */
+  const early = new Map<Shown, ReturnType<typeof startScript>>();
+  for (const part of parts) {
     if ("scene" in part) {
       expect(options.scenes, page).toHaveProperty([part.scene]);
       options.scenes?.[part.scene]?.();
     } else if (part.command.startsWith("npm ")) {
       const stays = part.command === "npm start";
-      const script = startScript(test, part.command, folder);
+      const script = early.get(part) ?? startScript(test, part.command, folder);
       if (!stays) await script.ended;
       await shows(part, stays, async () => script.said());
+      if (!stays) continue;
       url = /serves at (http:\S+)/.exec(script.said())?.[1] ?? url;
+      // In folders of their own, where the page's STOP file does not reach them.
+      for (const one of parts)
+        if ("command" in one && one.command.startsWith("npm run "))
+          early.set(one, startScript(test, one.command, mkdtempSync(join(folder, "script-"))));
     } else if (/^(npx )?lightsout /.test(part.command)) {
       await shows(part, looks.test(part.command), () => lightsout(url, real(part.command)));
     } else {
