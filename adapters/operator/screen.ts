@@ -141,7 +141,18 @@ export interface SiteHistory {
 }
 
 export type MachineHistory = Readonly<Record<"powered" | "ready" | "watts", Series>>;
-export type MachineDetails = MachineHistory & { readonly runs: readonly RunLine[]; readonly gpus: readonly GpuRow[] };
+
+export interface MachineDetails extends MachineHistory {
+  readonly runs: readonly RunLine[];
+  readonly gpus: readonly GpuRow[];
+  /** The newest first. `at` is when its Node became Ready; `cold` says that Lightsout switched it on. */
+  readonly boots: readonly {
+    readonly at: number;
+    readonly tookMs?: number | undefined;
+    readonly cold: boolean;
+    readonly run?: string | undefined;
+  }[];
+}
 
 export interface RunDetails extends RunLine {
   readonly event: string;

@@ -112,7 +112,7 @@ function powerOf({ asked, entry, power }: MachineFacts): MachineStatus["power"] 
 }
 
 /** Kubernetes calls a Node Ready for about a minute after its power has gone. One that stays Ready for longer does report. */
-const noticedMs = 2 * 60_000;
+export const noticedMs = 2 * 60_000;
 
 const nodeStates = { true: "ready", false: "not-ready", unknown: "silent", missing: "unreported" } as const;
 

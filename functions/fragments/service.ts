@@ -4,6 +4,7 @@ import { type Act, DeniedError, DeviceError, type Duration, explain, RefusedErro
 import type { Ports } from "../define.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
+import { readySteps } from "../rules/journals.ts";
 import { isCutByOutlets } from "../rules/mains.ts";
 import { clearNextStart } from "./boot.ts";
 import { nodeIfReachable } from "./restarted.ts";
@@ -309,5 +310,5 @@ export async function untilItServes(machine: string, step: Step, ports: Serving,
     return isServing(machine, node, ports) ? { ready: true, gpus: node?.gpus.allocatable ?? 0 } : undefined;
   };
   const within = bootTimeout(machine, ports);
-  return (await step.until("Node Ready and GPUs allocatable", serves, { every, within })) !== undefined;
+  return (await step.until(readySteps.returned, serves, { every, within })) !== undefined;
 }

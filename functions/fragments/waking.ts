@@ -16,7 +16,7 @@ import type { Sleep } from "../fleet/records.ts";
 import { isServing, nodeWithGpus } from "../gpus/offered.ts";
 import { bootTimeout } from "../probes/lost.ts";
 import { hasNoMains } from "../probes/mains.ts";
-import { unneeded } from "../rules/journals.ts";
+import { readySteps, unneeded } from "../rules/journals.ts";
 import { isTooOld } from "../rules/kubernetes-path.ts";
 import { wakesOnly } from "../rules/ways.ts";
 import { turnStep } from "../scaling/planner.ts";
@@ -229,7 +229,7 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
       !(booted && node.bootID === sleep.bootId) && { bootID: node.bootID, osImage: node.osImage, kubelet: node.kubeletVersion }
     );
   };
-  const ready = await step.until("Node Ready", isReady, {
+  const ready = await step.until(readySteps.woken, isReady, {
     ...look,
     planned: { bootID: "plan", osImage: sleep.osImage, kubelet: sleep.kubelet },
   });

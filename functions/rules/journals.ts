@@ -46,6 +46,13 @@ export const wakePrefix = "wake: ";
 /** Whether an entry belongs to such a step. */
 export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(wakePrefix);
 
+/** The steps in which a run sees its machine's Node Ready: after a restart, and in a wake. Their names can have a prefix. */
+export const readySteps = { returned: "Node Ready and GPUs allocatable", woken: "Node Ready" } as const;
+
+/** Whether a run has seen its machine's Node Ready in this entry. */
+export const sawReady = (entry: Entry): boolean =>
+  entry.is === "done" && !entry.timedOut && Object.values(readySteps).some((name) => entry.step.endsWith(name));
+
 /** The last text that `pick` finds in the results of a journal, which any revision may have written. */
 function noted(entries: readonly Entry[], pick: (step: string, result: unknown) => unknown): string | null {
   const found = entries.map((entry) => entry.is === "done" && pick(entry.step, entry.result));

@@ -1,28 +1,20 @@
 import type { MachineHistory, Series, SiteHistory } from "#adapters/operator/port.ts";
 import {
   createRecords,
-  type Entry,
   encodeToken,
   explain,
   forEachConcurrently,
   isSameJson,
-  nodeLost,
-  nodeReady,
-  outcomeOf,
-  type PowerSeen,
-  powerChanged,
-  powerKey,
   type RuntimeContext,
   type Stop,
   startPolling,
-  switchesOff,
-  switchesOn,
 } from "#events";
 import type { Ports } from "../../define.ts";
 import { dayMs } from "../../fleet/records.ts";
 import { drawOf, viewCapacity } from "../capacity.ts";
 
-const everyMs = 5 * 60_000;
+/** How often a sample is taken. */
+export const everyMs = 5 * 60_000;
 /** Every worker holds these records in memory, so a larger fleet keeps only its sums. */
 const maxMachines = 100;
 const maxDays = 31;
@@ -115,53 +107,8 @@ export async function siteHistory({ clock, picture }: Pick<RuntimeContext, "cloc
   return { awake, saved, watts };
 }
 
-/** When a machine was on and Ready, from its samples, its events, the journals of its runs and what is seen now. */
-export async function machineHistory(
-  name: string,
-  journals: readonly (readonly Entry[])[],
-  runtime: Pick<RuntimeContext, "bus" | "clock" | "picture">,
-  { cluster }: Pick<Ports, "cluster">,
-): Promise<MachineHistory> {
-  const { bus, picture } = runtime;
-  const [switched, lost, back] = await Promise.all([
-    bus.since(powerChanged, name, 0),
-    bus.since(nodeLost, name, 0),
-    bus.since(nodeReady, name, 0),
-  ]);
+/** The samples of one machine; none if sampling has ended. */
+export async function samplesOf(name: string, runtime: Pick<RuntimeContext, "clock" | "picture">): Promise<MachineHistory | undefined> {
   const isSampled = Object.values(await siteHistory(runtime)).some(({ length }) => length > 0);
-  const kept = isSampled ? (await picture.records<MachineHistory>("capacity")).get(keyOf(name))?.value : undefined;
-  const power = (await picture.records<PowerSeen>("seen")).get(powerKey(name))?.value;
-  const seen = cluster.seen();
-  const node = seen?.reachable ? seen.nodes.find(({ machine }) => machine === name) : undefined;
-  const powered = merged(
-    kept?.powered ?? [],
-    switched.flatMap(({ event }) => point(event.time, event.data.state === "on")),
-    journals.flatMap(switchesIn),
-    point(power?.since, power?.state === "on"),
-    point(power?.silent?.since, null),
-  );
-  const ready = merged(
-    kept?.ready ?? [],
-    powered.filter(([, value]) => value === 0),
-    lost.flatMap(({ event }) => point(event.data.openedAt, false)),
-    back.flatMap(({ event }) => point(event.time, true)),
-    point(node?.readySince, node?.ready === "true"),
-  );
-  return { powered, ready, watts: kept?.watts ?? [] };
+  return isSampled ? (await runtime.picture.records<MachineHistory>("capacity")).get(keyOf(name))?.value : undefined;
 }
-
-const point = (at: string | undefined, yes: boolean | null): Series => (at ? [[Date.parse(at), yes === null ? null : Number(yes)]] : []);
-
-const merged = (...parts: Series[]): Series =>
-  parts
-    .flat()
-    .toSorted(([a], [b]) => a - b)
-    .filter(([, value], index, all) => value !== all[index - 1]?.[1])
-    .slice(-200);
-
-const switchesIn = (journal: readonly Entry[]): Series =>
-  journal.flatMap((entry): Series => {
-    if (entry.is !== "intent" || !(switchesOn(entry.verb) || switchesOff(entry.verb))) return [];
-    const outcome = outcomeOf(journal, entry);
-    return outcome?.result === "done" ? [[outcome.at, Number(switchesOn(entry.verb))]] : [];
-  });

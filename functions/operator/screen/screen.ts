@@ -3,9 +3,9 @@ import { cached, LightsoutError, type RunSummary, type RuntimeContext, readJourn
 import { dayMs } from "../../fleet/records.ts";
 import { listGpus } from "../gpus.ts";
 import { createBoard, type ScreenSources, withUndo } from "./board.ts";
-import { machineHistory } from "./history.ts";
 import { lineOf, storyOf } from "./run.ts";
 import { stepsToCome } from "./steps-to-come.ts";
+import { machineHistory } from "./uptime.ts";
 
 /** Keeps a board until a record changes. Nodes and the STOP file are not records, so it is kept for five seconds at most. */
 function untilChanged({ clock, picture }: Pick<RuntimeContext, "clock" | "picture">, read: ScreenApi["board"]): ScreenApi["board"] {
