@@ -243,3 +243,6 @@ export interface Powers {
    */
   of(machine: string, why?: "to-show" | "bmc-only"): Omit<Power, "openConsole">;
 }
+
+/** `raw` of a machine whose outlets are all off. Stored readings have it, so it never changes. */
+export const noMains = "no mains";

@@ -1,6 +1,6 @@
 import { type Clock, DeviceError, UnsupportedError } from "#events";
 import type { Inventory } from "../../inventory/port.ts";
-import type { Capability, Power, PowerStatus, Powers } from "../port.ts";
+import { type Capability, noMains, type Power, type PowerStatus, type Powers } from "../port.ts";
 import { unsupportedPower } from "../unsupported.ts";
 import type { Mains, Outlet } from "./port.ts";
 
@@ -101,7 +101,7 @@ async function stateOf(outlets: readonly Outlet[], signal: AbortSignal | undefin
   if (failed) throw failed.reason;
   const unknown = states.filter(({ state }) => state === "unknown");
   // The machine seems off only if each outlet is or seems so.
-  return unknown.find(({ seems }) => !seems) ?? unknown[0] ?? { state: "off", raw: "no mains" };
+  return unknown.find(({ seems }) => !seems) ?? unknown[0] ?? { state: "off", raw: noMains };
 }
 
 /** The answer of the BMC, unless the outlets show first that the machine has no mains. */

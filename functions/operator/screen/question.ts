@@ -45,13 +45,16 @@ export function cardOf(
 
 const collected = (journal: readonly Entry[]) => resultOf(journal, "collect evidence");
 
+/** The step in which a recovery has probed its machine. */
+export const probeIn = (journal: readonly Entry[]): ReturnType<typeof resultOf> => resultOf(journal, "nothing on it answers");
+
 /** Why a run began and what it has found, each with the time at which it was recorded. */
 export function evidenceOf(journal: readonly Entry[]): Evidence[] {
   const [started] = journal;
   if (started?.is !== "started") return [];
   const { lsactor, data } = started.event;
   const { openedAt, reason } = fieldsOf(data);
-  const [probed, kept] = [resultOf(journal, "nothing on it answers"), collected(journal)];
+  const [probed, kept] = [probeIn(journal), collected(journal)];
   const { firmware, log, pods, state, watts } = fieldsOf(kept?.result);
   const { why } = fieldsOf(probed?.result);
   const line = (source: string, parts: unknown, at = started.at, between = ", ") => {

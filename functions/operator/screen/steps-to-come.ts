@@ -1,4 +1,5 @@
 import type { StepToCome } from "#adapters/operator/port.ts";
+import { noMains } from "#adapters/power/port.ts";
 import {
   type ActVerb,
   type Entry,
@@ -13,10 +14,11 @@ import {
 } from "#events";
 import type { Ports } from "../../define.ts";
 import type { Member } from "../../fleet/fleet.ts";
+import { cutQuestion, isOfWake, sawReady, takesPods } from "../../rules/journals.ts";
 import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/ladder.ts";
-import { cutQuestion, isOfWake, takesPods } from "../../rules/journals.ts";
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
+import { fieldsOf, probeIn } from "./question.ts";
 
 /** What each act does, in the order in which runbooks do them. */
 export const actWords: Readonly<Record<ActVerb, string>> = {
@@ -53,7 +55,7 @@ const wakeFirst = ["drill", "upgrade", "component-upgrade"];
 /** What is needed to tell what a run will do. */
 export interface PlanSources {
   readonly runtime: Pick<RuntimeContext, "specs">;
-  readonly ports: Pick<Ports, "cluster" | "talos">;
+  readonly ports: Pick<Ports, "cluster" | "netboot" | "talos">;
   readonly isBuiltin: (spec: FunctionSpec) => boolean;
 }
 
@@ -62,11 +64,32 @@ interface Run {
   /** Without the steps of a wake that came first. */
   readonly journal: readonly Entry[];
   readonly member: Member | undefined;
+  readonly bootsImage: boolean;
   readonly order: { readonly hard?: boolean; readonly drain?: boolean };
 }
 
 const act = (what: string): StepToCome => ({ is: "act", what });
 const look = (what: string): StepToCome => ({ is: "look", what });
+const uncordon = "Put it back into scheduling";
+
+/** What the functions for many machines start runs for. Their plans name the machines. */
+const ofFleet: Readonly<Record<string, readonly StepToCome[]>> = {
+  rollout: [act("Upgrade each machine, one at a time"), look("See each one Ready before the next; stop at one that fails")],
+  "kubernetes-upgrade": [act("Change the version of each component, one machine at a time"), look("See each one run before the next")],
+  "recover-each": [act("Recover each machine, one at a time")],
+  "cold-start": [act("Switch each machine on, in the order of the plan"), look("See each one Ready")],
+  bootstrap: [
+    act("Install Talos on the control planes"),
+    act("Start etcd on the first"),
+    act("Install a network for pods, if needed"),
+    act("Install Talos on the workers"),
+    look("See each one Ready"),
+  ],
+  "etcd-restore": [act("Start etcd from the snapshot"), look("See the cluster’s API answer")],
+};
+
+/** The functions that bring a machine into service which another run has cordoned, or which is new. */
+const bringIn = ["wake", "power-on", "battery-back", "install"];
 
 /** The acts that a run of this function can still do, with the checks between them. */
 export function stepsToCome(name: string, journal: readonly Entry[], member: Member | undefined, sources: PlanSources): StepToCome[] {
@@ -75,11 +98,24 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   if (!spec || started?.is !== "started" || interruptionOf(journal)) return [];
   // A site's own function may do each of its acts at any time, and more than once.
   if (!sources.isBuiltin(spec)) return spec.acts.map((verb) => act(actWords[verb].replace(/^./, (first) => `May ${first.toLowerCase()}`)));
-  const run = { spec, member, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
+  const bootsImage = member !== undefined && spec.acts.includes("os-reset") && bootsFromImage(member.name, sources.ports);
+  const run = { spec, member, bootsImage, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
-  if (sources.ports.cluster.absent || !spec.acts.includes("cordon")) return [...wake, ...actsOf(run)];
-  return [...wake, ...outOfService(run), ...actsOf(run), ...lastSteps(run)];
+  if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
+  if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
+  const cordons = spec.acts.includes("cordon");
+  if (sources.ports.cluster.absent || !(cordons || bringIn.includes(name))) return [...wake, ...actsOf(run)];
+  return [...wake, ...(cordons ? outOfService(run) : []), ...actsOf(run, (verb) => verb !== "approve-serving"), ...lastSteps(run)];
+}
+
+function bootsFromImage(machine: string, { netboot }: PlanSources["ports"]): boolean {
+  try {
+    return netboot.way(machine).by === "media";
+  } catch {
+    // Its configuration is missing or wrong, which the run itself reports.
+    return false;
+  }
 }
 
 function outOfService({ journal, order, spec }: Run): StepToCome[] {
@@ -91,12 +127,22 @@ function outOfService({ journal, order, spec }: Run): StepToCome[] {
   ];
 }
 
-function actsOf(run: Run): StepToCome[] {
+/** Only a machine that boots from an image wipes itself. Any other is wiped by what it loads from the network. */
+function inOrder({ bootsImage }: Run): ActVerb[] {
+  const all = Object.keys(actWords) as ActVerb[];
+  return bootsImage ? all : all.flatMap((verb) => (verb === "os-reset" ? [] : verb === "configure" ? (["os-reset", verb] as const) : verb));
+}
+
+function actsOf(run: Run, isWanted: (verb: ActVerb) => boolean = () => true): StepToCome[] {
   const { order, spec } = run;
   const leftOut = ["cordon", ...needlessActs(run), ...needlessWays(run), ...pastActs(run)];
-  const verbs = (Object.keys(actWords) as ActVerb[]).filter((verb) => spec.acts.includes(verb) && !leftOut.includes(verb));
-  // A machine may start by itself when its mains return.
-  const unsure = [...optional, ...(verbs.includes("mains-on") ? ["power-on"] : []), ...(spec.id === "revive" ? ["os-shutdown"] : [])];
+  const verbs = inOrder(run).filter((verb) => spec.acts.includes(verb) && isWanted(verb) && !leftOut.includes(verb));
+  // A machine may start by itself when its mains return, and a cut of outlets frees its storage only if a drill has verified them.
+  const unsure = [
+    ...optional,
+    ...(verbs.includes("mains-on") ? ["power-on", "taint-out-of-service"] : []),
+    ...(spec.id === "revive" ? ["os-shutdown"] : []),
+  ];
   return verbs.flatMap((verb) => {
     const isSure = !unsure.includes(verb) || spec.certain.includes(verb) || (order.hard && verb === "force-off");
     const step = act(`${actWords[verb]}${isSure ? "" : ", if needed"}`);
@@ -122,7 +168,7 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
     act(`${levelWords[level]}${index === 0 && (isRequest || reached >= 0) ? "" : ", if needed"}`),
   );
   const emptying = reached >= 0 ? [] : outOfService(run);
-  const back = act("Put it back into scheduling");
+  const back = act(uncordon);
   if (isRequest) return [...emptying, ...restarts, look("See it Ready"), act("Remove NVSentinel’s label"), back];
   return [
     ...(journal.some((entry) => entry.is === "outcome") ? [] : [act("Keep new GPU pods off it")]),
@@ -136,21 +182,28 @@ function ofGpuRepair(run: Run, hasTalos: boolean): StepToCome[] {
   ];
 }
 
-function lastSteps({ member, spec }: Run): StepToCome[] {
+function lastSteps(run: Run): StepToCome[] {
+  const { journal, member, spec } = run;
   if (spec.id === "sleep") return member?.scale?.node === "keep" ? [] : [act("Delete its Node, until it wakes")];
   const gpus = member?.machine.gpus ? `, with ${member.machine.gpus} of ${member.machine.gpus} GPUs` : "";
-  const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim === "on";
-  return returns ? [look(`See it Ready${gpus}`), act("Put it back into scheduling")] : [];
+  const returns = spec.id === "revive" ? member?.entry.want !== "off" : spec.aim !== "off";
+  if (!returns) return [];
+  const ready = journal.some(sawReady) ? [] : [look(`See it Ready${gpus}`)];
+  const back = journal.some((entry) => entry.is === "done" && entry.step === "uncordon") ? [] : [act(uncordon)];
+  // A kubelet asks for its certificate only when it has joined.
+  const certificate = actsOf(run, (verb) => verb === "approve-serving");
+  return spec.id === "wake" ? [...ready, ...back, ...certificate] : [...ready, ...certificate, ...back];
 }
 
 /** The acts that this order and this machine rule out. */
-function needlessActs({ member, order, spec }: Run): ActVerb[] {
+function needlessActs({ journal, member, order, spec }: Run): ActVerb[] {
   const needless: ActVerb[] = member?.machine.role === "worker" ? ["etcd-remove-member"] : [];
   if (member && !member.machine.bmc) needless.push(...throughBmc);
   if (member && wakesOnly(member.machine)) needless.push("power-off", "force-off", "boot-once");
   if (order.hard === true) needless.push("os-shutdown", "power-off");
-  // Only a lost machine that still answers gets its power button pressed, and that is a part of the cut.
-  if (spec.acts.includes("taint-out-of-service")) needless.push("power-off");
+  // Only a lost machine that still answers has its power button pressed before the cut.
+  const probed = probeIn(journal);
+  if (probed && !fieldsOf(probed.result).isReachable) needless.push("power-off");
   if (order.hard === false) needless.push("force-off");
   const isOnByThen = member?.power?.state === "on" || wakeFirst.includes(spec.id);
   if (isOnByThen && !spec.acts.some((verb) => offVerbs.includes(verb))) needless.push("power-on");
@@ -163,8 +216,9 @@ function needlessWays({ journal, member, order, spec }: Run): ActVerb[] {
   const { machine, power } = member;
   const isAsked = journal.some((entry) => entry.is === "asked" && entry.step === cutQuestion);
   const isHard = order.hard === true || spec.certain.includes("force-off");
-  const cuts = spec.acts.includes("mains-off") && (isAsked || hasOnlyOutlets(machine) || (isCutByOutlets(machine) && isHard));
-  const hasNoMains = power?.state === "off" && (isCutByOutlets(machine) || power.raw === "no mains");
+  const cuts =
+    spec.acts.includes("mains-off") && (isAsked || spec.id === "revive" || hasOnlyOutlets(machine) || (isCutByOutlets(machine) && isHard));
+  const hasNoMains = power?.state === "off" && (isCutByOutlets(machine) || power.raw === noMains);
   if (!cuts) return spec.aim !== "off" && hasNoMains ? ["mains-off"] : ["mains-off", "mains-on"];
   return ["force-off", ...(spec.id === "drill" ? [] : (["power-off"] as const)), ...(spec.aim === "off" ? (["mains-on"] as const) : [])];
 }
