@@ -23,7 +23,7 @@ export async function tables(): Promise<Readonly<Record<string, string>>> {
     exits: exits(),
     functions: await functions(),
     guards: guards(),
-    keys: keys(),
+    ...keys(),
     kinds: kinds(),
     ...promises(),
   };
@@ -184,18 +184,24 @@ function kinds(): string {
 
 type Key = readonly [path: string, said: string, usual: string];
 
-/** The keys of lightsout.yaml. Keys that defaults and pools share with machines are listed once, under the machines. */
-function keys(): string {
+/** The keys of lightsout.yaml. Keys that defaults and pools share with machines are listed once, in the table of a machine. */
+function keys(): Readonly<Record<string, string>> {
+  const machine = "machines.<name>.";
   const all = keysIn(jsonSchema(), "");
-  const ofMachines = new Set(all.map(([path]) => path).filter((path) => path.startsWith("machines.<name>.")));
+  const ofMachines = new Set(all.map(([path]) => path).filter((path) => path.startsWith(machine)));
   const once = ([path]: Key) => {
     const [, rest] = /^(?:defaults|pools\.<name>|machines\[\])\.(.+)$/.exec(path) ?? [];
-    return rest === undefined || !(ofMachines.has(`machines.<name>.${rest}`) || path.startsWith("machines[]"));
+    return rest === undefined || !(ofMachines.has(machine + rest) || path.startsWith("machines[]"));
   };
-  return table(
-    ["key", "what it says", "without it"],
-    all.filter(once).map(([path, said, usual]) => [code(path), said, usual === "" ? "" : code(usual)]),
-  );
+  const listed = (some: readonly Key[]) =>
+    table(
+      ["key", "what it says"],
+      some.map(([path, said, usual]) => [code(path.replace(machine, "")), usual === "" ? said : `${said} Default: ${code(usual)}`]),
+    );
+  return {
+    keys: listed(all.filter((key) => once(key) && !ofMachines.has(key[0]))),
+    "machine-keys": listed(all.filter(([path]) => ofMachines.has(path))),
+  };
 }
 
 /** Every key below a part of the schema, by its whole path. */
