@@ -81,6 +81,15 @@ const interfaces: Partial<Record<ActVerb, string>> = {
   ...{ "os-shutdown": "Talos", "os-reboot": "Talos", "mains-off": "outlets", "mains-on": "outlets" },
 };
 
+/** Whether the act switches a machine on or off or restarts it, and does nothing else. */
+export const switchesPower = (verb: ActVerb): boolean => interfaces[verb] !== undefined;
+
+/** The run's last act that has started its machine, or may have; `undefined` if it has switched it off since. */
+export function lastStart(entries: readonly Entry[]): Intended | undefined {
+  const act = lastAct(entries, (verb) => switchesPower(verb) || verb === "upgrade");
+  return act && !switchesOff(act.verb) ? act : undefined;
+}
+
 /**
  * Returns the run's last power act if that forbids `verb`: it used another interface, and its outcome is unknown. The device may still carry
  * it out, so other interfaces may only switch the machine off. A second "off" does no harm, but an "on" or a restart could cycle the
@@ -88,7 +97,7 @@ const interfaces: Partial<Record<ActVerb, string>> = {
  */
 export function unansweredBefore(entries: readonly Entry[], verb: ActVerb): Intended | undefined {
   if (interfaces[verb] === undefined || switchesOff(verb)) return undefined;
-  const last = lastAct(entries, (one) => interfaces[one] !== undefined);
+  const last = lastAct(entries, switchesPower);
   if (!last || interfaces[last.verb] === interfaces[verb]) return undefined;
   // A person's decision is recorded under the same step.
   const outcome = entries.findLast((entry) => entry.is === "outcome" && entry.step === last.step);

@@ -9,7 +9,14 @@ import { type EventStore, encodeToken } from "./store.ts";
 export interface LedgerEntry extends DesiredPower {
   readonly machine: string;
   /** Set while the machine must be left alone, until a person releases it. */
-  readonly quarantine?: { readonly reason: string; readonly run: string; readonly since: string; readonly after?: QuarantineCause };
+  readonly quarantine?: {
+    readonly reason: string;
+    readonly run: string;
+    readonly since: string;
+    readonly after?: QuarantineCause;
+    /** The run has waited in vain for a boot. A person's hard order passes the quarantine, and ends it if the machine returns. */
+    readonly notBooted?: true;
+  };
   /**
    * Set for a control plane that was off when etcd was restored from this snapshot. It may have the data from before, and two such machines
    * would start a second cluster. So it is kept off until it is reinstalled, or a person has started it and it is a member of etcd.

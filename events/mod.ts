@@ -64,7 +64,7 @@ export type { PastAct } from "./interruptions.ts";
 export { interruptionOf, isCommitted, pastActs, revisionOf, whyNotReplayed, withValidApprovals } from "./interruptions.ts";
 export type { Entry, Fact, Obligation, OutcomeCode, ResumeDecision, RunStatus, Verdict } from "./journal.ts";
 export { isFinished, journalSubject, readJournal, runIdOf, runOfSource, sourceOfRun } from "./journal.ts";
-export { hasActed, hasCut, lastAct, lastDisruption, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
+export { hasActed, hasCut, lastAct, lastDisruption, lastStart, openObligations, outcomeOf, waitsFor } from "./journal-queries.ts";
 export type { Json, StepResult } from "./json.ts";
 export { canonical, isObject, isSameJson, jsonOf, present } from "./json.ts";
 export { isLeader, whileLeading } from "./leader.ts";

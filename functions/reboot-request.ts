@@ -72,8 +72,10 @@ export default defineFunction(
         isBack = (await untilBack(machine, bootId, its, ports)) !== undefined;
         if (isBack) break;
       }
-      if (!isBack)
+      if (!isBack) {
+        step.endsAs("not-booted");
         throw new TerminalError(`${machine} is not back with a new boot id, and is not restarted again`, { hint: "Look at its console" });
+      }
     }
     await step.run("remove the label", (signal) => ports.cluster.unlabel(machine, label, signal), { attempts: untilItAnswers });
     await step.run("end the request", () => ports.gpuRepairs.endRequest(machine));

@@ -16,11 +16,11 @@ export const runFinished = defineEvent("run-finished", {
 });
 
 /**
- * A run with higher precedence needs the machine. The current run ends at its next step, and the new run takes over what still has to be
- * undone, such as a cordon.
+ * A run with higher precedence needs the machine. The current run ends within seconds, unless it has an act in flight, and the new run takes
+ * over what still has to be undone, such as a cordon. With `urgent`, it does not wait for a shutdown or a boot either.
  */
 export const runSuperseded = defineEvent("run-superseded", {
-  schema: z.object({ run: z.string(), by: z.string(), function: z.string() }),
+  schema: z.object({ run: z.string(), by: z.string(), function: z.string(), urgent: z.literal(true).optional() }),
   key: (data) => data.run,
 });
 

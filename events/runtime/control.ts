@@ -12,8 +12,8 @@ export class RunEnd extends Error {
 }
 
 export type End =
-  /** The run ends with this status. */
-  | { readonly kind: "finish"; readonly status: RunStatus; readonly code?: OutcomeCode; readonly reason: string }
+  /** The run ends with this status. `urgent`: the machine goes to an order that takes its power away, whatever state it is in. */
+  | { readonly kind: "finish"; readonly status: RunStatus; readonly code?: OutcomeCode; readonly reason: string; readonly urgent?: true }
   /** The run waits for a person's decision. */
   | { readonly kind: "parked" }
   /** This worker stops. The run continues on another worker or later. */
@@ -23,13 +23,17 @@ export type End =
   /** An interrupted run is safe, and its function begins anew. */
   | { readonly kind: "anew" };
 
-/** Requests to a run that is being executed. The run checks them between its steps, never between an intent and its outcome. */
+/** Requests to a run that is being executed. The run obeys them wherever it waits, but never between an intent and its outcome. */
 export interface Control {
   /** Ends the run at its next boundary; the first end wins. */
   end(end: End): void;
   readonly ended: End | undefined;
   /** This worker is stopping. What it cannot write now is left to the next worker. */
   readonly stopping: boolean;
+  /** An urgent end was requested, first or not. */
+  readonly isUrgent: boolean;
+  /** Calls `listener` once the run is asked to finish, as opposed to a stop of its worker. Returns a function that stops listening. */
+  onFinish(listener: () => void): () => void;
   /** Throws a `RunEnd` if an end was requested. */
   boundary(): void;
   /** Wakes the run if it waits, so that it checks again. */
@@ -45,6 +49,9 @@ export function createControl(clock: Clock): Control {
   const abort = new AbortController();
   let ended: End | undefined;
   let stopping = false;
+  let isUrgent = false;
+  let isFinishing = false;
+  const listeners = new Set<() => void>();
   let waiting: AbortController | undefined;
   /** The controller of the last wait, if nothing woke it. Creating one costs more than the wait. */
   let unused: AbortController | undefined;
@@ -62,10 +69,23 @@ export function createControl(clock: Clock): Control {
     get stopping() {
       return stopping;
     },
+    get isUrgent() {
+      return isUrgent;
+    },
     end(end) {
       ended ??= end;
       stopping ||= end.kind === "stopped";
       wake();
+      if (end.kind !== "finish") return;
+      isUrgent ||= end.urgent === true;
+      isFinishing = true;
+      for (const listener of listeners) listener();
+      listeners.clear();
+    },
+    onFinish(listener) {
+      if (isFinishing) listener();
+      else listeners.add(listener);
+      return () => void listeners.delete(listener);
     },
     boundary() {
       if (ended) throw new RunEnd(ended);

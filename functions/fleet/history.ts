@@ -7,15 +7,19 @@ import {
   driftFound,
   driftGone,
   type EventStore,
+  hasActed,
   type LedgerEntry,
   readJournal,
   upgradeRolledBack,
 } from "#events";
+import { targetIn } from "../rules/journals.ts";
 
 /** What happened to machines before, as far back as events are kept. */
 export interface History {
   /** Versions of Talos that the machine was upgraded to but did not come up with, the newest last. */
   rolledBack(machine: string): Promise<readonly { readonly version: string; readonly at: number }[]>;
+  /** The versions of Talos that these runs have installed before they were superseded, or gave up waiting for the boot. */
+  unfinishedUpgrades?(machine: string, runs: readonly string[]): Promise<readonly string[]>;
   /** The run that last restarted the machine, with the event positions of the restart and of the run's end. */
   started(machine: string): Promise<LedgerEntry["anew"]>;
   /** How long ago a run last switched the machine off, in milliseconds; `undefined` if none has. */
@@ -61,6 +65,16 @@ export function createHistory(store: EventStore, now: () => number): History {
       return found.flatMap(({ event, received }) =>
         event.data.wanted === undefined ? [] : [{ version: event.data.wanted, at: received }],
       );
+    },
+    async unfinishedUpgrades(machine, ids) {
+      const versionOf = async (id: string) => {
+        const subject = (await runs.get(id, machine))?.subject;
+        const entries = subject === undefined ? [] : (await readJournal(store, subject)).entries;
+        const end = entries.at(-1);
+        const isUnfinished = end?.is === "finished" && (end.status === "superseded" || end.code === "not-booted");
+        return (isUnfinished && hasActed(entries, "upgrade") && targetIn(entries)) || [];
+      };
+      return (await Promise.all(ids.map(versionOf))).flat();
     },
     async repairs(machine) {
       const lately = (await runs.since(now() - 86_400_000, machine)).filter(({ event }) => builtinTypeOf(event) === driftFound.type);

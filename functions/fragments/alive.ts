@@ -74,6 +74,7 @@ export async function proveAlive(machine: string, whileOff: WhileOff, step: Step
     return answered && seen;
   };
   if (!(await step.until("its sign of life", answers, { every: "2s", within: bootTimeout(machine, ports), planned: sign }))) {
+    step.endsAs("not-booted");
     throw new TerminalError(`${machine} is on, but ${sign} has not answered in time. It is not cycled again`, {
       hint: "Look at its console",
     });

@@ -107,6 +107,7 @@ export async function conclude({ machine, soak }: Repair, state: State, step: St
   const hint = `The report for the vendor: lightsout gpus report ${machine}`;
   if (isDown) {
     await keepReport(machine, `${machine} has not come back: ${why}`, step, ports);
+    step.endsAs("not-booted");
     throw new TerminalError(`${machine} has not come back from its restart, and is not restarted again`, { hint });
   }
   if (next === "set-aside") {

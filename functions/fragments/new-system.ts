@@ -1,6 +1,7 @@
 import { RefusedError, type Step } from "#events";
 import type { Ports } from "../define.ts";
-import { takenOver } from "../rules/journals.ts";
+import { answerOrReason } from "../probes/lost.ts";
+import { installerStep, takenOver } from "../rules/journals.ts";
 import { restartsByItself, upgradeObstacle } from "../rules/upgrade-path.ts";
 import { actWhenDrained } from "./drained.ts";
 import { orBackInService } from "./service.ts";
@@ -42,7 +43,15 @@ async function unlessChanged(machine: string, system: NewSystem, again: string, 
   const install = installSystem(machine, image, from, mode, ports);
   const { seen } = await actWhenDrained(`install beside what runs${again}`, install, step, ports, { attempts: 1 });
   if (seen === changedMeanwhile.seen) return undefined;
-  if (restartsByItself(from.version)) return { from, restart: "ours" };
+  if (restartsByItself(from.version)) {
+    // No hard order takes over during this step. A machine that takes longer hangs while it unmounts.
+    const hasEnded = async (signal: AbortSignal) => {
+      const status = await answerOrReason(() => ports.talos.of(machine).status(signal));
+      return typeof status === "string" || status.stage !== "upgrading";
+    };
+    await step.until(installerStep, hasEnded, { every: "2s", within: "5m", planned: true });
+    return { from, restart: "ours" };
+  }
   const restart = await actWhenDrained("restart", reboot(machine, from.bootId, mode, ports), step, ports);
   if (restart.result === "done" && !restart.seen.endsWith(takenOver)) return { from, restart: "ours" };
   return { from, restart: seen === installed.seen ? "theirs" : "early" };

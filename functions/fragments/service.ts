@@ -11,6 +11,7 @@ import { nodeIfReachable } from "./restarted.ts";
 import { untilItAnswers } from "./steps.ts";
 
 type Serving = Pick<Ports, "inventory" | "cluster">;
+type Returning = Serving & Partial<Pick<Ports, "history">>;
 type Switching = Serving & Pick<Ports, "power">;
 
 /**
@@ -221,7 +222,7 @@ export async function untilTheClusterAnswers(step: Step, ports: Pick<Ports, "clu
 export async function proveReturned(
   machine: string,
   step: Step,
-  ports: Serving,
+  ports: Returning,
   bootBefore: string | null,
   systemBefore: string | null = null,
 ): Promise<void> {
@@ -231,6 +232,7 @@ export async function proveReturned(
   const isNew = bootBefore === null ? renewing() : (node: NodeView) => node.bootID !== bootBefore;
   const booted = await step.until("a new boot id", (signal) => newBoot(machine, ports, isNew, signal), { every: "2s", within });
   if (!booted) {
+    step.endsAs("not-booted");
     throw new TerminalError(`${machine} was powered on, but has not booted into the cluster in time. It is not cycled again`, {
       hint: `Look at its console; \`lightsout why ${machine}\` shows the evidence`,
     });
@@ -269,12 +271,15 @@ export async function returnToService(machine: string, step: Step, ports: Switch
 
 /**
  * Any restart can activate an upgrade that was installed earlier, or a rollback. Then the machine serves, but not with the system that it
- * ran before.
+ * ran before. That is intended only if this run has taken the machine over from an upgrade to that version, which nobody has called off.
  */
-async function requireSameSystem(machine: string, step: Step, ports: Serving, before: string): Promise<void> {
+async function requireSameSystem(machine: string, step: Step, ports: Returning, before: string): Promise<void> {
   const read = async (signal: AbortSignal) => (await ports.cluster.node(machine, signal))?.osImage ?? null;
   const now = await step.read("what it runs now", read, { attempts: untilItAnswers });
   if (now === before) return;
+  const { inherited } = step.self;
+  const isIntended = async () => (await ports.history?.unfinishedUpgrades?.(machine, inherited))?.some((to) => now?.includes(`(${to})`));
+  if (inherited.length > 0 && (await step.read("see whether an upgrade was to start it", isIntended))) return;
   throw new TerminalError(
     `${machine} is back, but runs ${now} instead of ${before}: an upgrade that was installed earlier has started, or was rolled back. It stays cordoned`,
     { hint: `If this is intended: kubectl uncordon ${ports.inventory.machine(machine).node}, then lightsout release ${machine}` },

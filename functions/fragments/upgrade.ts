@@ -171,7 +171,8 @@ export async function requireUpgraded(machine: string, outcome: Outcome, target:
       },
     );
   }
-  const cycle = `lightsout release ${machine}, then lightsout power cycle ${machine} --hard`;
+  const cycle = `lightsout power cycle ${machine} --hard`;
+  if (is === "never-restarted" || is === "lost") step.endsAs("not-booted");
   const hints = {
     "wrong-image": `Compare the schematic in lightsout.yaml with the installer that was pulled: ${target.image}`,
     "never-restarted": `${target.version} is installed and starts at the next boot. To end a reboot that hangs: ${cycle}`,

@@ -214,7 +214,10 @@ async function proveAwake(machine: string, sleep: Sleep, booted: boolean, step: 
       return (stage === "running" || (stage === "booting" && isSameJson(now, system))) && now;
     };
     const now = await step.until("Talos answers", answers, { ...look, planned: system });
-    if (!now) throw failed("its Talos has not started in time");
+    if (!now) {
+      step.endsAs("not-booted");
+      throw failed("its Talos has not started in time");
+    }
     const { capacity, configs } = ports;
     const isProven = async () => configs.has(machine) && capacity.isProven({ ...now, profile: configs.declared(machine).profile });
     if (!isSameJson(now, system) && !(await step.read("see whether an upgrade has proven that system", isProven))) {

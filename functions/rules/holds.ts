@@ -1,6 +1,6 @@
 import type { NodeView } from "#adapters/cluster/port.ts";
 import { type ActIntent, type Hold, type LedgerEntry, type NodeHold, switchesOn } from "#events";
-import { sleeps, wakes, wakesFirst } from "./acts.ts";
+import { isHardOrder, sleeps, wakes, wakesFirst } from "./acts.ts";
 import { type Answer, allow, refuse } from "./verdict.ts";
 
 /** Describes a hold: who set it, what it covers, until when, and why. */
@@ -39,17 +39,21 @@ export function heldAsLastSeen(machine: string, seen: NodeHold | undefined, now:
   );
 }
 
+const cutsOnOrder = ({ event, function: spec }: Pick<ActIntent, "function"> & Partial<Pick<ActIntent, "event">>): boolean =>
+  event !== undefined && isHardOrder({ event, function: spec });
+
 /** Judges an act by the machine's entry in the ledger: its quarantine, its sleep, and whether it is meant to be on or off. */
 export function judgeLedger(
   entry: LedgerEntry,
-  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb">>,
+  intent: Pick<ActIntent, "function" | "machine" | "run" | "planned"> & Partial<Pick<ActIntent, "verb" | "event">>,
 ): Answer {
   const { by, why, quarantine } = entry;
   // A plan is judged before its event has changed the ledger, so use the state that the event asks for.
   const want = (intent.planned ? intent.function.on.intends : undefined) ?? entry.want;
-  if (quarantine && quarantine.run !== intent.run) {
+  if (quarantine && quarantine.run !== intent.run && !(quarantine.notBooted && cutsOnOrder(intent))) {
+    const cut = quarantine.notBooted ? `To cut its power: lightsout power cycle ${intent.machine} --hard. ` : "";
     return refuse(
-      `quarantined since ${quarantine.since}: ${quarantine.reason}. When it is safe: lightsout release ${intent.machine}`,
+      `quarantined since ${quarantine.since}: ${quarantine.reason}. ${cut}When it is safe: lightsout release ${intent.machine}`,
       "quarantined",
     );
   }

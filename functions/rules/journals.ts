@@ -4,6 +4,9 @@ import { type Entry, isObject } from "#events";
 /** The step in which a person is asked before outlets are switched off. */
 export const cutQuestion = "agree to cut its mains";
 
+/** The step in which an upgrade waits for a Talos below 1.13, which installs on its way down. */
+export const installerStep = "its installer has ended";
+
 /** The result of a planned wake whose cause has gone. */
 export const unneeded = "it is no longer needed, and sleeps on";
 
@@ -66,6 +69,10 @@ export const bootIdIn = (entries: readonly Entry[]): string | null =>
 /** The system that the machine ran before its restart, as its Node reported it. */
 export const systemIn = (entries: readonly Entry[]): string | null =>
   noted(entries, (step, result) => step === "note what it runs" && result);
+
+/** The version of Talos that an upgrade was to bring. */
+export const targetIn = (entries: readonly Entry[]): string | null =>
+  noted(entries, (step, result) => step === "what it should run" && isObject(result) && Reflect.get(result, "version"));
 
 /** The nodes that a recovery has seen serve before it cut the power. */
 export const witnessesIn = (entries: readonly Entry[]): ReadonlySet<unknown> =>

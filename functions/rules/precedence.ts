@@ -8,12 +8,14 @@ import {
   hasCut,
   isGpuRepair,
   lastDisruption,
+  lastStart,
   openObligations,
   type Precedence,
   servingRequested,
   waitsFor,
 } from "#events";
 import { incidentOf, isPlanned, obeysQuietHours } from "./acts.ts";
+import { installerStep } from "./journals.ts";
 
 /**
  * These functions only change what the cluster stores about a machine. Runs that work on the machine itself may take it over from them at
@@ -62,8 +64,7 @@ const recoveries = ["node-lost", "recover"];
 
 /**
  * Whether a run may take a machine over from another. An operator's order comes first, and a stronger order before a weaker one: an order
- * that cuts the power waits neither for an answer nor for a drain. A recovery that has already cut the power may finish, because it does
- * what was ordered.
+ * that cuts the power waits for nothing but an act in flight.
  */
 export const precedence: Precedence = (by, holder) => {
   if (by.function === "battery-off") return yieldsToBattery(holder);
@@ -84,17 +85,50 @@ export const precedence: Precedence = (by, holder) => {
   // Whatever the other run waits for, it cannot finish without etcd.
   if (by.function === "etcd-bootstrap" && holder.function !== by.function) return isHeldUp(holder.entries);
   if (!isOrder(by)) return false;
+  if (strength(by) > 0) return yieldsToCut(by, holder);
   // Switching the power needs no cluster, so it does not wait for a run that does: the machine may be what brings the cluster back.
-  const switches = strength(by) > 0 || (by.function === "power-on" && lastDisruption(holder.entries) === undefined);
+  const switches = by.function === "power-on" && lastDisruption(holder.entries) === undefined;
   if ((holder.function in answered || switches) && waitsForCluster(holder.entries)) return true;
   const waits = waitsFor(holder.entries) !== undefined;
   // `power on` takes over only after the revival has cut the mains. Before that it would need the silent BMC.
   if (holder.function === "revive" && by.function === "power-on") return waits && hasCut(holder.entries);
-  if (strength(by) === 0) return waits && (answered[by.function]?.includes(holder.function) ?? false);
-  if (waits) return true;
-  if (recoveries.includes(holder.function)) return !hasCut(holder.entries);
-  return holder.function in answered && strength(by) > strength(holder);
+  return waits && (answered[by.function]?.includes(holder.function) ?? false);
 };
+
+/** A hard order that comes sooner after a power cycle is about the hang that this cycle has ended, and not about the new boot. */
+const sameOrderMs = 60_000;
+
+/** A hard order takes over from every run, except one that installs a system, and one that is doing what was ordered. */
+function yieldsToCut(by: Contender, holder: Contender): boolean {
+  const { entries, function: name } = holder;
+  if (waitsFor(entries) !== undefined || waitsForCluster(entries)) return true;
+  if (runsInstaller(entries)) return false;
+  // Until the machine is on again, a run that replaces its system waits for nothing that could hang.
+  if (isHalfInstalled(entries)) return strength(by) === 2 && (lastStart(entries) !== undefined || isHeldUp(entries));
+  // The guard `battery` would refuse the cycle, and the machine would stay on.
+  if (name === "battery-off") return by.function === "power-off";
+  if (name in answered && strength(by) > strength(holder)) return true;
+  const doesTheSame = name in answered || ([...recoveries, "revive"].includes(name) && hasCut(entries));
+  return !doesTheSame || (name === "revive" && by.function === "power-off") || isAboutItsBoot(by, holder);
+}
+
+/** Whether the holder waits for a machine that has had its time to begin a boot when the order is given. */
+function isAboutItsBoot({ entries: [order] }: Contender, { entries }: Contender): boolean {
+  const last = lastProgress(entries);
+  if (last?.is !== "waiting" || last.paused || (hasCut(entries) && !lastStart(entries))) return false;
+  return (order?.at ?? Number.POSITIVE_INFINITY) - (lastStart(entries) ?? last).at >= sameOrderMs;
+}
+
+/** Whether a Talos below 1.13 may be installing: its act is over when it begins. A newer one installs within the act. */
+function runsInstaller(entries: readonly Entry[]): boolean {
+  const isLegacy = lastStart(entries)?.verb === "upgrade" && !openObligations(entries).some(({ kind }) => kind === "pending-upgrade");
+  const last = lastProgress(entries);
+  return isLegacy && (last?.is === "waiting" ? last.step === installerStep : last?.is !== "done");
+}
+
+/** Whether the run has begun to replace the system of its machine, which cannot boot until that is done. */
+const isHalfInstalled = (entries: readonly Entry[]): boolean =>
+  openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
 
 /**
  * Whether a recovery may take the machine over. Another recovery may finish once it has cut the power. Any other run loses the machine
@@ -140,8 +174,7 @@ function interruptsRepair(by: Contender, holder: Contender): boolean {
  * A shutdown for a battery takes over from every run, except an installation that is making progress: a half-installed machine cannot boot.
  */
 function yieldsToBattery({ entries, function: name }: Contender): boolean {
-  const installs = openObligations(entries).some(({ kind, run }) => kind === "half-installed" && run === undefined);
-  return name !== "battery-off" && (!installs || isHeldUp(entries));
+  return name !== "battery-off" && (!isHalfInstalled(entries) || isHeldUp(entries));
 }
 
 /** The last entry that says what the run does. A takeover by another worker and the verdicts of guards do not. */

@@ -171,6 +171,7 @@ const ledgerEntry = component<LedgerEntry>()(
             .enum(["guard", "os-restart"])
             .exactOptional()
             .describe("a guard has asked for it, or a restart through the operating system has failed"),
+          notBooted: z.literal(true).exactOptional().describe("the run has waited in vain for a boot, so a hard order passes"),
         })
         .exactOptional(),
       oldEtcd: z

@@ -1,20 +1,15 @@
 import { humanDuration, milliseconds } from "../../duration.ts";
-import { explain, LightsoutError, TerminalError } from "../../errors.ts";
+import { LightsoutError, TerminalError } from "../../errors.ts";
 import type { Fact, Verdict } from "../../journal.ts";
 import { openObligations, unansweredBefore } from "../../journal-queries.ts";
 import type { RunContext } from "../context.ts";
 import { RunEnd } from "../control.ts";
 import type { Act, ActOutcome, Observation } from "../function.ts";
-import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry, sleepUninterrupted } from "./act-journal.ts";
+import { attemptsOf, lateMs, latest, outcome, outcomesOf, park, positionWithRetry } from "./act-journal.ts";
 import { judge, stillAllowed } from "./ask-guards.ts";
 import { gateDeadlineMs, type Performed, perform } from "./perform.ts";
-import { deadline, isOutage, pauseOf, withinTime } from "./waits.ts";
-
-interface Times {
-  readonly settleMs: number;
-  readonly timeoutMs: number;
-  readonly everyMs: number;
-}
+import { fewestObservations, type Looked, settle, settleOpenIntent, type Times, unobserved } from "./settle.ts";
+import { deadline, inSlot, pauseOf, unlessEnded, withinTime } from "./waits.ts";
 
 type Outcome = Extract<Fact, { is: "outcome" }>;
 
@@ -23,8 +18,6 @@ const judgedForMs = 5000;
 /** An act that was too late to be sent is retried after `lateAgainMs`. If it is still too late after `lateForMs`, a person is asked. */
 const lateAgainMs = 5000;
 const lateForMs = 15 * 60_000;
-/** The minimum number of observations before one of them decides. A single one may wait for a slot longer than the act takes to settle. */
-const fewestObservations = 3;
 
 /**
  * Implements `step.act`: journals the intent, performs the act and records the outcome. The act is repeated only after an observation has
@@ -41,6 +34,8 @@ export async function actStep(context: RunContext, step: string, act: Act, attem
   for (;;) {
     const last = latest(context, step, "outcome");
     if (last?.result === "done" || last?.result === "already") return recorded(context, last);
+    // The order that takes over answers what a person would be asked.
+    if (context.control.isUrgent) context.control.boundary();
     const tried = attemptsOf(context, step);
     if (act.within !== undefined && (last?.result === "cannot-tell" || tried >= attempts)) return skipAct(context, step);
     if (last?.result === "cannot-tell") return park(context, step, `it is unknown whether ${act.verb} happened (${last.seen})`, [act.undo]);
@@ -65,12 +60,9 @@ async function skipAct(context: RunContext, step: string): Promise<ActOutcome> {
 /** Returns the times of an act. Throws if they are unsafe, or if this run may not perform the act. */
 function validate(context: RunContext, step: string, act: Act): Times {
   const { spec, name } = context;
-  const times = {
-    settleMs: milliseconds(act.settle),
-    timeoutMs: milliseconds(act.timeout ?? "20s"),
-    everyMs: milliseconds(act.every ?? "2s"),
-  };
-  const least = gateDeadlineMs + times.timeoutMs + milliseconds(act.latency ?? "5s");
+  const timeoutMs = milliseconds(act.timeout ?? "20s");
+  const least = gateDeadlineMs + timeoutMs + milliseconds(act.latency ?? "5s");
+  const times = { settleMs: milliseconds(act.settle), timeoutMs, everyMs: milliseconds(act.every ?? "2s"), inFlightMs: least };
   if (times.settleMs < least) {
     throw new LightsoutError(
       "LO_SETTLE",
@@ -109,24 +101,6 @@ function recorded(context: RunContext, outcome: Outcome): ActOutcome {
   return { result: outcome.result === "already" ? "already" : "done", seen: outcome.seen };
 }
 
-/**
- * Handles an intent without an outcome: this worker or an earlier one may have performed the act. Waits one full settle time on this
- * worker's clock, then observes the machine and records the outcome. Never performs the act.
- */
-async function settleOpenIntent(context: RunContext, step: string, act: Act, times: Times): Promise<void> {
-  const intent = latest(context, step, "intent", "outcome");
-  if (intent?.is !== "intent") return;
-  await context.journal.append({ is: "resumed", step, attempt: intent.attempt });
-  context.show({
-    status: "waiting",
-    reason: `${intent.verb} may have been sent before the restart: waiting until its effect must be visible`,
-    step,
-    nextWake: context.runtime.clock.now() + times.settleMs,
-  });
-  await sleepUninterrupted(context, times.settleMs);
-  await outcome(context, intent, await settle(context, act, times, context.runtime.clock.mono() - times.settleMs));
-}
-
 async function attempt(context: RunContext, step: string, act: Act, times: Times): Promise<"unobservable" | undefined> {
   const { clock, slots } = context.runtime;
   const before = await observeUntilKnown(context, step, act, times);
@@ -146,11 +120,16 @@ async function attempt(context: RunContext, step: string, act: Act, times: Times
   }
   const judged = clock.mono();
   // Waits for a slot before the intent is written: a request must be sent within seconds of its intent, and a mass outage fills the slots.
-  const sent = await slots.with(context.spec.on.lane, async () => {
+  const slot = Promise.withResolvers<void>();
+  const sending = slots.with(context.spec.on.lane, async () => {
+    slot.resolve();
+    context.control.boundary();
     const now = clock.mono() - judged < judgedForMs ? { before, verdicts } : await judgeAgain(context, step, act, times);
     context.control.boundary();
     return now && send(context, step, act, times, now);
   });
+  await unlessEnded(context, () => Promise.race([slot.promise, sending]));
+  const sent = await sending;
   if (sent) await conclude(context, step, act, times, sent);
   return undefined;
 }
@@ -171,7 +150,8 @@ interface Judged {
 }
 
 async function judgeAgain(context: RunContext, step: string, act: Act, times: Times): Promise<Judged | undefined> {
-  const before = await withinTime(context, times.timeoutMs, act.before ?? act.observe).catch(() => undefined);
+  const look = (leftBehind: AbortSignal) => withinTime(context, times.timeoutMs, act.before ?? act.observe, leftBehind);
+  const before = await unlessEnded(context, look).catch(() => undefined);
   const verdicts = before?.is === "not-done" ? await stillAllowed(context, step, act, before) : undefined;
   return before && verdicts && { before, verdicts };
 }
@@ -200,7 +180,7 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
   const { attempt, effect, fresh, refused, seen, since, unsent } = sent;
   const { leaves } = act;
   if (effect === "unknown") {
-    await outcome(context, { step, attempt }, await settle(context, act, times, since ?? context.runtime.clock.mono(), seen));
+    await outcome(context, { step, attempt }, await settle(context, act, times, since ?? context.runtime.clock.mono(), sent));
     if (leaves && act.leftNothing?.(seen)) await context.journal.append({ is: "cleared", kind: leaves.kind });
     return;
   }
@@ -215,23 +195,6 @@ async function conclude(context: RunContext, step: string, act: Act, times: Time
 }
 
 /**
- * Observes the machine until the act is done or the settle time is over, counted from before the intent. Then the last observation decides.
- */
-async function settle(context: RunContext, act: Act, times: Times, startedMono: number, answer?: string): Promise<Observation> {
-  const { clock } = context.runtime;
-  for (let count = 1; ; count += 1) {
-    const seen = await observe(context, act.observe, times);
-    if (seen.is === "done") return seen;
-    const left = startedMono + times.settleMs - clock.mono();
-    if (left <= 0 && (seen.is === "not-done" || count >= fewestObservations)) {
-      return { is: seen.is, seen: answer === undefined ? seen.seen : `${seen.seen}; the device had answered: ${answer}` };
-    }
-    context.show({ status: "running", reason: `${act.verb} sent; seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
-    await sleepUninterrupted(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
-  }
-}
-
-/**
  * Reads the machine's state before the act until it is clear. If it is not clear after one settle time, a person is asked, except for
  * `patient` acts, which wait longer. Returns `undefined` if the run can continue without the act.
  */
@@ -242,8 +205,9 @@ async function observeUntilKnown(context: RunContext, step: string, act: Act, ti
   const since = clock.now();
   let left: (() => number) | undefined;
   for (let count = 1; ; count += 1) {
-    const seen = await observe(context, act.before ?? act.observe, times);
+    const seen: Looked = await inSlot(context, times.timeoutMs, act.before ?? act.observe).catch(unobserved);
     if (seen.is !== "cannot-tell") return seen;
+    context.control.boundary();
     if (givesUpAt !== undefined && clock.mono() >= givesUpAt) return undefined;
     if (act.within !== undefined) {
       left ??= await deadline(context, step, milliseconds(act.within));
@@ -267,12 +231,4 @@ async function noteWait(context: RunContext, step: string, reason: string, outag
   const last = context.journal.entries.at(-1);
   if (last?.is === "waiting" && last.step === step && last.outage === outage) return;
   await context.journal.append({ is: "waiting", step, reason, paused: true, ...(outage && { outage }) });
-}
-
-async function observe(context: RunContext, read: Act["observe"], times: Times): Promise<Observation & { readonly outage?: true }> {
-  try {
-    return await context.runtime.slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, read));
-  } catch (error) {
-    return { is: "cannot-tell", seen: explain(error), ...(isOutage(error) && { outage: true }) };
-  }
 }

@@ -8,7 +8,7 @@ import { RunEnd } from "../control.ts";
 import type { Act, ActIntent, Guard, Observation } from "../function.ts";
 import { switchesOn } from "../permit.ts";
 import { decide, overtaken } from "./approve.ts";
-import { isOutage, pauseOf } from "./waits.ts";
+import { isOutage, pauseOf, unlessEnded } from "./waits.ts";
 
 /** A guard's question is asked in a step whose name is this prefix and the guard's name. */
 const asks = "ask: ";
@@ -48,8 +48,12 @@ export function verdictOfError(guard: string, error: unknown): Verdict {
   return { guard, says: "wait", code: "unchecked", reason: `it cannot be checked: ${reason}`, ...(isOutage(error) && { outage: true }) };
 }
 
-/** Asks every guard. If a guard throws, its verdict is that of `verdictOfError`. */
-export async function askGuards(guards: readonly Guard[], intent: ActIntent): Promise<Verdict[]> {
+/**
+ * Asks every guard. If a guard throws, its verdict is that of `verdictOfError`.
+ *
+ * @param leftBehind aborts if the run has ended without the verdicts. Nothing stays reserved for it then
+ */
+export async function askGuards(guards: readonly Guard[], intent: ActIntent, leftBehind?: AbortSignal): Promise<Verdict[]> {
   const verdicts: Verdict[] = [];
   const ask = async (guard: Guard) => {
     try {
@@ -62,18 +66,19 @@ export async function askGuards(guards: readonly Guard[], intent: ActIntent): Pr
   for (const guard of guards.filter((item) => !item.reserves)) await ask(guard);
   // If the act is only observed, all verdicts are recorded, so that people can decide whether to give the machine more trust.
   if (worst(verdicts)?.says === "observe") for (const guard of previews(reserving)) await ask(guard);
-  if (verdicts.some(({ says }) => says !== "allow")) return verdicts;
+  if (leftBehind?.aborted || verdicts.some(({ says }) => says !== "allow")) return verdicts;
   // Reserving guards are asked one after the other, and none after one that objects: a needless reservation could block other runs.
   const reserved: Guard[] = [];
   for (const guard of reserving) {
     // Only reservations made just now are given back. A run that has already acted keeps those that it had before.
     const had = !intent.first && ((await guard.has?.(intent).catch(() => true)) ?? true);
     await ask(guard);
-    if (verdicts.at(-1)?.says !== "allow") {
+    const isAllowed = verdicts.at(-1)?.says === "allow";
+    if (isAllowed && !had) reserved.push(guard);
+    if (!isAllowed || leftBehind?.aborted) {
       for (const earlier of reserved) await earlier.giveBack?.(intent).catch(() => undefined);
       break;
     }
-    if (!had) reserved.push(guard);
   }
   return verdicts;
 }
@@ -91,8 +96,10 @@ export async function judge(
   const { journal, runtime, control, spec } = context;
   control.boundary();
   const intent = intentOf(context, step, act, observed);
-  const never = await laterRefusals(runtime.guards, intent);
-  const verdicts = never.length > 0 ? never : await askGuards(runtime.guards, intent);
+  const verdicts = await unlessEnded(context, async (leftBehind) => {
+    const never = await laterRefusals(runtime.guards, intent);
+    return never.length > 0 ? never : askGuards(runtime.guards, intent, leftBehind);
+  });
   // A run that takes the machine over changes the ledger first, which can make the guards object. If this run was ended for that reason
   // meanwhile, the end takes priority over the verdicts.
   control.boundary();
@@ -166,7 +173,8 @@ export async function stillAllowed(
   act: Pick<Act, "machine" | "verb">,
   observed: Observation,
 ): Promise<readonly Verdict[] | undefined> {
-  const verdicts = await askGuards(context.runtime.guards, intentOf(context, step, act, observed));
+  const intent = intentOf(context, step, act, observed);
+  const verdicts = await unlessEnded(context, (leftBehind) => askGuards(context.runtime.guards, intent, leftBehind));
   return worst(verdicts) ? undefined : verdicts;
 }
 

@@ -1,8 +1,9 @@
+import { batteryOffRequested, powerCycle, powerOffRequested } from "../../catalogue/power.ts";
 import { runSuperseded } from "../../catalogue/run.ts";
 import type { Claim } from "../../claims.ts";
-import { stableId } from "../../define-event.ts";
+import { type CloudEvent, stableId } from "../../define-event.ts";
 import { type Entry, isFinished, RunLostError, readJournal, sourceOfRun } from "../../journal.ts";
-import { definitionOf } from "../../shadowing.ts";
+import { definitionOf, isEventOf } from "../../shadowing.ts";
 import { machineOf, portsOf, type RunContext, type RuntimeContext } from "../context.ts";
 import type { Contender } from "../function.ts";
 import { recordLeftovers } from "./finish.ts";
@@ -20,6 +21,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
   const machine = machineOf(spec, name.key);
   if (machine === undefined) return;
   const claim = { run: name.run, function: spec.id, subject: journal.subject };
+  const urgent = isUrgent(context.event);
   let noted = false;
   const since = runtime.clock.now();
   for (;;) {
@@ -33,7 +35,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
       await retryStore(context, () => runtime.claims.pass(machine, holder.run, claim));
       continue;
     }
-    if (givesWay(runtime, contenderOf(context), holder, entries)) await supersede(context, holder, claim);
+    if (givesWay(runtime, contenderOf(context), holder, entries)) await supersede(context, holder, claim, urgent);
     else if (isOverruled(context, holder, entries)) await supersede(context, claim, holder);
     const reason = `${machine} is held by ${holder.function} (run ${holder.run})`;
     if (!noted) {
@@ -41,7 +43,7 @@ export async function claimMachine(context: RunContext): Promise<void> {
       await journal.append({ is: "waiting", step: "claim", reason, paused: true });
     }
     noted = true;
-    const pause = pauseOf(context, since, recheckMs);
+    const pause = urgent ? recheckMs : pauseOf(context, since, recheckMs);
     context.show({ status: "waiting", reason, behind: holder.run, nextWake: runtime.clock.now() + pause });
     await context.control.wait(pause);
     context.control.boundary();
@@ -52,11 +54,16 @@ export async function claimMachine(context: RunContext): Promise<void> {
 
 const contenderOf = ({ event, journal, spec }: RunContext): Contender => ({ function: spec.id, event, entries: journal.entries });
 
+/** Whether an order takes the power away whatever state the machine is in: it is a hard one, or a battery runs out. */
+export const isUrgent = (event: CloudEvent<unknown>): boolean =>
+  isEventOf(batteryOffRequested, event) ||
+  ((isEventOf(powerOffRequested, event) || isEventOf(powerCycle, event)) && (event.data as { hard?: boolean }).hard === true);
+
 /** Asks a run to end, because the machine goes to `by`. */
-async function supersede(context: RunContext, { run }: Claim, by: Claim): Promise<void> {
+async function supersede(context: RunContext, { run }: Claim, by: Claim, urgent = false): Promise<void> {
   const { bus, site } = context.runtime;
   const from = { id: stableId("supersede", run, by.run), source: sourceOfRun(site, by.run) };
-  await retryStore(context, () => bus.publish(runSuperseded, { run, by: by.run, function: by.function }, from));
+  await retryStore(context, () => bus.publish(runSuperseded, { run, by: by.run, function: by.function, ...(urgent && { urgent }) }, from));
 }
 
 /**

@@ -70,8 +70,8 @@ export function endOf({ event }: StoredEvent, spec: FunctionSpec | undefined, na
     return { kind: "finish", status: "cancelled", reason: `by ${event.lsactor ?? event.source}${reason ? `: ${reason}` : ""}` };
   }
   if (event.subject === name.run && isEventOf(runSuperseded, event)) {
-    const { by, function: who } = event.data as { by: string; function: string };
-    return { kind: "finish", status: "superseded", reason: `${who} (run ${by}) takes over ${name.key}` };
+    const { by, function: who, urgent } = event.data as { by: string; function: string; urgent?: true };
+    return { kind: "finish", status: "superseded", reason: `${who} (run ${by}) takes over ${name.key}`, ...(urgent && { urgent }) };
   }
   const cancels = spec?.cancelOn !== undefined && isEventOf(spec.cancelOn, event) && event.subject === name.key;
   return cancels ? { kind: "finish", status: "cancelled", reason: `${event.type} arrived` } : undefined;

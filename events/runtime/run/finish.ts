@@ -2,7 +2,7 @@ import { machineQuarantined, runFinished } from "../../catalogue/run.ts";
 import { stableId } from "../../define-event.ts";
 import { isRecovery } from "../../incidents.ts";
 import { type Entry, sourceOfRun } from "../../journal.ts";
-import { inheritedRuns, openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
+import { inheritedRuns, lastStart, openObligations, outcomeOf, unresolvedIntent } from "../../journal-queries.ts";
 import type { Json } from "../../json.ts";
 import { endRound } from "../../rounds.ts";
 import { isBuiltinThat } from "../../shadowing.ts";
@@ -66,7 +66,8 @@ export async function recordLeftovers(
   const finished = entries.at(-1);
   if (finished?.is !== "finished") return;
   await notePower(runtime, name, machine, entries);
-  const { status } = finished;
+  const { code, status } = finished;
+  if (status === "ok" && lastStart(entries)) await endBootQuarantine(runtime, name, machine);
   const keeps = runtime.specs.find((spec) => spec.id === name.function)?.keeps ?? [];
   const obligations = openObligations(entries);
   const before = obligations.some(({ run }) => run !== undefined) ? inheritedRuns(entries) : [];
@@ -77,6 +78,7 @@ export async function recordLeftovers(
   if (obligations.length === 0 && !intent && !quarantine) return;
   const reason = `${name.function} ended ${status}: ${finished.reason ?? status}`;
   const since = new Date(finished.at).toISOString();
+  const notBooted = code === "not-booted" && !obligations.some(({ kind }) => kind === "half-installed");
   const cause = quarantineCause(entries);
   const after = await runtime.ledger.change(machine, (now) => {
     if (now.turn !== name.run) return now;
@@ -85,7 +87,11 @@ export async function recordLeftovers(
       ...rest,
       ...(obligations.length > 0 ? { left: { run: name.run, obligations, ...(before.length > 0 && { before }) } } : {}),
       ...(intent && mayShow ? { unsettled: { run: name.run, verb: intent.verb, settleMs: intent.settleMs } } : {}),
-      ...(quarantine ? { quarantine: now.quarantine ?? { reason, run: name.run, since, ...(cause && { after: cause }) } } : {}),
+      ...(quarantine
+        ? {
+            quarantine: now.quarantine ?? { reason, run: name.run, since, ...(cause && { after: cause }), ...(notBooted && { notBooted }) },
+          }
+        : {}),
     };
   });
   if (after.quarantine?.run !== name.run) return;
@@ -94,6 +100,14 @@ export async function recordLeftovers(
     { machine, reason, run: name.run, undo: obligations.map((open) => open.undo) },
     { id: stableId("quarantined", name.run), source: sourceOfRun(runtime.site, name.run) },
   );
+}
+
+/** A run has started the machine and seen it return, so it no longer hangs in a boot. */
+async function endBootQuarantine({ ledger }: Pick<RuntimeContext, "ledger">, { run }: RunName, machine: string): Promise<void> {
+  await ledger.change(machine, (now) => {
+    const { quarantine, ...rest } = now;
+    return quarantine?.notBooted && now.turn === run ? rest : now;
+  });
 }
 
 /** Stores a failed run's event as a dead letter with the reason, so that people can inspect and replay it. */

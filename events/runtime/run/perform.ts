@@ -12,6 +12,8 @@ import { withinTime } from "./waits.ts";
 export interface Performed {
   readonly effect: Effect;
   readonly seen: string;
+  /** The device has answered, so the request is no longer on its way. */
+  readonly isAnswered?: true;
   readonly refused?: RefusedError;
   /** Set if nothing was sent for a reason outside the machine: there is an objection to the act (`held`), or it was too late (`late`). */
   readonly unsent?: "held" | "late";
@@ -53,7 +55,7 @@ export async function perform(
       await answered;
       return said;
     });
-    answer = { effect: "unknown", seen };
+    answer = { effect: "unknown", seen, isAnswered: true };
   } catch (error) {
     if (!(error instanceof RunLostError)) answer = failed(error, gate, permit !== undefined && isAdmitted(permit));
   }

@@ -14,7 +14,7 @@ import { approveStep } from "./approve.ts";
 import { judge, wouldHold } from "./ask-guards.ts";
 import { gateDeadlineMs } from "./perform.ts";
 import type { StepMemory } from "./step-memory.ts";
-import { countdown, deadline, outage, outageMs, probeOnce, retryStore, showWait, withinTime } from "./waits.ts";
+import { countdown, deadline, inSlot, outage, outageMs, probeOnce, retryStore, showWait, unlessEnded } from "./waits.ts";
 
 /** How often an unreachable cluster is asked again. This can go on for hours. */
 const outageEveryMs = 10_000;
@@ -194,7 +194,7 @@ async function underGuard<Result>(context: RunContext, step: string, work: (halt
       if (!halt.signal.aborted) throw error;
     } finally {
       done.abort("done");
-      await watching;
+      await unlessEnded(context, () => watching);
     }
   }
 }
@@ -210,16 +210,14 @@ async function withAttempts<Result>(
   const { journal, runtime, control } = context;
   let failed = replayable(journal.entries).filter((entry) => entry.is === "failed" && entry.step === step).length;
   let tries = failed;
+  const tryOnce = (signal: AbortSignal) => {
+    const nextWake = runtime.clock.now() + timeoutMs;
+    return work(halt ? AbortSignal.any([signal, halt]) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal));
+  };
   for (;;) {
     control.boundary();
     try {
-      return await runtime.slots.with(context.spec.on.lane, async () => {
-        if (marks) await confirmOwnership(context);
-        const nextWake = runtime.clock.now() + timeoutMs;
-        return withinTime(context, timeoutMs, (signal) =>
-          work(halt ? AbortSignal.any([signal, halt]) : signal, (reason) => showWait(context, { step, reason, nextWake }, signal)),
-        );
-      });
+      return await inSlot(context, timeoutMs, tryOnce, marks ? () => confirmOwnership(context) : undefined);
     } catch (error) {
       control.boundary();
       if (halt?.aborted) throw error;

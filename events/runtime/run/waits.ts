@@ -88,7 +88,7 @@ export async function probeOnce<Result>(
   timeoutMs: number,
 ): Promise<{ readonly found: Result } | { readonly error: unknown }> {
   try {
-    return { found: await context.runtime.slots.with(context.spec.on.lane, () => withinTime(context, timeoutMs, probe)) };
+    return { found: await inSlot(context, timeoutMs, probe) };
   } catch (error) {
     if (error instanceof RunEnd || error instanceof RunLostError) throw error;
     return { error };
@@ -107,13 +107,65 @@ export function outage({ journal }: RunContext, error: unknown): string | undefi
   return journal.entries.some(({ is }) => is === "intent" || is === "obliged" || is === "inherited") ? explain(error) : undefined;
 }
 
+/** How long work may go on after its run was asked to finish. That is enough for a write that is on its way. */
+const lastMomentMs = 2000;
+
 /**
- * Runs `work` with a signal that aborts after `ms` or when the run must stop here. Rejects after `ms` even if `work` ignores the signal.
+ * Waits for work that changes no machine, unless the run is asked to finish. Then the work gets a last moment, its signal aborts, and the
+ * run ends without it, even if it ignores the signal. So no drain, read or guard keeps a machine from a stronger order.
+ */
+export async function unlessEnded<Result>(context: RunContext, work: (leftBehind: AbortSignal) => Promise<Result>): Promise<Result> {
+  const { control, runtime } = context;
+  const leftBehind = new AbortController();
+  const { promise: ending, reject } = Promise.withResolvers<never>();
+  let timer: AbortController | undefined;
+  const leave = () => {
+    const end = new RunEnd(control.ended ?? { kind: "stopped" });
+    // In this order: work that swallows the abort must not return a made-up result.
+    reject(end);
+    leftBehind.abort(end);
+  };
+  const stopListening = control.onFinish(() => {
+    timer = new AbortController();
+    runtime.clock.sleep(lastMomentMs, timer.signal).then(leave, () => undefined);
+  });
+  try {
+    return await Promise.race([ending, work(leftBehind.signal)]);
+  } finally {
+    stopListening();
+    timer?.abort("done");
+  }
+}
+
+/**
+ * Waits for a slot and does work that changes no machine, within `ms` and `unlessEnded`.
+ *
+ * @param first is done in the slot, before the time counts
+ */
+export function inSlot<Result>(
+  context: RunContext,
+  ms: number,
+  work: (signal: AbortSignal) => Promise<Result> | Result,
+  first?: () => Promise<void>,
+): Promise<Result> {
+  return unlessEnded(context, (leftBehind) =>
+    context.runtime.slots.with(context.spec.on.lane, async () => {
+      if (first) await first();
+      leftBehind.throwIfAborted();
+      return withinTime(context, ms, work, leftBehind);
+    }),
+  );
+}
+
+/**
+ * Runs `work` with a signal that aborts after `ms`, with `leftBehind`, or when the run must stop here. Rejects after `ms` even if `work`
+ * ignores the signal.
  */
 export async function withinTime<Result>(
   context: RunContext,
   ms: number,
   work: (signal: AbortSignal) => Promise<Result> | Result,
+  leftBehind?: AbortSignal,
 ): Promise<Result> {
   const over = new AbortController();
   const { signal: letGo } = context.control;
@@ -126,16 +178,18 @@ export async function withinTime<Result>(
   // A synchronous result needs no timeout.
   if (typeof (working as Partial<PromiseLike<unknown>> | undefined)?.then !== "function") return working;
   letGo.addEventListener("abort", stop);
-  const timeout = context.runtime.clock.sleep(ms, timer.signal).then(
-    () => {
-      const error = new LightsoutError("LO_STEP_TIMEOUT", `no result in ${Math.round(ms / 1000)} s`);
-      over.abort(error);
-      throw error;
-    },
-    () => new Promise<never>(() => undefined),
+  const { promise: givenUp, reject } = Promise.withResolvers<never>();
+  const giveUp = (error: unknown) => {
+    over.abort(error);
+    reject(error);
+  };
+  leftBehind?.addEventListener("abort", () => giveUp(leftBehind.reason));
+  context.runtime.clock.sleep(ms, timer.signal).then(
+    () => giveUp(new LightsoutError("LO_STEP_TIMEOUT", `no result in ${Math.round(ms / 1000)} s`)),
+    () => undefined,
   );
   try {
-    return await Promise.race([working, timeout]);
+    return await Promise.race([working, givenUp]);
   } finally {
     timer.abort("done");
     letGo.removeEventListener("abort", stop);

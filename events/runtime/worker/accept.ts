@@ -5,11 +5,11 @@ import { type EventDefinition, type Incoming, type Origin, type StoredCloudEvent
 import { humanDuration } from "../../duration.ts";
 import { LightsoutError } from "../../errors.ts";
 import { isFinished, journalSubject, readJournal, runIdOf } from "../../journal.ts";
-import { unresolvedIntent, waitsFor } from "../../journal-queries.ts";
+import { switchesPower, unresolvedIntent, waitsFor } from "../../journal-queries.ts";
 import { definitionOf, shadowsBuiltin } from "../../shadowing.ts";
 import { type BaseContext, machineOf } from "../context.ts";
 import type { FunctionSpec } from "../function.ts";
-import { givesWay } from "../run/claim.ts";
+import { givesWay, isUrgent } from "../run/claim.ts";
 import { refuseHalfInstalled } from "../run/marks.ts";
 import { revertUnstored } from "../run/orders.ts";
 import { takeEffect } from "../take-effect.ts";
@@ -110,7 +110,7 @@ async function waitsOf(runtime: BaseContext, specs: readonly FunctionSpec[], eve
   );
   const sent = unresolvedIntent(entries);
   if (stays) waits.push(`${machine} is held by ${holder.function} (run ${holder.run}). To end that run: lightsout cancel ${holder.run}`);
-  else if (sent && !waitsFor(entries))
+  else if (sent && !waitsFor(entries) && !(isUrgent(event) && switchesPower(sent.verb)))
     waits.push(
       `${holder.function} (run ${holder.run}) has sent ${sent.verb}: its effect must be visible first, after ${humanDuration(sent.settleMs)} at most`,
     );

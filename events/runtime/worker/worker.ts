@@ -152,6 +152,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
   const halted = new AbortController();
   const parts: WorkerParts = { runtime, runs, active, signals, orphans, leased: lease.held, halted: halted.signal };
   let stops: Stop[] = [];
+  let stopSignals: Stop | undefined;
 
   return {
     runtime,
@@ -166,7 +167,7 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
         signals.deliver(item);
         void takeReleased(parts, item);
       };
-      stops.push(await runtime.bus.follow(from, deliver));
+      stopSignals = await runtime.bus.follow(from, deliver);
       signals.deliversAfter(from);
       stops.push(await store.kv.watch("claims", (machine) => active.wake(decodeToken(machine))));
       // Also notices workers that start and die between two scans, because they leave runs too.
@@ -180,7 +181,10 @@ export function createWorkerOn(base: WorkerBase, options: WorkerOptions): Worker
       halted.abort();
       await Promise.all(stops.map((stop) => stop()));
       stops = [];
+      // A step such as a drain may go on for minutes, and a stronger order must still reach its run.
       await active.release();
+      await stopSignals?.();
+      stopSignals = undefined;
       await lease.end();
       await runtime.picture.stop();
     },

@@ -1,0 +1,82 @@
+import { milliseconds } from "../../duration.ts";
+import { explain } from "../../errors.ts";
+import { switchesPower } from "../../journal-queries.ts";
+import type { RunContext } from "../context.ts";
+import type { Act, Observation } from "../function.ts";
+import { latest, outcome, sleepUninterrupted } from "./act-journal.ts";
+import type { Performed } from "./perform.ts";
+import { isOutage, withinTime } from "./waits.ts";
+
+// Waits for the effect of an act that was sent, or may have been.
+
+export interface Times {
+  readonly settleMs: number;
+  readonly timeoutMs: number;
+  readonly everyMs: number;
+  /** How long after its intent a device may still carry a request out. The rest of `settleMs` is the machine's own time. */
+  readonly inFlightMs: number;
+}
+
+/** An observation, and whether it has failed because the cluster is unreachable. */
+export type Looked = Observation & { readonly outage?: true };
+
+/** The observation that an error stands for. */
+export const unobserved = (error: unknown): Looked => ({
+  is: "cannot-tell",
+  seen: explain(error),
+  ...(isOutage(error) && { outage: true }),
+});
+
+/** The minimum number of observations before one of them decides. A single one may wait for a slot longer than the act takes to settle. */
+export const fewestObservations = 3;
+
+/** How often a run that may have sent an act before a restart looks for an urgent end. */
+const urgentEveryMs = 5000;
+
+/**
+ * Whether the run leaves its act to an order that takes the power away. Once the device has had its time, the machine only shuts down or
+ * boots, or hangs in that. An act that writes to a disk, such as an installer, always ends first.
+ */
+const isOvertaken = ({ control, runtime }: RunContext, act: Act, landedMono: number): boolean =>
+  control.isUrgent && switchesPower(act.verb) && runtime.clock.mono() >= landedMono;
+
+/**
+ * Handles an intent without an outcome: this worker or an earlier one may have performed the act. Waits one full settle time on this
+ * worker's clock, then observes the machine and records the outcome. Never performs the act.
+ */
+export async function settleOpenIntent(context: RunContext, step: string, act: Act, times: Times): Promise<void> {
+  const intent = latest(context, step, "intent", "outcome");
+  if (intent?.is !== "intent") return;
+  const { clock } = context.runtime;
+  await context.journal.append({ is: "resumed", step, attempt: intent.attempt });
+  context.show({
+    status: "waiting",
+    reason: `${intent.verb} may have been sent before the restart: waiting until its effect must be visible`,
+    step,
+    nextWake: clock.now() + times.settleMs,
+  });
+  const began = clock.mono();
+  const left = () => began + times.settleMs - clock.mono();
+  while (left() > 0 && !isOvertaken(context, act, began + times.inFlightMs))
+    await sleepUninterrupted(context, Math.min(left(), urgentEveryMs));
+  await outcome(context, intent, await settle(context, act, times, began));
+}
+
+/**
+ * Observes the machine until the act is done or the settle time is over, counted from before the intent. Then the last observation decides.
+ */
+export async function settle(context: RunContext, act: Act, times: Times, startedMono: number, sent?: Performed): Promise<Observation> {
+  const { clock, slots } = context.runtime;
+  const landed = sent?.isAnswered ? clock.mono() + milliseconds(act.latency ?? "5s") : startedMono + times.inFlightMs;
+  const withAnswer = (seen: string) => (sent === undefined ? seen : `${seen}; the device had answered: ${sent.seen}`);
+  for (let count = 1; ; count += 1) {
+    const seen = await slots.with(context.spec.on.lane, () => withinTime(context, times.timeoutMs, act.observe)).catch(unobserved);
+    if (seen.is === "done") return seen;
+    const left = startedMono + times.settleMs - clock.mono();
+    if (left <= 0 && (seen.is === "not-done" || count >= fewestObservations)) return { is: seen.is, seen: withAnswer(seen.seen) };
+    if (isOvertaken(context, act, landed))
+      return { is: "cannot-tell", seen: withAnswer("it had no effect before another order took over") };
+    context.show({ status: "running", reason: `${act.verb} sent; seen: ${seen.seen}`, nextWake: clock.now() + times.everyMs });
+    await sleepUninterrupted(context, left > 0 ? Math.min(times.everyMs, left) : times.everyMs);
+  }
+}
