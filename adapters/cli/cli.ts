@@ -177,7 +177,7 @@ function createShell(hooks: CliHooks, program: Command, leave: (code: number) =>
       return globals().json === true;
     },
     get client() {
-      return createClient(targetOf(hooks.env, globals()));
+      return createClient({ ...targetOf(hooks.env, globals()), ...(hooks.fetch && { fetch: hooks.fetch }) });
     },
     get globals() {
       return globals();

@@ -36,6 +36,8 @@ export interface CliHooks {
   /** Where to ask questions. Default: the process's terminal, if it has one. */
   readonly terminal?: Terminal | undefined;
   readonly clock?: Clock;
+  /** How requests reach the API. Default: over the network. */
+  readonly fetch?: typeof fetch;
   /** The maximum width of a line. Default: the width of the process's terminal, or unlimited if the output is not a terminal. */
   readonly columns?: number;
 }

@@ -88,7 +88,7 @@ function stale({ attention, freeze, holds, ledger, runs }: Shown, { world }: Sit
     cut: ({ machines }) => some(machines, mayBeOff),
     outlets: ({ machines }) => some(machines, ({ outlets }) => outlets.some(({ silent }) => silent)),
     "bmc-hands": ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || !bmcRuns()),
-    lost: ({ machines }) => !world.api.reachable || some(machines, ({ node, up }) => !up() || !node.exists),
+    lost: ({ machines }) => !world.api.reachable || some(machines, ({ node, reports }) => !reports() || !node.exists),
     bmc: ({ machines }) => some(machines, ({ bmc, bmcRuns }) => bmc.silent || bmc.answerMs > 0 || !bmcRuns()),
     cordon: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => node.unschedulable),
     taint: ({ machines }) => !world.api.reachable || some(machines, ({ node }) => node.taintedAt !== undefined),

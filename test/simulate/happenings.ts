@@ -12,6 +12,7 @@ import { gpuMachines } from "./pool.ts";
 import { atTheConsole } from "./poweroffs.ts";
 import { machineNames } from "./process.ts";
 import type { Scene } from "./scene.ts";
+import { inSickness, repairsOf } from "./sickness.ts";
 import type { History } from "./simulation.ts";
 import { ofLightsout } from "./upgrades.ts";
 
@@ -49,6 +50,7 @@ const kinds = {
   ...atOutlets,
   ...inGpus,
   ...atTheConsole,
+  ...inSickness,
 };
 export type What = keyof typeof kinds;
 
@@ -148,6 +150,28 @@ export function withPoweroffs(history: History): History {
   const names = capacity ? gpuMachines.map(({ name }) => name) : machineNames(machines).slice(3);
   const more = draw(createDice(seed + 11_000_000), days, names, atTheConsole).filter((_, index) => index % 10 === 0);
   return { ...history, lateGpus: true, happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at) };
+}
+
+/** Tests name lower seeds, so those must stay as they are. */
+const firstWithSickness = 1_000_000;
+
+/** Gives every seed sick machines, a level of repair for each pool, and an operator. Every second sickness comes just before another happening. */
+export function withSickness(history: History): History {
+  const { capacity, days, happenings, machines, seed } = history;
+  if (seed < firstWithSickness) return history;
+  const dice = createDice(seed + 17_000_000);
+  const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
+  const more = draw(dice, days, names, inSickness).flatMap((one, index) => {
+    const other = index % 6 === 0 ? happenings[dice(happenings.length)] : undefined;
+    if (other) return { ...one, at: other.at - dice(9 * minutes), machine: other.machine };
+    return index % 6 === 3 ? one : [];
+  });
+  return {
+    ...history,
+    repair: repairsOf(seed),
+    operator: true,
+    happenings: [...happenings, ...more].toSorted((one, other) => one.at - other.at),
+  };
 }
 
 /** Adds a mistake in the configuration to every third rebuild: shortly before its order, or while it runs. It has its own dice. */

@@ -18,7 +18,7 @@ export const switches = new Set([...takesAway, "power-on", "mains-on"]);
 const cuts: readonly string[] = ["force-off", "mains-off"];
 const recoveries: readonly string[] = ["node-lost", "recover"];
 /** The functions that restart machines by themselves. */
-export const useBudget: readonly string[] = ["node-lost", "gpu-repair", "reboot-request"];
+export const useBudget: readonly string[] = ["node-lost", "repair", "gpu-repair", "reboot-request"];
 /** These functions only change records in the cluster, and never take a machine down. */
 const bookkeepers: readonly string[] = ["csr-approver", "drift-repair"];
 

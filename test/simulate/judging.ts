@@ -3,11 +3,13 @@ import type { FakeClock, FakeWorld } from "#functions/testing/mod.ts";
 import { createVersionJudge } from "./agreed.ts";
 import { askedAbout, createListJudge, runsIn, type Shown } from "./attention.ts";
 import type { CapacityJudge } from "./capacity.ts";
+import { createCauseJudge, namesItsCause } from "./causes.ts";
 import type { Happening } from "./happenings.ts";
 import { isHandled, periodicInvariants } from "./invariants.ts";
 import type { MainsJudge } from "./mains.ts";
 import type { MessageJudge, StoredEvent } from "./messages.ts";
 import type { Down, Observed } from "./observed.ts";
+import type { Operator } from "./operator.ts";
 import type { Process } from "./process.ts";
 import { createWaitJudge } from "./waiting.ts";
 
@@ -20,6 +22,7 @@ interface Judging {
   readonly capacity: CapacityJudge | undefined;
   readonly mains: MainsJudge | undefined;
   readonly messages: MessageJudge | undefined;
+  readonly operator: Operator | undefined;
   readonly clock: FakeClock;
   readonly store: EventStore;
   readonly world: FakeWorld;
@@ -31,13 +34,14 @@ interface Judging {
 
 /** Checks the world every minute, and what Lightsout shows every five minutes. */
 export async function keepJudging(judging: Judging): Promise<void> {
-  const { capacity, clock, happenings, mains, messages, observed, over, processes, store, world, wrong } = judging;
+  const { capacity, clock, happenings, mains, messages, observed, operator, over, processes, store, world, wrong } = judging;
   const [allRuns, ledger, incidents, settings] = [runsIn(store), createLedger(store), createIncidents(store), createSettings(store)];
   const attention = createAttention(store, clock);
   const judgeList = createListJudge();
   const judgeVersions = createVersionJudge();
   let attendedSince = 0;
   const judgeWaits = createWaitJudge(happenings, { world, observed });
+  const causes = operator && createCauseJudge({ world, observed });
   let workers = "";
   const down = new Map<string, Down>();
   const foundOff = new Map<string, number>();
@@ -61,6 +65,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
     const isCalm = !unattended && workers === workersBefore && !processes.some(({ state }) => state === "frozen");
     capacity?.look(isCalm);
     mains?.look();
+    causes?.look(isCalm && isSeen);
+    operator?.look(isCalm && isSeen);
     messages?.look(isCalm, processes.filter(({ state }) => state === "dead").length);
     const asked = isCalm && world.api.reachable ? processes.find(({ state }) => state === "up") : undefined;
     if (capacity) wrong("no pod waits for a sleeper without a true reason", await judgeWaits(asked?.whyPod));
@@ -105,6 +111,8 @@ export async function keepJudging(judging: Judging): Promise<void> {
     }
     for (const [name, judge] of Object.entries({ ...capacity?.periodic, ...mains?.periodic })) wrong(name, judge(shown));
     messages?.read(shown);
+    wrong(namesItsCause, causes?.read(shown));
+    operator?.read(shown);
     wrong("no version goes backwards", judgeVersions({ world, observed }));
     wrong("what needs a person is on the list, and nothing stays there", judgeList(shown, { world, observed }));
     for (const [name, judge] of Object.entries(periodicInvariants)) wrong(name, judge(shown, [...down.values()], { world, observed }));

@@ -185,6 +185,7 @@ export function createObserved(now: () => number, world: () => FakeWorld, ups?: 
     "upgrade-requested": undefined,
     "recovery-requested": undefined,
     "revive-requested": undefined,
+    "repair-requested": undefined,
   };
 
   const observed: Observed = {

@@ -1,4 +1,5 @@
 import type { FakeMachine, FakeWorld } from "#functions/testing/mod.ts";
+import type { Repairs } from "./sickness.ts";
 
 /** How the pool `gpu` of a site scales. */
 export interface Capacity {
@@ -40,16 +41,23 @@ export const airingDays = 2;
 
 const ups = "ups: { main: { server: 10.0.10.250, off: [{ pools: [gpu], after: 2m }, { pools: [general], after: 10m }] } }";
 
+const repairYaml = (level: string | undefined): string => (level === undefined ? "" : `repair: ${level}`);
+
+/** The pools of a site in which none scales. */
+export const plainPoolsYaml = ({ control, general }: Repairs): string =>
+  `pools: { control: { ${repairYaml(control)} }, general: { ${repairYaml(general)} } }\n`;
+
 /** What the pool adds to lightsout.yaml, apart from its machines. */
-export const poolYaml = ({ drain = false, min, node, ups: hasUps }: Capacity, others: number): string => `
+export const poolYaml = ({ drain = false, min, node, ups: hasUps }: Capacity, others: number, repair?: Repairs): string => `
 timezone: UTC
 watts: { limit: ${limitOf(others)} }
 defaults: { watts: 420 }
 ${hasUps ? ups : ""}
 pools:
-  control: {}
-  general: {}
+  control: { ${repairYaml(repair?.control)} }
+  general: { ${repairYaml(repair?.general)} }
   gpu:
+    ${repairYaml(repair?.gpu)}
     scale: { min: ${min}, drain: ${drain}, node: ${node ?? "delete"}, airing: ${airingDays}d, schedule: [{ at: "0 8 * * *", for: 4h, min: 2 }] }
 `;
 

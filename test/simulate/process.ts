@@ -17,7 +17,7 @@ import { stormLimits } from "#config/wire/policy.ts";
 import { createSiteWorker } from "#config/wire/site-worker.ts";
 import { openTriggers } from "#config/wire/triggers.ts";
 import { startWatchers } from "#config/wire/watchers.ts";
-import type { Accepted, EventStore, FunctionSpec, Guard, RuntimeLog, Stop, Worker } from "#events";
+import type { Accepted, EventStore, FunctionSpec, Guard, Incoming, RuntimeLog, Stop, Worker } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { createOperatorApi } from "#functions/operator/operator.ts";
 import { createIncarnation, type FakeTime, type Incarnation } from "#functions/testing/mod.ts";
@@ -26,7 +26,9 @@ import "#functions/ups/watcher.ts";
 import { alertmanager } from "./alerts.ts";
 import { gpuFaultsYaml, nvsentinelYaml } from "./gpus.ts";
 import { fed, mainsYaml } from "./outlets.ts";
-import { type Capacity, gpuMachines, poolYaml } from "./pool.ts";
+import { type Capacity, gpuMachines, plainPoolsYaml, poolYaml } from "./pool.ts";
+import type { Repairs } from "./sickness.ts";
+import { createTerminal, type Typed } from "./terminal.ts";
 
 const hex = (number: number) => number.toString(16).padStart(2, "0");
 
@@ -52,6 +54,7 @@ type Shape = {
   readonly wol?: boolean;
   readonly outlets?: boolean;
   readonly gpus?: boolean;
+  readonly repair?: Repairs;
 };
 
 const known = new Map<string, Config>();
@@ -63,13 +66,13 @@ const known = new Map<string, Config>();
 export function configOf(site: Shape, changes = 0): Config {
   const { capacity, gpus, machines, outlets, wol } = site;
   const soak = `${10 + (changes % 2)}m`;
-  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus]);
+  const key = JSON.stringify([machines, soak, capacity, wol, outlets, gpus, site.repair]);
   const config = known.get(key) ?? parse(site, soak);
   known.set(key, config);
   return config;
 }
 
-function parse({ capacity, gpus: sickGpus, machines, outlets, wol }: Shape, soak: string): Config {
+function parse({ capacity, gpus: sickGpus, machines, outlets, repair, wol }: Shape, soak: string): Config {
   const names = [...machineNames(machines), ...(capacity ? gpuMachines.map(({ name }) => name) : [])];
   const written = names.map((name, index) => {
     const ofPool = gpuMachines[index - machines];
@@ -93,7 +96,8 @@ function parse({ capacity, gpus: sickGpus, machines, outlets, wol }: Shape, soak
     pet: ${pet}${outlets ? mainsYaml(name, index + 1) : ""}${bmc ? `\n    bmc: { ${way} }` : ""}`;
   });
   const text = `site: simulated\ntrust: auto\nstorage: none\nserving: approve\nstopFile: ${stopFile}\nupgrade: { soak: ${soak} }\nmachines:${written.join("")}\n`;
-  return parseConfig(text + (capacity ? poolYaml(capacity, machines) : "") + (sickGpus ? nvsentinelYaml : ""), {
+  const pools = capacity ? poolYaml(capacity, machines, repair) : repair ? plainPoolsYaml(repair) : "";
+  return parseConfig(text + pools + (sickGpus ? nvsentinelYaml : ""), {
     file: "lightsout.yaml",
     folder: "/nowhere",
     env: { BMC_PASSWORD: "a-password" },
@@ -119,6 +123,8 @@ export interface Process {
   readonly state: "up" | "frozen" | "dead";
   /** Sends an event as a person does over HTTP, with all checks that such a request passes. */
   submit(type: string, data: object, id: string): Promise<Accepted>;
+  /** Runs a command of the command line against its API. `undefined` if the process gives no answer. */
+  type(command: string): Promise<Typed | undefined>;
   /** What `lightsout why pod` says about a pending pod. */
   whyPod(pod: string): Promise<WhyPod | undefined>;
   readonly triggers: Triggers;
@@ -167,6 +173,8 @@ export async function startProcess(options: {
   readonly chats?: readonly Chat[];
   /** Is added to the revision of every function. */
   readonly upgrades?: number;
+  /** Every event that a typed command sends passes this, which gives it its id. */
+  readonly onTyped: (event: Incoming, deliver: (id: string) => Promise<Accepted>) => Promise<Accepted>;
 }): Promise<Process> {
   const { chats = [], log, name, pace, ports: world, sabotage, time } = options;
   const store = sabotage.store?.(options.store) ?? options.store;
@@ -187,7 +195,7 @@ export async function startProcess(options: {
   };
 
   let workers = 0;
-  const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "triggers" | "whyPod"> & { close: Stop }> => {
+  const serve = async (config: Config): Promise<Pick<Process, "worker" | "submit" | "type" | "triggers" | "whyPod"> & { close: Stop }> => {
     const stops: Stop[] = [];
     const started = (stop: Stop) => void stops.unshift(stop);
     const functions = withBudgets(await loadFunctions(undefined), config).map((spec) => ({
@@ -241,6 +249,7 @@ export async function startProcess(options: {
     return {
       worker,
       submit: (type, data, id) => submit(alice, { type, data, id, source: "people" }),
+      type: createTerminal({ ...operator, accept: (event) => options.onTyped(event, (id) => operator.accept({ ...event, id })) }, outside),
       triggers: openTriggers({ alertmanager }, { worker, inventory: ports.inventory, readinessOf }),
       whyPod: (pod) => operator.whyPod(pod),
       async close() {
@@ -264,6 +273,7 @@ export async function startProcess(options: {
     submit: (...event) => serving.submit(...event),
     // A process that dies or stands still meanwhile gives no answer.
     whyPod: (pod) => Promise.race([serving.whyPod(pod), outside.sleep(1000).then(() => undefined)]),
+    type: (command) => Promise.race([serving.type(command), outside.sleep(20_000).then(() => undefined)]),
     setClock: (offsetMs) => clock.set(offsetMs),
     kill: () => die(life),
     killAfter(calls) {

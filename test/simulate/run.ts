@@ -7,23 +7,25 @@ import { whole } from "#test/whole.ts";
 import type { History, Violation } from "./simulation.ts";
 import type { Answered, Asked } from "./unit.ts";
 
+/** Seeds from here on have every kind of happening. */
+const newestSeeds = 1_000_000;
+
 /**
  * `npm run simulate -- --seed N --seeds K --days D` runs the whole program through K random histories, with one process per CPU. If a
  * history violates an invariant, it is shrunk and printed with the command that reproduces it. The last line is JSON. The exit code is 0 if
  * no invariant was violated.
  */
-const { days, seed, seeds } = new Command("simulate")
-  .option("--seed <number>", "the first seed; the same seed makes the same history", whole(0), Date.now() % 1_000_000)
+const { days, seed, seeds, shrink } = new Command("simulate")
+  .option("--seed <number>", "the first seed; the same seed makes the same history", whole(0), newestSeeds + (Date.now() % 1_000_000))
   .option("--seeds <number>", "how many histories, of as many seeds from there on", whole(1), 10)
   .option("--days <number>", "how long each history is", whole(1), 3)
+  .option("--no-shrink", "only name the violations; shrinking takes minutes for each")
   .parse()
-  .opts<{ seed: number; seeds: number; days: number }>();
+  .opts<{ seed: number; seeds: number; days: number; shrink: boolean }>();
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
 // Loaded late, so that a wrong argument is refused at once.
-const { withAlerts } = await import("./alerts.ts");
-const { historyOf, withMistakes, withOddSigns, withPoweroffs, withSickGpus } = await import("./happenings.ts");
-const { withUpgrades } = await import("./upgrades.ts");
+const { wholeHistoryOf } = await import("./seeds.ts");
 
 /** The queue of histories to simulate. */
 const waiting: { readonly asked: Asked; readonly answer: (answered: Answered) => void; readonly fail: (error: Error) => void }[] = [];
@@ -72,9 +74,7 @@ for (let count = Math.min(seeds, availableParallelism()); count > 0; count -= 1)
 let acts = 0;
 let violations = 0;
 const told = new Set<string>();
-const answers = Array.from({ length: seeds }, (_, index) =>
-  ask({ history: withMistakes(withAlerts(withOddSigns(withSickGpus(withUpgrades(withPoweroffs(historyOf(seed + index, days))))))) }),
-);
+const answers = Array.from({ length: seeds }, (_, index) => ask({ history: wholeHistoryOf(seed + index, days) }));
 // Avoid unhandled rejections. The loop below throws the errors in order.
 for (const answer of answers) answer.catch(() => undefined);
 for (const answer of answers) {
@@ -83,7 +83,7 @@ for (const answer of answers) {
   violations += result.violations.length;
   for (const violation of result.violations) {
     say(`✘ seed ${history.seed}: ${violation.invariant}: ${violation.what}`);
-    if (!told.has(violation.invariant)) await tellShortest(history, violation);
+    if (shrink && !told.has(violation.invariant)) await tellShortest(history, violation);
     told.add(violation.invariant);
   }
 }

@@ -22,6 +22,7 @@ import { answer, reportOutcome } from "./people.ts";
 import { poolIn } from "./pool.ts";
 import { stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
+import { mend } from "./sickness.ts";
 import type { Story } from "./story.ts";
 
 const minuteMs = 60_000;
@@ -62,7 +63,9 @@ export async function settle(scene: Scene, story: Story, pass: (ms: number) => P
   return after.length === 0 ? undefined : `after two quiet hours: ${after.join("; ")}`;
 }
 
-function repair({ observed, processes, world }: Scene): void {
+function repair(scene: Scene): void {
+  const { observed, processes, world } = scene;
+  for (const { name } of world.machines()) mend(scene, name);
   rmSync(stopFile, { force: true });
   observed.stopped = undefined;
   for (const process of processes) process.thaw();

@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
 import { machinesOf } from "#config/wire/machines.ts";
 import { openSupplies } from "#config/wire/powers.ts";
-import { createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
+import { type Accepted, createMemoryStore, createRuns, createSettings, type EventStore, freezeReleased, type Hold } from "#events";
 import { hardwareOf } from "#functions/fleet/drills.ts";
 import { outletIds } from "#functions/probes/mains.ts";
 import { createFakeTime, createFakeUps, createFakeWorld, type FakeClock, type FakeWorld } from "#functions/testing/mod.ts";
@@ -18,12 +18,14 @@ import { prepareMaintenance } from "./maintenance.ts";
 import { createMessageJudge } from "./messages.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createOnCall, withPeople } from "./on-call.ts";
+import { adviceWorks, createOperator } from "./operator.ts";
 import { fed } from "./outlets.ts";
 import { type Capacity, preparePool } from "./pool.ts";
 import { poweroffInvariants } from "./poweroffs.ts";
 import { configOf, inventoryOf, type Process, paces, type Sabotage, startProcess, stopFile } from "./process.ts";
 import type { Scene } from "./scene.ts";
 import { settle } from "./settle.ts";
+import { type Repairs, repairInvariants } from "./sickness.ts";
 import { createStory } from "./story.ts";
 
 /** The input of a simulation: a site and its happenings. */
@@ -46,6 +48,10 @@ export interface History {
   readonly gpus?: boolean;
   /** Its Nodes are Ready some seconds before they offer their GPUs. */
   readonly lateGpus?: boolean;
+  /** How far its pools let sick machines be repaired. Default: `repair` is not written. */
+  readonly repair?: Repairs;
+  /** Somebody follows the advice of the attention list, and the list is judged by where that leads. */
+  readonly operator?: boolean;
   /** Two people are told on their phones. */
   readonly phones?: boolean;
   /** How often its processes look at the site. Default `quick`. */
@@ -120,6 +126,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
       for (const [name, judge] of Object.entries({
         ...requestInvariants,
         ...poweroffInvariants,
+        ...(history.repair && repairInvariants),
         ...maintenanceInvariants,
         ...capacity?.ofRequests,
         ...mains?.ofRequests,
@@ -152,12 +159,19 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     observed.fact(run, fact);
     judgeRepair(run, fact, { world, observed });
     messages?.fact(fact);
+    operator?.fact(run, fact);
     story.fact(process, run, fact);
   });
   const start = async (name: string) => {
-    const process = await startProcess({
+    const process: Process = await startProcess({
       ...{ name, config: configNow(), store: tapped(name), time, pace, sabotage },
       upgrades: scene.upgrades,
+      async onTyped({ type, data }, deliver) {
+        const id = `typed-${++requests}`;
+        const accepted = await record(process, { type, data: data as object, id }, () => deliver(id));
+        operator?.began(accepted.runs);
+        return accepted;
+      },
       ports: { ...world.ports, supplies, ...(sabotage.talos && { talos: sabotage.talos(world.ports.talos) }) },
       chats: onCall ? [onCall.phones.chat] : [],
       // Each process gets a slightly different wall clock.
@@ -182,10 +196,10 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     if (released === freezeReleased.type) return (await settings.freeze()) !== undefined;
     return (await settings.holds(clock.now())).some((hold) => hold.scope === scope && hold.name === name);
   };
-  const accept = (type: string, data: object, id: string, external: boolean | undefined) => {
-    const process = processes.find(({ state }) => state === "up");
+  /** Delivers a person's event to a process, and tells the observer when it counts as accepted. */
+  const record = (process: Process, { type, data, id }: { type: string; data: object; id: string }, deliver: () => Promise<Accepted>) => {
     // Record a release at once, because the process may apply it and die before it responds.
-    if (process && type.endsWith("-released") && !acceptedIds.has(id)) {
+    if (type.endsWith("-released") && !acceptedIds.has(id)) {
       acceptedIds.add(id);
       observed.accepted(type, data as Readonly<Record<string, unknown>>, []);
       // If the process died before it applied the release, a retry of the request must count.
@@ -193,17 +207,23 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
         if (process.state === "dead" && (await isInForce(type, data as Pick<Hold, "scope" | "name">))) acceptedIds.delete(id);
       });
     }
-    if (process) unanswered.set(id, { type, data });
-    const sent = external
-      ? process?.worker.accept({ type, data, source: "people", origin: "external", id })
-      : process?.submit(type, data, id);
-    sent?.then(
+    unanswered.set(id, { type, data });
+    const sent = deliver();
+    sent.then(
       ({ runs }) => {
         // The same id is the same event, however often it arrives.
         if (!acceptedIds.has(id)) observed.accepted(type, data as Readonly<Record<string, unknown>>, runs);
         acceptedIds.add(id);
       },
       (error: unknown) => story.tell("people", `${type} was refused: ${String(error)}`),
+    );
+    return sent;
+  };
+  const accept = (type: string, data: object, id: string, external: boolean | undefined) => {
+    const process = processes.find(({ state }) => state === "up");
+    if (!process) return;
+    void record(process, { type, data, id }, () =>
+      external ? process.worker.accept({ type, data, source: "people", origin: "external", id }) : process.submit(type, data, id),
     );
   };
   const scene: Scene = {
@@ -224,6 +244,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     },
     unfinished: async () => createRuns(store).open(),
   };
+  const operator = history.operator ? createOperator(scene, history.happenings, story, (what) => wrong(adviceWorks, what)) : undefined;
   for (let count = history.processes; count > 0; count -= 1) await start(`lightsout-${++started}`);
 
   const judging = keepJudging({
@@ -231,6 +252,7 @@ async function run(history: History, { only, sabotage = {} }: SimulationOptions)
     capacity,
     mains,
     messages,
+    operator,
     clock,
     store,
     world,

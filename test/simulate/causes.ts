@@ -1,0 +1,103 @@
+import type { AttentionEntry } from "#events";
+import type { FakeMachine, Sickness, SicknessKind } from "#functions/testing/mod.ts";
+import type { Shown } from "./attention.ts";
+import type { Site } from "./invariants.ts";
+import { ago } from "./story.ts";
+
+export const namesItsCause = "a machine that is meant to serve and has not for 15 minutes has an entry that names its true cause";
+
+const patienceMs = 15 * 60_000;
+
+/** A reason why a machine does not serve, from the fault itself, and the words by which a person would know it. */
+interface Cause {
+  readonly is: string;
+  readonly words: RegExp;
+  /** How long it takes to show, beyond the patience. */
+  readonly showsMs?: number;
+}
+
+const hasBmcHealth = ({ bmc, bmcRuns, facts }: FakeMachine) => facts.bmc?.kind === "redfish" && !bmc.silent && bmcRuns();
+
+/** What a person must read of each sickness. `undefined` while the machine serves in spite of it. */
+const wordsOf: Readonly<Record<SicknessKind, (sickness: Sickness, box: FakeMachine) => RegExp | undefined>> = {
+  "dead-kubelet": () => /kubelet is down/,
+  "hung-runtime": () => /container runtime is down/,
+  "dead-disk": (_, box) => (hasBmcHealth(box) ? /failed drive/ : /container runtime is down/),
+  "full-disk": () => /disk is full/,
+  flapping: () => /again and again/,
+  "keeps-restarting": () => /keeps restarting/,
+  "missing-gpus": () => /GPU/,
+  "failed-extension": ({ service }) => new RegExp(service),
+  "startup-taint": ({ taint }, { node }) => (node.taints[taint] ? new RegExp(taint) : undefined),
+  "waits-for-time": () => /time is not synced/,
+  "new-address": ({ address }) => new RegExp(address),
+  "failed-part": () => undefined,
+  "hangs-at-shutdown": (_, { system }) => (["rebooting", "shutting-down"].includes(system.stage) ? /shut down|rebooting/ : undefined),
+  "hangs-in-kexec": () => undefined,
+};
+
+const silence = /\b(lost|silent|down|no answer|not booted|not answer|without a Node|no Node|half installed|maintenance mode)\b/;
+
+/** All that keeps a machine from serving now. */
+export function causesOf(box: FakeMachine): Cause[] {
+  const ofSickness = box.sickness.all().flatMap((sickness): Cause[] => {
+    const words = wordsOf[sickness.kind](sickness, box);
+    // What comes and goes has not kept the machine from serving for long until it has come several times.
+    const repeats = sickness.kind === "flapping" || sickness.kind === "keeps-restarting";
+    return words ? [{ is: sickness.kind, words, ...(repeats && { showsMs: 4 * sickness.everyMs }) }] : [];
+  });
+  if (box.up()) return ofSickness;
+  // Only a BMC or an outlet tells a machine that is off from one that is silent.
+  const isOff = box.power() === "off" && hasBmcHealth(box);
+  return [...ofSickness, isOff ? { is: "off", words: /\boff\b/ } : { is: "silent", words: new RegExp(`${silence.source}|\\boff\\b`) }];
+}
+
+/** Whether people want the machine to serve, and nobody has said that they look after it. */
+export function isMeantToServe({ name }: FakeMachine, { observed }: Site): boolean {
+  const { holds, pool, retired, wanted } = observed;
+  return !(wanted.get(name)?.is === "off" || retired.has(name) || holds.has(name) || pool.wasPutToSleep(name) || pool.isShed(name));
+}
+
+/** The functions that people do not order. While one of them waits, the cause must be on the list all the same. */
+const unordered: readonly string[] = ["node-lost", "repair", "csr-approver", "drift-repair", "drift-check"];
+
+const textOf = ({ what, why = "" }: AttentionEntry): string => `${what}. ${why}`;
+
+/** Compares the attention list with what is really wrong with each machine. */
+export function createCauseJudge(site: Site) {
+  const { observed, world } = site;
+  /** For each machine that does not serve: its causes, and since when Lightsout has had no excuse for not naming one. */
+  const troubles = new Map<string, { readonly causes: readonly Cause[]; readonly since: number }>();
+  const namesOf = (causes: readonly Cause[]) => causes.map(({ is }) => is).join(" and ");
+  return {
+    /** Called each minute. */
+    look(canSee: boolean) {
+      for (const box of world.machines()) {
+        const causes = isMeantToServe(box, site) ? causesOf(box) : [];
+        const before = troubles.get(box.name);
+        const isHidden = !canSee || (box.up() && box.system.faults.silent) || (!box.up() && observed.endedBy.has(box.name));
+        // A machine that keeps restarting is silent now and then.
+        const lasting = (all: readonly Cause[]) =>
+          namesOf(all.some(({ showsMs }) => showsMs) ? all.filter(({ is }) => is !== "silent") : all);
+        if (causes.length === 0 || isHidden) troubles.delete(box.name);
+        else
+          troubles.set(box.name, { causes, since: before && lasting(before.causes) === lasting(causes) ? before.since : observed.now() });
+      }
+    },
+    read({ attention, runs }: Shown): string | undefined {
+      for (const [machine, { causes, since }] of troubles) {
+        const entries = attention.filter(({ machines, severity }) => severity !== "news" && machines.includes(machine));
+        const isNamed = entries.some((entry) => causes.some(({ words }) => words.test(textOf(entry))));
+        const isOrdered = runs.some(
+          ({ function: name, key, status }) => key === machine && status !== "finished" && !unordered.includes(name),
+        );
+        if (isNamed || isOrdered) troubles.set(machine, { causes, since: observed.now() });
+        // After a request, the machine has its time to come back.
+        const waited = observed.now() - Math.max(since, observed.sent.findLast((sent) => sent.machine === machine)?.at ?? 0);
+        if (isNamed || isOrdered || waited <= patienceMs + Math.min(...causes.map(({ showsMs = 0 }) => showsMs))) continue;
+        return `${machine} has been ${namesOf(causes)} for ${ago(waited)}, and the list says: ${entries.map(textOf).join(" | ") || "nothing"}`;
+      }
+      return undefined;
+    },
+  };
+}

@@ -1,0 +1,149 @@
+import type { AttentionEntry, Fact, RunName } from "#events";
+import type { FakeMachine } from "#functions/testing/mod.ts";
+import type { Shown } from "./attention.ts";
+import { causesOf, isMeantToServe } from "./causes.ts";
+import type { Happening } from "./happenings.ts";
+import type { Scene } from "./scene.ts";
+import { mend } from "./sickness.ts";
+import { ago, type Story } from "./story.ts";
+import type { Typed } from "./terminal.ts";
+
+export const adviceWorks =
+  "an offered command is accepted, and following the advice ends with the machine serving or with an entry that says what hands must do";
+
+const minuteMs = 60_000;
+const hourMs = 60 * minuteMs;
+/** How long an entry is on the list before the operator gets to it, types its command again, and goes to the machine. */
+const [noticeMs, againMs, walkMs] = [10 * minuteMs, 30 * minuteMs, hourMs];
+/** How long the advice may be followed in vain. A run may wait for half an hour, and each step waits for the operator. */
+const inVainMs = 3 * hourMs;
+
+/** The operator works in the first half of each day, so that questions also go unanswered. */
+const isOnDuty = (ms: number): boolean => ms % (24 * hourMs) < 12 * hourMs;
+
+const onlyShows = /^lightsout (why|show|doctor|capacity|machines|runs|config check|recover$|gpus (report|--faults|\S+$))/;
+const wipesOrOverrides = /^lightsout (rebuild|install|attest|trust)\b|--confirm|--force|talosctl .*reset/;
+/** Orders that no storm and no budget holds back. */
+const passesLimits = /^lightsout (recover|repair|gpus repair) \S/;
+
+/** A command that was typed, and why it was not accepted. */
+interface Attempt {
+  readonly at: number;
+  readonly runs: Set<string>;
+  refusal?: string;
+}
+
+/** Does what a command of another program does to the fakes. Returns `undefined` for a command that it does not know. */
+function typeElsewhere(command: string, { observed, world }: Scene): Typed | undefined {
+  const [, verb, name] = /^kubectl (uncordon|taint node) (\S+)/.exec(command) ?? /^talosctl -n (?=\S+ (reboot)$)(\S+)/.exec(command) ?? [];
+  const box = world.machines().find(({ facts }) => facts.node === name);
+  if (!box) return undefined;
+  if (verb === "reboot" ? box.answers() !== "running" : !world.api.reachable || !box.node.exists) return { exit: 1, out: "no answer" };
+  if (verb === "uncordon") Object.assign(box.node, { unschedulable: false, cordonedBy: undefined });
+  if (verb === "taint node") box.node.taintedAt = undefined;
+  if (verb === "reboot") {
+    observed.failed(box.name);
+    box.goDown("kexec");
+  }
+  return { exit: 0, out: "" };
+}
+
+/**
+ * A person who types the first command of every entry without thinking, and who goes to a sick machine only when an entry says what hands
+ * must do there. Also judges where that leads.
+ */
+export function createOperator(scene: Scene, happenings: readonly Happening[], story: Story, wrong: (what: string | undefined) => void) {
+  const { observed, processes, world } = scene;
+  const keyOf = ({ commands: [first], id }: AttentionEntry) => `${id}: ${first}`;
+  let listedSince = new Map<string, number>();
+  const attempts = new Map<string, Attempt>();
+  const hopefulAt = new Map<string, number>();
+  let [calmSince, isTyping] = [0, false];
+  let typing: Attempt | undefined;
+
+  const type = async (entry: AttentionEntry, command: string) => {
+    const attempt: Attempt = { at: observed.now(), runs: new Set() };
+    attempts.set(keyOf(entry), attempt);
+    typing = attempt;
+    // This one reads a file on the operator's own computer.
+    if (command === "lightsout config check") return;
+    const process = processes.find(({ state }) => state === "up");
+    const typed = command.startsWith("lightsout ") ? await process?.type(command) : typeElsewhere(command, scene);
+    if (!typed && !command.startsWith("lightsout ")) wrong(`${entry.id} offers a command that the simulation does not know: ${command}`);
+    if (!onlyShows.test(command) || typed?.exit) story.tell("operator", `$ ${command}${typed?.exit ? `: ${typed.out}` : ""}`);
+    if (typed?.exit) attempt.refusal = typed.out;
+  };
+
+  const follow = async (attention: readonly AttentionEntry[]) => {
+    const now = observed.now();
+    for (const entry of attention) {
+      const [command] = entry.commands;
+      const [listedMs, last] = [now - (listedSince.get(keyOf(entry)) ?? now), attempts.get(keyOf(entry))];
+      if (entry.hands !== undefined && listedMs >= walkMs)
+        for (const machine of entry.machines.filter((name) => world.machine(name).sickness.all().length > 0)) {
+          story.tell("operator", `mends ${machine}: ${entry.hands}`);
+          mend(scene, machine);
+        }
+      if (command === undefined || listedMs < noticeMs || (last && (onlyShows.test(command) || now - last.at < againMs))) continue;
+      await type(entry, command);
+    }
+  };
+
+  /** An entry may be out of date for a moment. It is wrong if it still offers the command that was refused. */
+  const judgeOffer = (entry: AttentionEntry): string | undefined => {
+    const [command = ""] = entry.commands;
+    const isLimit = /^(held\/|storm\/)/.test(entry.id) && passesLimits.test(command);
+    if (wipesOrOverrides.test(command) || isLimit) return `${entry.id} first offers a wipe or a way past a guard: ${command}`;
+    const { at = 0, refusal } = attempts.get(keyOf(entry)) ?? {};
+    return refusal !== undefined && at > calmSince && observed.now() - at > 8 * minuteMs
+      ? `${entry.id} still offers ${command}: ${refusal}`
+      : undefined;
+  };
+
+  const serves = (box: FakeMachine) => {
+    const { exists, taintedAt, unschedulable } = box.node;
+    return causesOf(box).length === 0 && exists && taintedAt === undefined && (!unschedulable || observed.cordoned.has(box.name));
+  };
+  const judgeEnd = (box: FakeMachine, attention: readonly AttentionEntry[]): string | undefined => {
+    const now = observed.now();
+    const entries = attention.filter(({ machines }) => machines.includes(box.name));
+    const needsHands = entries.some(({ hands }) => hands !== undefined);
+    const isGivenUp = observed.endedBy.has(box.name) && !box.up();
+    if (needsHands || isGivenUp || !isOnDuty(now) || !isMeantToServe(box, scene) || serves(box)) hopefulAt.set(box.name, now);
+    const disturbedAt = 1000 * (happenings.findLast(({ at }) => at * 1000 <= now)?.at ?? 0);
+    const waited = now - Math.max(hopefulAt.get(box.name) ?? 0, calmSince, disturbedAt);
+    if (waited <= inVainMs) return undefined;
+    const offers = entries.map((entry) => `${entry.what} (${entry.commands[0]})`).join(" | ") || "nothing";
+    return `${box.name} does not serve after ${ago(waited)} of following the advice, and the list says: ${offers}`;
+  };
+
+  return {
+    /** Called when a command has led to runs. */
+    began(runs: readonly string[]) {
+      for (const run of runs) typing?.runs.add(run);
+    },
+    fact({ run }: RunName, fact: Fact) {
+      if (fact.is !== "finished" || fact.status !== "refused") return;
+      for (const attempt of attempts.values()) if (attempt.runs.has(run)) attempt.refusal = `its run was refused: ${fact.reason}`;
+    },
+    /** Called each minute. */
+    look(canSee: boolean) {
+      if (!canSee || observed.stopped !== undefined) calmSince = observed.now();
+    },
+    /** Called whenever the store is read. */
+    read({ attention }: Shown) {
+      if (scene.isRepaired) return;
+      listedSince = new Map(attention.map((entry) => [keyOf(entry), listedSince.get(keyOf(entry)) ?? observed.now()]));
+      for (const key of attempts.keys()) if (!listedSince.has(key)) attempts.delete(key);
+      for (const entry of attention) wrong(judgeOffer(entry));
+      for (const box of world.machines()) wrong(judgeEnd(box, attention));
+      if (isTyping || !isOnDuty(observed.now())) return;
+      isTyping = true;
+      void follow(attention.filter(({ severity }) => severity !== "news")).finally(() => {
+        isTyping = false;
+      });
+    },
+  };
+}
+
+export type Operator = ReturnType<typeof createOperator>;

@@ -1,0 +1,19 @@
+import { withAlerts } from "./alerts.ts";
+import { historyOf, withMistakes, withOddSigns, withPoweroffs, withSickGpus, withSickness } from "./happenings.ts";
+import type { History } from "./simulation.ts";
+import { withUpgrades } from "./upgrades.ts";
+
+/** Each adds its happenings to the seeds of its range, with its own dice. A new one goes to the end. */
+const additions: readonly ((history: History) => History)[] = [
+  withPoweroffs,
+  withSickness,
+  withUpgrades,
+  withSickGpus,
+  withOddSigns,
+  withAlerts,
+  withMistakes,
+];
+
+/** The history that `npm run simulate` plays for a seed. */
+export const wholeHistoryOf = (seed: number, days: number): History =>
+  additions.reduce((history, add) => add(history), historyOf(seed, days));
