@@ -154,7 +154,7 @@ describe.each(acts)("%s", (name, verb, method, act, effect) => {
   });
 });
 
-describe("an operator can only reboot and shut down", () => {
+describe("an operator can only restart services, reboot and shut down", () => {
   test.each(acts.map(([name, verb, , act]) => [name, verb, act] as const))("%s", async (name, verb, act) => {
     const { box, machine, permit } = await ready(name, ["os:operator"]);
     const may = ["service-restart", "os-reboot", "os-shutdown"].includes(verb);
