@@ -102,6 +102,7 @@ export {
   type Watts,
   wattsKey,
 } from "./power-seen.ts";
+export { isRepair, isSickRepair } from "./repairs.ts";
 export { createRecords, followBucket } from "./records.ts";
 export type { Rate, Reservations, Use } from "./reservations.ts";
 export { createReservations, createSlot, parseRate } from "./reservations.ts";

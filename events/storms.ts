@@ -19,10 +19,9 @@ export interface Storms {
   change(next: (now: readonly Storm[]) => readonly Storm[]): Promise<readonly Storm[]>;
 }
 
-export function createStorms(store: EventStore): Storms {
+/** @param key encoded machine names contain no dots, so one with a dot cannot collide with them */
+export function createStorms(store: EventStore, key = "storms.now"): Storms {
   const records = createRecords<readonly Storm[]>(store.kv, "seen");
-  // Encoded machine names contain no dots, so this key cannot collide with one.
-  const key = "storms.now";
   return {
     all: async () => (await records.get(key))?.value ?? [],
     async change(next) {

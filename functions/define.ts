@@ -36,6 +36,7 @@ import type { Shed } from "./fleet/shed.ts";
 import type { Supply } from "./fleet/supplies.ts";
 import type { Gpus } from "./gpus/port.ts";
 import type { GpuRepairs } from "./gpus/repairs.ts";
+import type { Repairs } from "./repair/repairs.ts";
 import type { Policy } from "./rules/policy.ts";
 import type { Capacity } from "./scaling/capacity.ts";
 
@@ -65,6 +66,7 @@ export interface Ports {
   readonly diagnoses: Diagnoses;
   readonly gpus: Gpus;
   readonly gpuRepairs: GpuRepairs;
+  readonly repairs: Repairs;
   readonly capacity: Capacity;
   readonly policy: Policy;
 }
@@ -96,6 +98,7 @@ const everyPort: Readonly<Record<keyof Ports, true>> = {
   diagnoses: true,
   gpus: true,
   gpuRepairs: true,
+  repairs: true,
   capacity: true,
   policy: true,
 };

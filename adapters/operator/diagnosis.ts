@@ -61,6 +61,10 @@ export interface Diagnosis {
   readonly summary: string;
   /** Stays the same, whatever the code, until the machine has served for half an hour. So a Node that flaps has one cause. */
   readonly cause: string;
+  /** When that cause began. ISO 8601. */
+  readonly causeSince: string;
+  /** Only while it serves between outages: when it last failed. ISO 8601. */
+  readonly failedLastAt?: string;
   /** Since when it does not serve, or since when it flaps. ISO 8601. */
   readonly since: string;
   /** False while the trouble is short and may pass, as during a boot, or the machine is not examined yet. Nothing acts on it then. */

@@ -41,6 +41,8 @@ import rebootRequest from "#functions/reboot-request.ts";
 import rebuild from "#functions/rebuild.ts";
 import recover from "#functions/recover.ts";
 import recoverEach from "#functions/recover-each.ts";
+import repair from "#functions/repair.ts";
+import repairNow from "#functions/repair-now.ts";
 import revive from "#functions/revive.ts";
 import rollout from "#functions/rollout.ts";
 import scaleUp from "#functions/scale-up.ts";
@@ -54,6 +56,8 @@ const builtinFunctions: readonly FunctionSpec[] = [
   nodeLost,
   recover,
   recoverEach,
+  repair,
+  repairNow,
   gpuRepair,
   gpuRepairNow,
   gpuRelease,

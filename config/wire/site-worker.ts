@@ -33,6 +33,7 @@ import { createMakeSafe } from "#functions/fragments/make-safe.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
+import { createRepairs } from "#functions/repair/repairs.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
 import type { Config } from "../schema/schema.ts";
@@ -44,7 +45,18 @@ import { retentionOf } from "./stores.ts";
 /** Ports to external systems. The others are created from the configuration and the store. */
 type WorldPorts = Omit<
   Ports,
-  "inventory" | "shed" | "childRuns" | "drills" | "restrictions" | "history" | "diagnoses" | "gpus" | "gpuRepairs" | "capacity" | "policy"
+  | "inventory"
+  | "shed"
+  | "childRuns"
+  | "drills"
+  | "restrictions"
+  | "history"
+  | "diagnoses"
+  | "gpus"
+  | "gpuRepairs"
+  | "repairs"
+  | "capacity"
+  | "policy"
 >;
 
 export interface SiteWorker {
@@ -94,6 +106,7 @@ export function createSiteWorker(
     history: createHistory(store, now),
     gpus: createGpus({ store, clock, ports: { ...world, inventory }, picture: picture.read }),
     gpuRepairs: createGpuRepairs(store),
+    repairs: createRepairs(store),
     policy: policyOf(config),
   };
   const ports: Ports = {

@@ -23,7 +23,8 @@ import {
 } from "#events";
 import type { Ports } from "#functions/define.ts";
 import { findInGpus } from "#functions/gpus/attention.ts";
-import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts";
+import { findSetAside } from "#functions/gpus/repair-needs.ts";
+import { watchRepairs } from "#functions/repair/watcher.ts";
 import { watchGpus } from "#functions/gpus/watcher.ts";
 import { findInCluster } from "#functions/recovery/attention.ts";
 import { createIsCovered } from "#functions/recovery/covered.ts";
@@ -110,7 +111,7 @@ async function startClusterWatchers(
   const graceMs = milliseconds(config.grace);
   started(await watchCluster({ cluster, runtime, runs, graceMs, ...(intervalsMs && { tickMs: intervalsMs.nodes }) }));
   started(watchKubeletCertificates({ cluster, inventory, runtime, ...(intervalsMs && { everyMs: intervalsMs.serving }) }));
-  const stopRepairs = watchGpuRepairs(runtime, ports, intervalsMs?.nodes);
+  const stopRepairs = watchRepairs(runtime, ports, intervalsMs?.nodes);
   if (stopRepairs) started(stopRepairs);
   const stopScaler = await startScaler(runtime, ports, intervalsMs?.scaler);
   if (!stopScaler) return { cluster: shown.find };

@@ -1,6 +1,7 @@
 import { gpuRepairDue } from "../catalogue/gpu.ts";
 import { nodeLost } from "../catalogue/node.ts";
 import { reviveRequested } from "../catalogue/power.ts";
+import { repairDue } from "../catalogue/repair.ts";
 import type { RunSummary } from "../runs.ts";
 import { covers, frozenByLightsout, type Hold } from "../settings.ts";
 import { builtinTypeOf } from "../shadowing.ts";
@@ -45,7 +46,7 @@ function rootOf(run: RunSummary, byId: ReadonlyMap<string, RunSummary>): RunSumm
 }
 
 /** Guards that hold back many machines for one reason. */
-const fleetGuards = ["freeze", "storm", "gpu-storm", "budget", "burst", "quorum", "watts"];
+const fleetGuards = ["freeze", "storm", "gpu-storm", "sick-storm", "budget", "burst", "quorum", "watts"];
 
 /** The id of the entry that a run belongs to. `undefined` for a run that is working, or that waits for something that happens by itself. */
 function causeOf({ guard, key, run, status }: RunSummary, { freeze, holds, placeOf }: SiteRecords): string | undefined {
@@ -72,6 +73,7 @@ function concerns(cause: string, { key }: RunSummary, { holds, placeOf }: SiteRe
 /** The command with which a person orders what a run for this event is not allowed to do by itself. */
 export function orderInstead(type: string, machine: string): string {
   if (type === reviveRequested.type) return `lightsout revive ${machine} --confirm ${machine}`;
+  if (type === repairDue.type) return `lightsout repair ${machine}`;
   return `lightsout ${type === nodeLost.type ? "recover" : type === gpuRepairDue.type ? "gpus repair" : "power cycle"} ${machine}`;
 }
 
@@ -108,7 +110,7 @@ function ofWait(id: string, { root, runs }: Wait, site: SiteRecords): Found[] {
       const why = more.length === 0 ? {} : { why: `And by ${listed(more)}` };
       // A used-up budget is listed at once, because a person may request one more recovery.
       const spent = id.startsWith("held/budget");
-      const isForPerson = spent || id === "held/gpu-storm";
+      const isForPerson = spent || id === "held/gpu-storm" || id === "held/sick-storm";
       const advice = isForPerson
         ? byHand(
             "Find out why machines fail so often, before you order one more restart",

@@ -23,6 +23,7 @@ import {
 import type { Ports } from "../define.ts";
 import type { HealthRecord } from "../rules/diagnosis-facts.ts";
 import { annotationText } from "../rules/holds.ts";
+import { type RepairRecord, repairKey } from "../rules/repair.ts";
 import { waitsForPerson } from "./fleet.ts";
 import { readPhases } from "./read-fleet.ts";
 import { type MachineFacts, marksLeft } from "./status.ts";
@@ -94,6 +95,8 @@ export async function readFacts(
       phase: phaseOf(machine),
       left: marksLeft(node, entry, claims.get(key)?.value, site),
       gpus: machine.gpus > 0 ? (seen.get(gpusKey(name))?.value as MachineGpus | undefined) : undefined,
+      repairs: seen.get(repairKey(name))?.value as RepairRecord | undefined,
+      hasTalos: !ports.talos.absent,
       health: seen.get(healthKey(name))?.value as HealthRecord | undefined,
     };
   };

@@ -20,7 +20,7 @@ import { judgeFault, needsRepair } from "../rules/gpu-verdict.ts";
 import { type MachineState, waitsForPerson } from "./fleet.ts";
 
 /** What the fleet picture knows of one machine. */
-export interface MachineFacts {
+export interface MachineFacts extends Pick<Symptoms, "repairs" | "hasTalos"> {
   readonly now: number;
   readonly machine: Machine;
   readonly entry: LedgerEntry;
@@ -60,10 +60,21 @@ export const shouldServe = (facts: MachineFacts): boolean => facts.entry.want !=
 
 /** What the rules of diagnoses see of a machine. */
 export function symptomsOf(facts: MachineFacts): Symptoms {
-  const { cluster, health, machine, node, now } = facts;
+  const { cluster, hasTalos, health, machine, node, now, repairs } = facts;
   const power = powerOf(facts);
   const seen = { power, node: nodeOf(facts, power) };
-  return { now, machine, cluster, node, seen, record: health, hasGpuDevices: hasGpuDevices(facts), isLost: isLost(facts, seen) };
+  return {
+    now,
+    machine,
+    cluster,
+    node,
+    seen,
+    record: health,
+    repairs,
+    hasTalos,
+    hasGpuDevices: hasGpuDevices(facts),
+    isLost: isLost(facts, seen),
+  };
 }
 
 type Rule = (facts: MachineFacts, seen: Pick<MachineStatus, "node" | "power">) => boolean;

@@ -58,6 +58,7 @@ const observers: Partial<Record<ActVerb, Observer>> = {
   "mains-on": outlets("on"),
   "os-reboot": rebooted,
   reset: rebooted,
+  "service-restart": async () => ({ is: "done", seen: "the request may have arrived" }),
   async upgrade(look) {
     const left = await rebooted(look);
     return left.is === "not-done" && (await look.ports.talos.of(look.machine).upgradePending(look.signal)) ? installed : left;

@@ -10,7 +10,7 @@ import { type Cutting, cutMains } from "./mains.ts";
 import { forceOff, powerOn } from "./power.ts";
 import { startedSince } from "./restarted.ts";
 import { cordoning } from "./service.ts";
-import type { Adapt } from "./steps.ts";
+import { type Adapt, unlessNeedless } from "./steps.ts";
 import { askIfSwitchedOff, channelOf, halt, lacksAgent, shutdown, unlessStarted } from "./switch-off.ts";
 import { switchOn } from "./switch-on.ts";
 import { reboot } from "./talos.ts";
@@ -42,12 +42,7 @@ export async function cordonUnless(
   step: Step,
   ports: Pick<Ports, "inventory" | "cluster">,
 ): Promise<string | null> {
-  const act = cordoning(machine, step, ports);
-  const before: Act["observe"] = async (signal) => {
-    const why = await whyNot(signal);
-    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", seen: `${notNeeded}${why}`, isNeedless: true };
-  };
-  const { seen } = await step.act("cordon", { ...act, before });
+  const { seen } = await step.act("cordon", unlessNeedless(whyNot, cordoning(machine, step, ports)));
   return seen.startsWith(notNeeded) ? seen.slice(notNeeded.length) : null;
 }
 

@@ -1,4 +1,5 @@
 import { type Act, DeviceError, explain, RefusedError, type Step } from "#events";
+import { notNeeded } from "../rules/journals.ts";
 
 /** Retries for more than an hour. In the middle of a recovery, the run waits for an API that does not answer instead of failing. */
 export const untilItAnswers = 200;
@@ -51,6 +52,15 @@ export function* readAhead<Result>(
 
 /** Changes an act before it is performed, for example with a condition. */
 export type Adapt = (act: Act) => Act;
+
+/** The same act, which sends nothing if `whyNot` gives a reason. Its outcome then begins with `notNeeded`. */
+export const unlessNeedless = (whyNot: (signal: AbortSignal) => Promise<string | null>, act: Act): Act => ({
+  ...act,
+  async before(signal) {
+    const why = await whyNot(signal);
+    return why === null ? (act.before ?? act.observe)(signal) : { is: "done", seen: `${notNeeded}${why}`, isNeedless: true };
+  },
+});
 
 /** Throws `RefusedError` if what a person has agreed to is no longer true. Any other error means that it cannot be checked now. */
 export type Condition = (signal: AbortSignal) => Promise<unknown>;

@@ -1,16 +1,6 @@
 import type { VendorReport } from "#adapters/operator/port.ts";
-import {
-  builtinTypeOf,
-  createRecords,
-  createRuns,
-  type EventStore,
-  encodeToken,
-  type GpuRepair,
-  isGpuRepair,
-  lastAct,
-  outcomeOf,
-  readJournal,
-} from "#events";
+import { createRecords, type EventStore, encodeToken, type GpuRepair, isGpuRepair } from "#events";
+import { startsSince } from "../repair/repairs.ts";
 
 /** A label of NVSentinel that asks for a reboot, and the boot in which Lightsout first saw it. Any later boot fulfils it. */
 export interface RebootRequest {
@@ -48,15 +38,8 @@ export function createGpuRepairs(store: EventStore): GpuRepairs {
     request: (machine, seen) => requests.change(requestKey(machine), (known) => (known ? undefined : seen)),
     endRequest: async (machine) => void (await requests.change(requestKey(machine), () => null)),
     async cycledSince(machine, since) {
-      const others = (await createRuns(store).since(since, machine)).filter(({ event }) => !isGpuRepair(builtinTypeOf(event)));
-      const found = others.map(async ({ run, subject }) => {
-        const { entries } = await readJournal(store, subject);
-        const act = lastAct(entries, (verb) => verb === "mains-on") ?? lastAct(entries, (verb) => verb === "power-on");
-        const outcome = act && outcomeOf(entries, act);
-        if (outcome?.result !== "done" || outcome.at < since) return [];
-        return [{ how: act?.verb === "mains-on" ? ("mains" as const) : ("cold-cycle" as const), run, at: outcome.at }];
-      });
-      return (await Promise.all(found)).flat();
+      const starts = await startsSince(store, machine, since, isGpuRepair);
+      return starts.map(({ at, run, verb }) => ({ how: verb === "mains-on" ? "mains" : "cold-cycle", run, at }));
     },
   };
 }

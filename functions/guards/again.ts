@@ -18,15 +18,18 @@ import {
 } from "#events";
 import { bootTimeout } from "../probes/lost.ts";
 import { incidentOf, recovers } from "../rules/acts.ts";
+import type { Attempt } from "../rules/repair.ts";
 import { allow, ask, wait } from "../rules/verdict.ts";
 
 /**
  * A lost machine is power-cycled only once per loss. If any earlier run has switched its power since the loss and it did not come back, a
  * person decides whether it is cycled again. A recovery that a person requests after that counts as this decision, but the machine first
- * gets its time to boot.
+ * gets its time to boot. The cut of a repair counts too, until the machine has served for a while.
  */
 export function againGuard(options: {
   incident: (machine: string) => Promise<Incident | undefined>;
+  /** What repairs have tried for the trouble that the machine has now. */
+  repairs?: (machine: string) => Promise<readonly Attempt[]>;
   runs: Runs;
   store: EventStore;
   inventory: Inventory;
@@ -47,10 +50,13 @@ export function againGuard(options: {
         if (other.run === run) return false;
         return isRecovery(builtinTypeOf(other.event)) || (open !== undefined && Date.parse(other.updatedAt) >= open.openedAt);
       });
-      for (const other of others) {
+      const cuts = (await options.repairs?.(machine))?.filter(({ byOther, level }) => level === "power-cycle" && !byOther) ?? [];
+      const repairs = (await Promise.all(cuts.map((cut) => options.runs.get(cut.run, machine)))).filter((other) => other !== undefined);
+      for (const other of [...others, ...repairs]) {
         const { entries } = await readJournal(options.store, other.subject);
         const at = switchedAt(entries);
-        if (at === undefined || !(workedOn(entries, ids) || (open !== undefined && at >= open.openedAt))) continue;
+        if (at === undefined || !(repairs.includes(other) || workedOn(entries, ids) || (open !== undefined && at >= open.openedAt)))
+          continue;
         if (intent.function.on === recoveryRequested) {
           // The machine may still be booting. After that time, a recovery that was requested after the switch counts as the person's
           // decision.

@@ -4,7 +4,7 @@ import { budgetKeysOf, budgetsOf, freeAgain, ownBudgetKey, usesBudget } from "..
 import { type Answer, allow, wait } from "../rules/verdict.ts";
 
 /**
- * Limits how often machines are recovered, or restarted for their GPUs. Only functions that declare a limit are counted and held back; what
+ * Limits how often machines are recovered or repaired. Only functions that declare a limit are counted and held back; what
  * people request does not count. When the budget of the machine or of the fleet is used up, the run waits before its first act until the
  * budget is free again, and names the command that recovers the machine anyway. A run reserves its place in the budget before it cuts the
  * power, and keeps it.
@@ -45,7 +45,8 @@ export function budgetGuard(options: { reservations: Reservations; now: () => nu
     has: async ({ machine, run }) => (await reservations.uses(ownBudgetKey(machine))).some((use) => use.run === run),
     giveBack,
     // The machine came back before its power was cut, or the cut was refused.
-    ended: async (run, entries) => (hasCut(entries) || lastAct(entries, (verb) => takesDown({ verb })) ? undefined : giveBack(run)),
+    ended: async (run, entries) =>
+      hasCut(entries) || lastAct(entries, (verb) => takesDown({ verb }) || verb === "service-restart") ? undefined : giveBack(run),
     async check(intent) {
       // Only an actual power cut uses up the budget. A machine that comes back before that, or is already off, uses up nothing.
       if (cutsPower(intent.verb) && intent.observed.is === "done") return allow("it is already off, so it uses no budget");

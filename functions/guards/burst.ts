@@ -6,7 +6,7 @@ import {
   type EventStore,
   type Guard,
   type Incident,
-  isGpuRepair,
+  isRepair,
   lastAct,
   type Reservations,
   type Runs,
@@ -104,10 +104,7 @@ export function burstGuard(options: {
   };
 
   const begins = (intent: ActIntent) =>
-    intent.function.recovery &&
-    !isGpuRepair(builtinTypeOf(intent.function.on)) &&
-    mayStopWork(intent) &&
-    !options.cannotBeCut(intent.machine);
+    intent.function.recovery && !isRepair(builtinTypeOf(intent.function.on)) && mayStopWork(intent) && !options.cannotBeCut(intent.machine);
   return {
     name: "burst",
     reserves: true,

@@ -2,6 +2,7 @@ import { type Clock, cached, createStorms, type Guard, type GuardSources, type P
 import type { Ports } from "../define.ts";
 import { drillLapsed } from "../fleet/drills.ts";
 import { repairsGpus } from "../rules/gpu-repair.ts";
+import { attemptsFor, repairsSick } from "../rules/repair.ts";
 import type { StormLimits } from "../rules/storms.ts";
 import { cannotBeCut } from "../rules/ways.ts";
 import { againGuard } from "./again.ts";
@@ -18,6 +19,7 @@ import { oldEtcdGuard } from "./old-etcd.ts";
 import { quietGuard } from "./quiet.ts";
 import { quorumGuard } from "./quorum.ts";
 import { followLosses, repeatGuard } from "./repeat.ts";
+import { sickStormGuard } from "./sick-storm.ts";
 import { storageGuard } from "./storage.ts";
 import { stormGuard } from "./storm.ts";
 import { trustGuard } from "./trust.ts";
@@ -89,6 +91,11 @@ export function createGuards(
     lostGuard(ports, incident),
     againGuard({
       incident,
+      async repairs(machine) {
+        const record = await ports.repairs.of(machine);
+        const diagnosis = record && (await ports.diagnoses.of(machine));
+        return diagnosis ? attemptsFor(record, diagnosis.cause) : [];
+      },
       runs,
       store: runtime.store,
       inventory: ports.inventory,
@@ -106,6 +113,7 @@ export function createGuards(
       limits: options.storm,
     }),
     ...(repairsGpus(ports) ? [gpuStormGuard(ports, clock)] : []),
+    ...(repairsSick(ports) ? [sickStormGuard(ports, runtime)] : []),
     petGuard({ inventory: ports.inventory, pods: (machine) => ports.cluster.pods(machine) }),
     repeatGuard({
       incidents: cached(clock, followLosses(runtime.store, now)),

@@ -1,13 +1,4 @@
-import {
-  type ActIntent,
-  builtinTypeOf,
-  type EventStore,
-  followBucket,
-  type Guard,
-  type Incident,
-  isGpuRepair,
-  type KvEntry,
-} from "#events";
+import { type ActIntent, builtinTypeOf, type EventStore, followBucket, type Guard, type Incident, isRepair, type KvEntry } from "#events";
 import { allow, ask } from "../rules/verdict.ts";
 
 type Loss = Pick<Incident, "machine" | "openedAt" | "workloads" | "suspects">;
@@ -41,7 +32,7 @@ export function repeatGuard(options: {
   now: () => number;
 }): Guard {
   const nothingShared = allow("no workload in common with another lost machine");
-  const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isGpuRepair(builtinTypeOf(intent.function.on));
+  const concerns = (intent: ActIntent) => intent.function.recovery && intent.first && !isRepair(builtinTypeOf(intent.function.on));
   /** A list asks about every machine with the same incidents, so they are indexed once. */
   const indexes = new WeakMap<readonly Loss[], ReadonlyMap<string, Loss>>();
   const incidentOf = (machine: string, all: readonly Loss[]) => {

@@ -13,7 +13,10 @@ export type OutageSources = Pick<RuntimeContext, "claims" | "clock" | "incidents
 };
 
 /** The same sources, read from the fleet picture. */
-export async function fromPicture({ clock, picture, specs }: RuntimeContext, inventory: Inventory): Promise<OutageSources> {
+export async function fromPicture(
+  { clock, picture, specs }: Pick<RuntimeContext, "clock" | "picture" | "specs">,
+  inventory: Inventory,
+): Promise<OutageSources> {
   const store = await picture.read();
   return { ...recordsIn(store, clock, 0), clock, specs, store, inventory };
 }

@@ -9,7 +9,7 @@ export const usesBudget = (intent: ActIntent): boolean =>
   intent.function.limit !== undefined && mayStopWork(intent) && !(revives(intent) && (intent.hasCut || isNameConfirmed(intent)));
 
 /**
- * The fleet has separate budgets for recoveries and for GPU repairs, so that faulty GPUs cannot keep a lost machine from being recovered.
+ * The fleet has one budget for recoveries and repairs, and another for GPUs, so that faulty GPUs cannot keep a lost machine from being recovered.
  */
 const ofRecoveries = { key: "fleet", whose: "the fleet's budget" };
 const ofGpus = { key: "fleet-gpus", whose: "the fleet's budget for GPUs" };

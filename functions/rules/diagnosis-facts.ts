@@ -4,6 +4,7 @@ import type { MachineStatus } from "#adapters/operator/port.ts";
 import type { MachineStatus as TalosStatus, TalosPresence, TalosService } from "#adapters/os/port.ts";
 import type { LogEntry } from "#adapters/power/port.ts";
 import type { PartFault } from "#events";
+import type { RepairRecord } from "./repair.ts";
 
 // What a diagnosis rests on. Times are milliseconds since the epoch.
 
@@ -75,6 +76,9 @@ export interface Symptoms {
   /** Its GPUs are known to be handed out as devices, which a Node does not count. */
   readonly hasGpuDevices: boolean;
   readonly isLost: boolean;
+  /** What repairs have tried, and whether they can ask Talos. */
+  readonly repairs?: RepairRecord | undefined;
+  readonly hasTalos?: boolean | undefined;
 }
 
 /** The labels with which a person changes how many GPUs a Node counts. */

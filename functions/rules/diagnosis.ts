@@ -3,6 +3,8 @@ import { causes, type Finding } from "./diagnosis-causes.ts";
 import { allEvidence } from "./diagnosis-evidence.ts";
 import { isDown, type Symptoms } from "./diagnosis-facts.ts";
 import { isChronic } from "./diagnosis-history.ts";
+import { attemptsFor } from "./repair.ts";
+import { cluesOfRepair, insteadOfRepair } from "./repair-advice.ts";
 
 /** A trouble lasts when the machine has not served for this long, counted from its last boot at the earliest. */
 const lastingMs = 5 * 60_000;
@@ -23,17 +25,24 @@ export function diagnose(symptoms: Symptoms): Diagnosis | undefined {
   const repeats = code === "flapping" || code === "restarting" || !down;
   const downSince = trouble.downSince ?? now;
   const isExamined = record.os !== undefined || seen.power === "off";
+  const cause = `${machine.name}@${new Date(trouble.since).toISOString()}`;
+  const state = {
+    ...(remedy && { remedy }),
+    podsCanEnd: (seen.node === "ready" || seen.node === "not-ready") && !keepPods.includes(code) && subject !== "KernelDeadlock",
+    ...(!down && { failedLastAt: new Date(Math.max(...(record.outages ?? []), ...(record.restarts ?? []))).toISOString() }),
+  };
+  const repair = { machine, hasTalos: symptoms.hasTalos !== false, diagnosis: state, attempts: attemptsFor(symptoms.repairs, cause) };
   return {
     code,
     ...(subject !== undefined && { subject }),
     summary,
-    cause: `${machine.name}@${new Date(trouble.since).toISOString()}`,
+    cause,
+    causeSince: new Date(trouble.since).toISOString(),
     since: new Date(repeats ? trouble.since : downSince).toISOString(),
     lasting: repeats || (isExamined && now - Math.max(downSince, trouble.bootedAt ?? 0) >= lastingMs),
-    evidence: distinct([...finding.evidence, ...allEvidence(symptoms)]).slice(0, maxEvidence),
-    next: nextStep(finding, symptoms),
-    ...(remedy && { remedy }),
-    podsCanEnd: (seen.node === "ready" || seen.node === "not-ready") && !keepPods.includes(code) && subject !== "KernelDeadlock",
+    evidence: distinct([...finding.evidence, ...allEvidence(symptoms), ...cluesOfRepair(repair.attempts)]).slice(0, maxEvidence),
+    next: insteadOfRepair(repair, finding.hands) ?? nextStep(finding, symptoms),
+    ...state,
   };
 }
 

@@ -49,8 +49,12 @@ export const wakePrefix = "wake: ";
 /** Whether an entry belongs to such a step. */
 export const isOfWake = (entry: Entry): boolean => "step" in entry && entry.step.startsWith(wakePrefix);
 
-/** The steps in which a run sees its machine's Node Ready: after a restart, and in a wake. Their names can have a prefix. */
-export const readySteps = { returned: "Node Ready and GPUs allocatable", woken: "Node Ready" } as const;
+/** The steps in which a run sees its machine's Node Ready: after a restart, in a wake, and in a repair. Their names can have a prefix. */
+export const readySteps = {
+  returned: "Node Ready and GPUs allocatable",
+  woken: "Node Ready",
+  repaired: "it serves, and the cause is gone",
+} as const;
 
 /** Whether a run has seen its machine's Node Ready in this entry. */
 export const sawReady = (entry: Entry): boolean =>

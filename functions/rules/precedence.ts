@@ -6,7 +6,7 @@ import {
   type FunctionSpec,
   hasActed,
   hasCut,
-  isGpuRepair,
+  isRepair,
   lastDisruption,
   lastStart,
   openObligations,
@@ -42,6 +42,8 @@ const always: Readonly<Record<string, readonly string[]>> = {
   upgrade: clusterOnly,
   "component-upgrade": clusterOnly,
   drill: clusterOnly,
+  repair: clusterOnly,
+  "repair-now": clusterOnly,
   "gpu-repair": clusterOnly,
   "gpu-repair-now": clusterOnly,
   "gpu-release": clusterOnly,
@@ -72,7 +74,7 @@ export const precedence: Precedence = (by, holder) => {
   // An earlier order does not take the machine from a later one.
   if (isOrder(holder) && positionOf(by) < positionOf(holder)) return false;
   if (always[by.function]?.includes(holder.function)) return true;
-  if (isGpuRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
+  if (isRepair(builtinTypeOf(holder.event)) && interruptsRepair(by, holder)) return true;
   if (waitsForQuiet(holder.entries)) return cannotWait(by);
   // A sleep gives way to whoever needs the machine, until it has sent the shutdown.
   if (holder.function === "sleep" && by.function === "wake") return lastDisruption(holder.entries) === undefined;
@@ -143,7 +145,7 @@ function isOvertaken(by: Contender, holder: Contender): boolean {
   // No machine can be seen to return before etcd runs.
   if (holder.function === "etcd-bootstrap") return false;
   if (!recoveries.includes(holder.function)) return isLoss(by) && onlyWaits(holder.entries) && lastDisruption(holder.entries) === undefined;
-  return by.function === "recover" && holder.function === "node-lost" && !hasCut(holder.entries);
+  return by.function === "recover" && holder.function === "node-lost" && lastDisruption(holder.entries) === undefined;
 }
 
 /**
@@ -159,14 +161,14 @@ function waitsForBmc({ entries, function: name }: Contender): boolean {
 }
 
 /**
- * A repair of GPUs may wait for hours, and begins again by itself. So it gives way to recoveries and to people's orders, until it has
+ * A repair may wait for hours, and begins again by itself. So it gives way to recoveries and to people's orders, until it has
  * taken its machine down. After that it gives way to an order that switches the machine off or cuts its power.
  */
 function interruptsRepair(by: Contender, holder: Contender): boolean {
   const isDown = lastDisruption(holder.entries) !== undefined;
   if (recoveries.includes(by.function)) return isLoss(by) && !isDown;
   if (by.event.lsactor === undefined || ["wake", "sleep", ...clusterOnly].includes(by.function)) return false;
-  if (isGpuRepair(builtinTypeOf(by.event)) && holder.event.lsactor !== undefined) return false;
+  if (isRepair(builtinTypeOf(by.event)) && holder.event.lsactor !== undefined) return false;
   return !isDown || by.function === "power-off" || (isOrder(by) && (strength(by) > 0 || waitsFor(holder.entries) !== undefined));
 }
 
@@ -186,10 +188,10 @@ function waitsForQuiet(entries: readonly Entry[]): boolean {
   return last?.is === "waiting" && last.guard === "quiet";
 }
 
-/** Whether a run is a recovery, a repair of GPUs, a wake, or an order that does not wait for the end of quiet hours itself. */
+/** Whether a run is a recovery, a repair, a wake, or an order that does not wait for the end of quiet hours itself. */
 function cannotWait(by: Contender): boolean {
   if (recoveries.includes(by.function)) return isLoss(by);
-  if (isGpuRepair(builtinTypeOf(by.event))) return true;
+  if (isRepair(builtinTypeOf(by.event))) return true;
   return by.function === "wake" || (by.event.lsactor !== undefined && !obeysQuietHours(by.event) && !clusterOnly.includes(by.function));
 }
 

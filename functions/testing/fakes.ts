@@ -8,6 +8,7 @@ import { createShed } from "../fleet/shed.ts";
 import { isDisk } from "../fragments/disks.ts";
 import { createGpus } from "../gpus/gpus.ts";
 import { createGpuRepairs } from "../gpus/repairs.ts";
+import { createRepairs } from "../repair/repairs.ts";
 import type { Sent, Surroundings, Written } from "./boot.ts";
 import { createFakeMachine } from "./chassis.ts";
 import { createFakeCluster } from "./cluster.ts";
@@ -228,6 +229,7 @@ export function createFakeWorld(clock: Clock, options: FakeWorldOptions): FakeWo
     os,
     talos,
     gpus: createGpus({ store: createMemoryStore({ clock }), clock, ports: { inventory, talos, cluster, power } }),
+    repairs: createRepairs(createMemoryStore({ clock })),
     gpuRepairs: createGpuRepairs(createMemoryStore({ clock })),
     configs,
     netboot,

@@ -23,6 +23,7 @@ import { createShed } from "#functions/fleet/shed.ts";
 import { createMakeSafe } from "#functions/fragments/make-safe.ts";
 import { createGpus } from "#functions/gpus/gpus.ts";
 import { createGpuRepairs } from "#functions/gpus/repairs.ts";
+import { createRepairs } from "#functions/repair/repairs.ts";
 import { createGuards } from "#functions/guards/mod.ts";
 import { precedence } from "#functions/rules/precedence.ts";
 import { createCapacity } from "#functions/scaling/capacity.ts";
@@ -76,6 +77,7 @@ export function assemble(options: {
     shed: createShed(store, () => clock.now()),
     history: createHistory(store, () => clock.now()),
     gpus: createGpus({ store, clock, ports: world.ports }),
+    repairs: createRepairs(store),
     gpuRepairs: createGpuRepairs(store),
     childRuns: createChildRuns({ site: "test", runs: createRuns(store), store, functionOf, now: () => clock.now() }),
   };

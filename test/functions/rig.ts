@@ -13,7 +13,8 @@ import {
   type Worker,
 } from "#events";
 import type { Ports } from "#functions/define.ts";
-import { findSetAside, watchGpuRepairs } from "#functions/gpus/repair-watcher.ts";
+import { findSetAside } from "#functions/gpus/repair-needs.ts";
+import { watchRepairs } from "#functions/repair/watcher.ts";
 import nodeLost from "#functions/node-lost.ts";
 import powerCycle from "#functions/power-cycle.ts";
 import powerOff from "#functions/power-off.ts";
@@ -94,7 +95,7 @@ export async function startRig(
     const capacity = async () => findInCapacity(await ports.capacity.fleet(), ports);
     const inCluster = findInCluster({ runtime, placeOf });
     if (stopScaler) stops.push(await cluster.watch(inCluster.saw));
-    const stopRepairs = watchGpuRepairs(runtime, ports);
+    const stopRepairs = watchRepairs(runtime, ports);
     if (stopRepairs) stops.push(stopRepairs);
     const sources = {
       ...(stopScaler && { capacity, cluster: inCluster.find }),

@@ -94,6 +94,13 @@ export const orders = {
     ),
     together: (machines, values) => event("recoveries-requested", { machines, ...values }),
   },
+  repair: run(
+    "Repair",
+    "Restarts its failed service, reboots it or cycles its power, until it serves.",
+    "repair-requested",
+    undefined,
+    confirm,
+  ),
   cycle: run("Switch off and on", "Ends what runs on it.", "power-cycle", "off", hard, confirm),
   off: run("Switch off", "It stays off until a person switches it on.", "power-off-requested", "off", hard, confirm),
   on: run("Switch on", "Brings it into service.", "power-on-requested", "on", confirm),

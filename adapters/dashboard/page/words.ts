@@ -53,6 +53,8 @@ const phrases: Readonly<Record<string, readonly [string, string, string]>> = {
   "node-lost": recovery,
   recover: recovery,
   "recover-each": passive("recovered, one machine at a time"),
+  repair: passive("repaired"),
+  "repair-now": passive("repaired"),
   "gpu-repair": gpuRepair,
   "gpu-repair-now": gpuRepair,
   "gpu-release": passive("opened to GPU pods"),

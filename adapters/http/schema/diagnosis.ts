@@ -13,6 +13,8 @@ export const diagnosis = component<Diagnosis>()(
       subject: text.describe("the service, condition, taint or kind of part, where the code leaves that open"),
       summary: z.string().describe("the code and the subject in words"),
       cause: z.string().describe("stays the same until the machine has served for half an hour"),
+      causeSince: timestamp,
+      failedLastAt: timestamp.exactOptional().describe("only while it serves between outages"),
       since: timestamp,
       lasting: z.boolean().describe("false while the trouble is short and may pass"),
       evidence: rows({ source: z.enum(evidenceSources), at: timestamp, text: z.string() }),

@@ -4,7 +4,7 @@ import {
   type Drill,
   type Entry,
   type FunctionSpec,
-  isGpuRepair,
+  isRepair,
   isObject,
   isSameJson,
   type RunSummary,
@@ -37,7 +37,7 @@ export function cardOf(
     machine: member?.name,
     // A question from an older version does not say whether it wipes.
     mustType: wipes === false ? undefined : (member?.name ?? site),
-    usualMs: drill && spec?.recovery && !isGpuRepair(builtinTypeOf(spec.on)) ? drill.offMs + drill.bootMs : undefined,
+    usualMs: drill && spec?.recovery && !isRepair(builtinTypeOf(spec.on)) ? drill.offMs + drill.bootMs : undefined,
     evidence: evidenceOf(journal),
     details: Object.keys(fields).length === 0 ? plan : Object.fromEntries(rest),
   };

@@ -8,6 +8,7 @@ import {
   interruptionOf,
   isAsleep,
   isGpuRepair,
+  isSickRepair,
   lastDisruption,
   type RuntimeContext,
   rebootLabelled,
@@ -19,6 +20,7 @@ import { allowedLevels, type RestartLevel, restartLevels } from "../../rules/lad
 import { hasOnlyOutlets, isCutByOutlets } from "../../rules/mains.ts";
 import { wakesOnly } from "../../rules/ways.ts";
 import { fieldsOf, probeIn } from "./question.ts";
+import { stepsOfRepair } from "./steps-of-repair.ts";
 
 /** What each act does, in the order in which runbooks do them. */
 export const actWords: Readonly<Record<ActVerb, string>> = {
@@ -102,6 +104,7 @@ export function stepsToCome(name: string, journal: readonly Entry[], member: Mem
   const run = { spec, member, bootsImage, order: started.event.data as Run["order"], journal: journal.filter((entry) => !isOfWake(entry)) };
   const wake = isAsleep(member?.entry) && wakeFirst.includes(name) ? [act("Wake it")] : [];
   if (isGpuRepair(spec.on.type)) return ofGpuRepair(run, !sources.ports.talos.absent);
+  if (isSickRepair(spec.on.type)) return stepsOfRepair(journal, member?.machine, !sources.ports.talos.absent);
   if (name === "gpu-release") return [act("Allow GPU pods on it"), act(`${uncordon}, if needed`)];
   if (spec.acts.length === 0) return journal.some(({ is }) => is === "decided") ? [] : [...(ofFleet[name] ?? [])];
   const cordons = spec.acts.includes("cordon");

@@ -36,6 +36,8 @@ type State = Pick<Tile, "state" | "says" | "why" | "since" | "trouble">;
 const doing: Readonly<Record<string, string>> = {
   "node-lost": "Recovering",
   recover: "Recovering",
+  repair: "Repairing",
+  "repair-now": "Repairing",
   "gpu-repair": "Repairing a GPU",
   "gpu-repair-now": "Repairing a GPU",
   "reboot-request": "Restarting",

@@ -2,6 +2,7 @@ import { expect } from "vitest";
 import type { FakeMachineOptions, FakeWorld } from "#functions/testing/mod.ts";
 import { serves } from "../mains-site.ts";
 import { scaleOf } from "../scaling/site.ts";
+import { fallSick } from "../sick.ts";
 import type { Stage, Story } from "./play.ts";
 
 export const machine = "gpu-02";
@@ -119,6 +120,21 @@ export const stories = {
     parks: unknownShutdown,
   },
   wake: { ...scaling, prepare: asleep, order: ["wake-requested", { machine }], done: isServing },
+  repair: {
+    machines: rack({ repair: "power-cycle" }),
+    prepare: ({ clock, worker, world }) => fallSick({ clock, world, store: worker.runtime.store }, machine, "hung-runtime"),
+    order: ["repair-due", { machine, reason: "the container runtime is down" }],
+    done: isCycled,
+    parks: unknownShutdown,
+  },
+  "repair-now": {
+    machines: rack(),
+    prepare: ({ clock, worker, world }) => fallSick({ clock, world, store: worker.runtime.store }, machine, "dead-kubelet"),
+    order: ["repair-requested", { machine, level: "restart" }],
+    // A restart that was noted and never sent is not repeated.
+    ends: /Nothing more is tried after a restart of kubelet/,
+    done: (world) => expect(serves(box(world))).toBe(box(world).system.restarted.length === 1),
+  },
   "gpu-repair": {
     machines: gpus,
     prepare: (stage) => failGpu(stage, "cold-cycle"),

@@ -3,9 +3,10 @@ import { isBuiltin, loadFunctions } from "#config/wire/functions.ts";
 import { type Entry, type FunctionSpec, rebootLabelled, runOfSource } from "#events";
 import { actWords, stepsToCome } from "#functions/operator/screen/steps-to-come.ts";
 import { isOfWake, sawReady } from "#functions/rules/journals.ts";
-import type { FakeMachineOptions } from "#functions/testing/mod.ts";
+import type { Cure, FakeMachineOptions, SicknessKind } from "#functions/testing/mod.ts";
 import { type Rig, seenToGo, startRig } from "../rig.ts";
 import { minutes, scaleOf } from "../scaling/site.ts";
+import { fallSick } from "../sick.ts";
 
 const machine = "box";
 const label = "nke.nvidia.com/reboot";
@@ -33,6 +34,8 @@ async function failGpu(rig: Rig) {
   boxOf(rig).gpus.fail();
   await rig.ports.gpus.inspect(machine);
 }
+const sick = (kind: SicknessKind, curedBy?: Cure) => (rig: Rig) =>
+  fallSick({ ...rig, store: rig.runtime.store }, machine, kind, curedBy && { curedBy });
 async function* snapshot() {
   yield Buffer.from("etcd of revision 7\nwhole");
 }
@@ -51,6 +54,11 @@ const stories: Record<string, readonly Story[]> = {
   "node-lost": [{ prepare: lose }, { prepare: lose, box: { withoutBmc: true, outlets: 1 } }],
   recover: [{ prepare: lose }],
   "recover-each": [{ prepare: lose, data: { ...noMachine, machines: [machine] } }],
+  repair: [
+    { box: { repair: "restart" }, prepare: sick("dead-kubelet"), data: { reason: "sick" } },
+    { box: { repair: "reboot" }, prepare: sick("hung-runtime"), data: { reason: "sick" } },
+  ],
+  "repair-now": [{ prepare: sick("dead-kubelet", "power-cycle") }, { box: { gpus: 2 }, prepare: sick("missing-gpus") }],
   "gpu-repair": [{ box: withGpus, prepare: failGpu, data: { reason: "a fault" } }],
   "gpu-repair-now": [{ box: withGpus, prepare: failGpu }],
   "gpu-release": [{ box: withGpus, prepare: failGpu }],
@@ -124,7 +132,12 @@ const ofChild: Record<string, RegExp> = {
   install: /^Install Talos on/,
   "etcd-bootstrap": /^Start etcd/,
 };
-const ofLevel: Record<string, RegExp> = { reboot: /^Reboot it/, "cold-cycle": /^Shut it down, cut/ };
+const ofLevel: Record<string, RegExp> = {
+  restart: /^Restart/,
+  "power-cycle": /^Switch it off/,
+  reboot: /^Reboot it/,
+  "cold-cycle": /^Shut it down, cut/,
+};
 
 /** The words that must have announced what this entry records; none if it changes nothing. */
 function wordsFor(entry: Entry): RegExp[] {

@@ -1,0 +1,156 @@
+import { causeText, nextText } from "#adapters/operator/port.ts";
+import { type Duration, LightsoutError, milliseconds, RefusedError, type RepairLevel, type Step, TerminalError } from "#events";
+import type { Ports } from "../define.ts";
+import { isServing, nodeWithGpus } from "../gpus/offered.ts";
+import { bootTimeout } from "../probes/lost.ts";
+import { readySteps } from "../rules/journals.ts";
+import { attemptsFor, attemptsText, type Case, type Course, courseOf, holds, levelText, type Try } from "../rules/repair.ts";
+import { untaint, uncordon } from "./service.ts";
+import { untilItAnswers } from "./steps.ts";
+
+/** The ports that are needed to decide about a repair, and to prove it. */
+export type Examining = Pick<Ports, "inventory" | "cluster" | "talos" | "gpus" | "diagnoses" | "repairs" | "history">;
+
+/** One run that repairs a sick machine. */
+export type Repair = Pick<Case, "order"> & { readonly machine: string; readonly run: string };
+
+/** What is wrong with a machine, and what its repair does next. */
+export type Sickness = {
+  readonly course: Course;
+  readonly cause: string;
+  /** The cause in words, with its first evidence. */
+  readonly why: string;
+  readonly podsCanEnd: boolean;
+  /** What a person can do, in words. */
+  readonly advice: string;
+  /** What was tried for this cause, in words; empty if nothing. */
+  readonly tried: string;
+  /** Empty if neither Talos nor its kubelet reports it. */
+  readonly bootId: string;
+};
+
+/** A kubelet that has just started needs a moment to register, and the agents on its Node need longer. */
+const serviceStart: Duration = "3m";
+/** What fails right after its start is not repaired. */
+const soak: Duration = "1m";
+
+/** Talos knows the boot also while no kubelet reports it. */
+async function bootNow(machine: string, { cluster, talos }: Pick<Ports, "cluster" | "talos">, signal: AbortSignal): Promise<string> {
+  try {
+    return await talos.of(machine).bootId(signal);
+  } catch (error) {
+    if (!(error instanceof LightsoutError)) throw error;
+    const node = await cluster.node(machine, signal);
+    return node && node.ready !== "unknown" ? node.bootID : "";
+  }
+}
+
+/**
+ * Reads the diagnosis and what was tried, and decides. `null` if nothing is wrong with the machine.
+ *
+ * @param atHand the level that this run is about to send, and may have noted already
+ */
+async function examine(repair: Repair, ports: Examining, signal: AbortSignal, atHand?: RepairLevel): Promise<Sickness | null> {
+  const { machine, order, run } = repair;
+  // Without the cluster no machine has a diagnosis, so this must throw first.
+  const [bootId] = await Promise.all([bootNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
+  const diagnosis = await ports.diagnoses.of(machine);
+  if (!diagnosis) return null;
+  const attempts = (await ports.repairs.triedFor(machine, diagnosis)).filter((one) => one.run !== run || one.level !== atHand);
+  const given = { machine: ports.inventory.machine(machine), hasTalos: !ports.talos.absent, diagnosis, attempts, order };
+  // An order that names a level is for one attempt, also if its run begins anew.
+  const isCarriedOut = order?.level !== undefined && attempts.some((one) => one.run === run);
+  const course: Course = isCarriedOut ? { is: holds(diagnosis, attempts) ? "holds" : "used-up" } : courseOf(given);
+  const { cause, next, podsCanEnd } = diagnosis;
+  return { course, cause, why: causeText(diagnosis), podsCanEnd, advice: nextText(next), tried: attemptsText(attempts), bootId };
+}
+
+/** Why a decision no longer holds; `null` if it does. Guards and people may take hours, and meanwhile somebody may mend the machine. */
+export async function whyOutdated(repair: Repair, found: Sickness, ports: Examining, signal: AbortSignal): Promise<string | null> {
+  const now = await examine(repair, ports, signal, found.course.is === "try" ? found.course.level : undefined);
+  if (!now) return "it serves again";
+  if (now.bootId !== found.bootId) return "it was restarted";
+  const levelOf = ({ course }: Sickness) => (course.is === "try" ? `${levelText(course)} ${course.doubt}` : course.is);
+  return now.cause === found.cause && levelOf(now) === levelOf(found) && now.podsCanEnd === found.podsCanEnd ? null : `now ${now.why}`;
+}
+
+/** Whether the machine's Node serves at this moment, and its cause is gone. */
+async function isWell(machine: string, ports: Examining, signal: AbortSignal): Promise<boolean> {
+  if (!isServing(machine, await nodeWithGpus(machine, ports, signal), ports)) return false;
+  const diagnosis = await ports.diagnoses.of(machine);
+  return !diagnosis || holds(diagnosis, attemptsFor(await ports.repairs.of(machine), diagnosis.cause));
+}
+
+/** Waits until a machine is back from its restart, and lets pods and volumes onto it again. Returns false if it does not come back. */
+export async function untilRestarted(machine: string, before: string, step: Step, ports: Examining): Promise<boolean> {
+  const isNew = async (signal: AbortSignal) => {
+    const [bootId, node] = await Promise.all([bootNow(machine, ports, signal), ports.cluster.node(machine, signal)]);
+    // Until its kubelet reports, the Node shows the boot from before, and may still be Ready.
+    return bootId !== "" && bootId !== before && (node?.ready !== "true" || node.bootID === bootId);
+  };
+  if (!(await step.until("a new boot id", isNew, { every: "2s", within: bootTimeout(machine, ports) }))) return false;
+  await untaint(machine, step, ports);
+  return true;
+}
+
+/** Whether the machine serves in time after a level, without its cause, and goes on doing so. */
+export async function isMended(machine: string, { level }: Try, step: Step, ports: Examining): Promise<boolean> {
+  const look = (signal: AbortSignal) => isWell(machine, ports, signal);
+  const within = level === "restart" ? serviceStart : bootTimeout(machine, ports);
+  if (!(await step.until(readySteps.repaired, look, { every: "5s", within }))) return false;
+  await step.sleep("soak", soak);
+  return await step.read("see that it still serves", look, { attempts: untilItAnswers, planned: true });
+}
+
+/**
+ * Examines a machine when its diagnosis is sure. After a boot that takes minutes, and a level that an interrupted run has sent gets its
+ * time: no stronger one is tried on a guess. A person who orders the first level need not wait.
+ */
+export async function examineWhenSure(repair: Repair, step: Step, ports: Examining): Promise<Sickness | null> {
+  const isSure = async () => {
+    const diagnosis = await ports.diagnoses.of(repair.machine);
+    const last = diagnosis && (await ports.repairs.triedFor(repair.machine, diagnosis)).at(-1);
+    if (!diagnosis || (repair.order && !last)) return true;
+    return diagnosis.lasting && ports.history.now() - (last?.at ?? 0) >= milliseconds(serviceStart);
+  };
+  await step.until("its diagnosis is sure", isSure, { every: "10s", within: "6m" });
+  return await step.read("decide what to try", (signal) => examine(repair, ports, signal), { attempts: untilItAnswers });
+}
+
+/** Lets the machine take pods again, and returns a summary. */
+export async function endMended(machine: string, message: string, step: Step, ports: Examining): Promise<string> {
+  await untaint(machine, step, ports);
+  await uncordon(machine, step, ports);
+  await step.run("report", () => ports.cluster.report(machine, { reason: "LightsoutRepaired", message, type: "Normal" }));
+  return message;
+}
+
+/** Ends the repair of a machine that serves without the proof of a level. */
+export async function endWell(machine: string, found: Sickness | null, hasTried: boolean, step: Step, ports: Examining): Promise<string> {
+  await untaint(machine, step, ports);
+  await uncordon(machine, step, ports);
+  if (!hasTried) step.endsAs("needless");
+  if (found) return `it has served since ${found.tried}`;
+  return hasTried ? "it serves again" : "nothing is wrong with it, so there is nothing to repair";
+}
+
+/**
+ * Ends the repair of a machine that is still sick. Its cordon goes: so it serves as soon as somebody has mended it, and is recovered if it
+ * is silent.
+ *
+ * @param hasTried whether this run has tried a level
+ */
+export async function endSick(machine: string, found: Sickness, hasTried: boolean, step: Step, ports: Examining): Promise<never> {
+  const { advice: hint, course, tried, why } = found;
+  await uncordon(machine, step, ports);
+  if (hasTried) throw new TerminalError(`${machine} does not serve after ${tried}: ${why}`, { hint });
+  const reasons: Readonly<Record<Course["is"], string>> = {
+    try: "It has changed while its repair waited",
+    holds: `It has served since ${tried}`,
+    "not-sick": "That is no matter for a repair",
+    hands: "No restart mends that",
+    "not-allowed": "The key repair allows nothing that could mend that",
+    "used-up": tried ? `Nothing more is tried after ${tried}` : "That needs Talos, a BMC or an outlet, which it lacks",
+  };
+  throw new RefusedError(`${machine}: ${why}. ${reasons[course.is]}`, { hint });
+}

@@ -1,0 +1,94 @@
+import { keepsAllPodsOff, keepsGpuPodsOff, keepsGpuPodsOffForUs, type NodeView, noGpuPods } from "#adapters/cluster/port.ts";
+import {
+  type EventDefinition,
+  type Found,
+  gpuRepairDue,
+  gpuRepairRequested,
+  type LedgerEntry,
+  type MachineGpus,
+  rebootLabelled,
+} from "#events";
+import type { Ports } from "../define.ts";
+import type { Need } from "../repair/need.ts";
+import { faultsText, setAside } from "../rules/gpu-repair.ts";
+import { seriousFaults } from "../rules/gpu-storms.ts";
+import type { RebootRequest } from "./repairs.ts";
+
+type Watching = Pick<Ports, "inventory" | "cluster" | "gpus" | "gpuRepairs" | "policy">;
+
+/** Records the boot in which NVSentinel's label asked for a reboot, and deletes the record when the label is gone. */
+export async function trackRequest(
+  machine: string,
+  node: NodeView,
+  stored: RebootRequest | undefined,
+  now: number,
+  ports: Watching,
+): Promise<RebootRequest | undefined> {
+  const { rebootLabel: label } = ports.policy;
+  if (label === undefined) return undefined;
+  if ((node.labels[label] === undefined) === (stored === undefined)) return stored;
+  const live = await ports.cluster.node(machine);
+  if (live?.labels[label] === undefined) return void (await ports.gpuRepairs.endRequest(machine));
+  // NVSentinel asks when its own drain is over. By then a repair may have restarted the machine for the same fault.
+  const repaired = seriousFaults(await ports.gpus.of(machine)).find(({ repairs }) => repairs.length > 0);
+  return await ports.gpuRepairs.request(machine, { bootId: repaired?.bootId ?? live.bootID, at: now });
+}
+
+/** The run that the GPUs of a machine need: a repair, or a reboot for NVSentinel. */
+export function gpuNeedOf(
+  machine: string,
+  node: NodeView,
+  known: { record: MachineGpus | undefined; entry: LedgerEntry | undefined; request: RebootRequest | undefined },
+  { inventory }: Watching,
+): Need | undefined {
+  const { entry, record, request } = known;
+  const isFulfilled = request?.bootId !== node.bootID;
+  const source = "gpus";
+  const reboot: Need | undefined = request && {
+    event: rebootLabelled as EventDefinition,
+    data: { machine },
+    source,
+    since: request.at,
+    isFulfilled,
+  };
+  if (!inventory.machine(machine).gpuFaults) return reboot;
+  const repair = (reason: string, since: number): Need => ({
+    event: gpuRepairDue as EventDefinition,
+    order: gpuRepairRequested as EventDefinition,
+    data: { machine, reason },
+    source,
+    since,
+  });
+  const [aside] = setAside(record);
+  if (aside?.lemon && !keepsGpuPodsOff(node)) return repair(`its Node has lost the label ${noGpuPods}`, aside.lemon.at);
+  // A GPU that is set aside gets no further restart. So a run starts only to remove the label of a request that is already fulfilled.
+  if (aside) return isFulfilled ? reboot : undefined;
+  const faults = seriousFaults(record);
+  const isMarked = keepsGpuPodsOffForUs(node) || entry?.left?.obligations.some(({ kind }) => kind === "no-gpu-pods");
+  const since = Math.max(...faults.map(({ openedAt }) => openedAt));
+  if (faults.length > 0) return { ...repair(faultsText(faults), since), isFault: true, bootAt: record?.boot?.at };
+  if (!isMarked) return reboot;
+  return repair("its GPUs have no fault any more", Math.max(0, ...(record?.faults ?? []).map(({ ended }) => ended?.at ?? 0)));
+}
+
+/** The machines with a GPU that is set aside. */
+export async function findSetAside({ cluster, gpus }: Pick<Ports, "cluster" | "gpus">): Promise<Found[]> {
+  const aside = (await gpus.all()).filter((record) => setAside(record).length > 0);
+  const tainted = new Set(aside.length === 0 ? [] : cluster.seen()?.nodes.flatMap((node) => (keepsAllPodsOff(node) ? node.machine : [])));
+  return aside.map((record) => {
+    const { machine } = record;
+    const cards = setAside(record);
+    const names = cards.map(({ address, serial }) => (serial ? `${address} (serial ${serial})` : address)).join(", ");
+    const rest = tainted.has(machine) ? "no new pods at all, because deploy/kubernetes/gpu-pods.yaml was not applied" : "no new GPU pods";
+    return {
+      id: `gpu-aside/${machine}`,
+      severity: "normal",
+      what: `GPU ${names} of ${machine} is set aside: ${cards[0]?.lemon?.why}`,
+      why: `${machine} takes ${rest}. That ends when the card is replaced, or when somebody releases it`,
+      machines: [machine],
+      hands: "Have the card replaced; the report is for its vendor",
+      commands: [`lightsout gpus report ${machine}`, `lightsout gpus release ${machine}`],
+      since: new Date(cards[0]?.lemon?.at ?? 0).toISOString(),
+    };
+  });
+}

@@ -1,0 +1,36 @@
+import { type ActIntent, cached, type Guard, repairDue } from "#events";
+import type { Ports } from "../define.ts";
+import { type StormRuntime, sickStorms, stormyGroups } from "../repair/storms.ts";
+import { fleet, nextStorms } from "../rules/storms.ts";
+import { allow, wait } from "../rules/verdict.ts";
+
+/**
+ * When many machines are sick for one cause, something that they share is at fault, and restarts would only take more of them away. Until
+ * that is over, and for a while after, no repair begins. One that has cordoned its machine goes on, and one that a person ordered does
+ * not wait.
+ */
+export function sickStormGuard(ports: Pick<Ports, "inventory" | "cluster" | "diagnoses" | "policy">, runtime: StormRuntime): Guard {
+  const { clock } = runtime;
+  const stormsNow = cached(clock, async () => {
+    const [known, groups] = await Promise.all([
+      sickStorms(runtime).all(),
+      ports.diagnoses.all().then((all) => stormyGroups(all, runtime, ports)),
+    ]);
+    return nextStorms(known, groups, clock.now(), ports.policy.storm.cooldownMs);
+  });
+  const concerns = ({ function: { on }, observed, verb }: ActIntent) =>
+    on === repairDue && (verb === "service-restart" || verb === "cordon") && observed.is !== "done";
+  return {
+    name: "sick-storm",
+    concerns,
+    async check(intent) {
+      if (!concerns(intent)) return allow("no new repair");
+      const mine = [fleet, ...ports.inventory.machine(intent.machine).domains];
+      const storm = (await stormsNow()).find(({ group }) => mine.includes(group));
+      if (!storm) return allow("few other machines are sick");
+      return wait(
+        `too many machines of ${storm.group} are sick for one cause, or were a moment ago: suspect what they share. To repair machines anyway: lightsout repair <machines>`,
+      );
+    },
+  };
+}

@@ -1,0 +1,44 @@
+import type { Machine } from "#adapters/inventory/port.ts";
+import type { StepToCome } from "#adapters/operator/port.ts";
+import { type Entry, hasActed, isObject, type RepairLevel, repairDue, repairLevels } from "#events";
+import { allowsRepair, type Course, meansOf } from "../../rules/repair.ts";
+
+/** What the run has last decided to try, and whether pods could end then. */
+function decidedIn(journal: readonly Entry[]): { readonly course?: Course; readonly podsCanEnd?: boolean } {
+  const results = journal.map((entry) => entry.is === "done" && entry.result);
+  return (results.findLast((result) => isObject(result) && "course" in result) ?? {}) as ReturnType<typeof decidedIn>;
+}
+
+/** A repair tries the level that its diagnosis needs, and stronger ones only until one helps. */
+export function stepsOfRepair(journal: readonly Entry[], machine: Machine | undefined, hasTalos: boolean): StepToCome[] {
+  const [started] = journal;
+  if (!machine || started?.is !== "started") return [];
+  const { level: named } = started.event.data as { readonly level?: RepairLevel };
+  const { course, podsCanEnd = true } = decidedIn(journal);
+  const now = course?.is === "try" ? course : undefined;
+  const only = now?.doubt === "mends-nothing" ? now.level : named;
+  // A person is asked about the cut that takes the place of a reboot.
+  const mayFollow = (level: RepairLevel) =>
+    started.event.type !== repairDue.type || allowsRepair(machine, level === "power-cycle" ? "reboot" : level);
+  const levels = meansOf({ machine, hasTalos })
+    .filter((level) => repairLevels.indexOf(level) >= repairLevels.indexOf(now?.level ?? "restart"))
+    .filter((level) => (only ? level === only : level === now?.level || mayFollow(level)));
+  const act = (what: string, isSure: boolean): StepToCome => ({ is: "act", what: isSure ? what : `${what}, if needed` });
+  const yes = only || now?.level === "power-cycle" || allowsRepair(machine, "power-cycle") ? "" : ", with a person’s yes";
+  const words: Readonly<Record<RepairLevel, string>> = {
+    restart: `Restart ${now?.service ?? "its failed service"}`,
+    reboot: "Reboot it through its firmware",
+    "power-cycle": `${podsCanEnd ? "Switch it off and on" : "Switch it off, release its pods and volumes, and switch it on"}${yes}`,
+  };
+  const of = (level: RepairLevel) => act(words[level], level === now?.level);
+  const heavy = levels.filter((level) => level !== "restart");
+  const goesDown = now !== undefined && now.level !== "restart";
+  return [
+    ...(levels.includes("restart") ? [of("restart")] : []),
+    ...(heavy.length > 0 && !hasActed(journal, "cordon") ? [act("Take it out of scheduling", goesDown)] : []),
+    ...(heavy.length > 0 && podsCanEnd ? [act("Evict its pods", false)] : []),
+    ...heavy.map(of),
+    { is: "look", what: "See it Ready, and the cause gone" },
+    act("Put it back into scheduling", goesDown),
+  ];
+}

@@ -1,0 +1,68 @@
+import { nodeReady, nodeRetired, RefusedError, type RepairLevel, repairDue, repairLevels, TerminalError } from "#events";
+import { defineFunction } from "./define.ts";
+import { anewWhenBack } from "./fragments/bring-back.ts";
+import { endMended, endSick, endWell, examineWhenSure, isMended, untilRestarted } from "./fragments/repair.ts";
+import { tryLevel } from "./fragments/repair-levels.ts";
+import { prefixed } from "./fragments/steps.ts";
+import nodeLost from "./node-lost.ts";
+import { levelText } from "./rules/repair.ts";
+
+/**
+ * Repair a sick machine as far as `repair` allows: restart its failed service, drain and reboot it, cycle its power, and check after each
+ * level that it serves. A machine whose pods cannot end is fenced. Each level is tried once for one cause.
+ */
+export default defineFunction(
+  {
+    id: "repair",
+    revision: 1,
+    ifInterrupted: anewWhenBack,
+    on: repairDue,
+    uses: [
+      ...(["inventory", "diagnoses", "repairs", "cluster", "gpus", "storage", "history"] as const),
+      ...(["power", "mains", "drills", "restrictions", "os", "talos", "netboot"] as const),
+    ],
+    acts: [
+      ...(["service-restart", "cordon", "os-reboot", "os-shutdown", "power-off", "force-off", "mains-off"] as const),
+      ...(["taint-out-of-service", "mains-on", "boot-once", "power-on"] as const),
+    ],
+    aim: "on",
+    recovery: true,
+    cancelOn: nodeRetired,
+    overtakenBy: nodeReady,
+    question: (machine) => `${machine} is sick. May Lightsout repair it?`,
+    timeout: "12h",
+    limit: nodeLost.limit ?? {},
+  },
+  async ({ event, step, ports }) => {
+    const { level: named, machine } = event.data as { readonly machine: string; readonly level?: RepairLevel };
+    const repair = { machine, run: step.self.run, order: event.type === repairDue.type ? undefined : { level: named } };
+    await step.read("see that it should serve, and that the cluster answers", async (signal) => {
+      if (await ports.restrictions.isMeantToBeOff(machine))
+        throw new RefusedError(`${machine} is meant to be off or asleep`, { hint: `lightsout power on ${machine}` });
+      await ports.cluster.node(machine, signal);
+    });
+
+    let found = await examineWhenSure(repair, step, ports);
+    let hasTried = false;
+    for (const level of repairLevels) {
+      if (found?.course.is !== "try" || found.course.level !== level) continue;
+      const { bootId, course, why } = found;
+      const its = prefixed(step, `${level}: `);
+      if (await tryLevel(repair, found, course, its, ports)) {
+        hasTried = true;
+        const isBack = level === "restart" || (await untilRestarted(machine, bootId, its, ports));
+        if (isBack && (await isMended(machine, course, its, ports)))
+          return await endMended(machine, `repaired by ${levelText(course)}: ${why}`, step, ports);
+        if (!isBack && level === "power-cycle")
+          throw new TerminalError(`${machine} has not come back from its power cycle, and is not cycled again`, {
+            hint: `Look at its console; \`lightsout why ${machine}\` shows the evidence`,
+          });
+      }
+      found = await examineWhenSure(repair, its, ports);
+      // A person has agreed to this one level only.
+      if (course.doubt === "mends-nothing") break;
+    }
+    if (found && found.course.is !== "holds") return await endSick(machine, found, hasTried, step, ports);
+    return await endWell(machine, found, hasTried, step, ports);
+  },
+);

@@ -1,0 +1,67 @@
+import {
+  builtinTypeOf,
+  createRuns,
+  type EventDefinition,
+  gpuReleaseRequested,
+  isEndedByPerson,
+  isRepair,
+  outcomeOfRun,
+  type RunStatus,
+  type RuntimeContext,
+  stableId,
+} from "#events";
+import type { Ports } from "../define.ts";
+import { trustNow } from "../fleet/restrictions.ts";
+
+/** A run that a machine needs. */
+export interface Need {
+  readonly event: EventDefinition;
+  /** The event with which a person orders the same. */
+  readonly order?: EventDefinition;
+  readonly data: { readonly machine: string; readonly reason?: string };
+  /** What has found it. It is the last part of the event's source. */
+  readonly source: "gpus" | "repair";
+  /** When its cause began. Runs that began earlier were about something else. */
+  readonly since: number;
+  /** Its cause is an open fault of a GPU. */
+  readonly isFault?: true;
+  /** A restart has fulfilled the request, so its run only removes the label. */
+  readonly isFulfilled?: boolean;
+  /** When Lightsout first saw the machine's present boot. */
+  readonly bootAt?: number | undefined;
+}
+
+const minuteMs = 60_000;
+const dayMs = 24 * 60 * minuteMs;
+
+/**
+ * Publishes the event of a need, unless a repair works on the machine, a person has said no, a run has given up, or the last has only just
+ * ended. Returns whether it did.
+ */
+export async function begin(need: Need, runtime: RuntimeContext, { inventory }: Pick<Ports, "inventory">): Promise<boolean> {
+  const { bootAt = 0, data, event, isFault, isFulfilled, order, since, source } = need;
+  const { bus, clock, settings, site, store } = runtime;
+  const { machine } = data;
+  const now = clock.now();
+  if (await settings.holdOn(inventory.machine(machine), now)) return false;
+  const runs = createRuns(store);
+  const open = (await runs.open(machine)).map((run) => builtinTypeOf(run.event));
+  if (open.some((type) => isRepair(type) || type === gpuReleaseRequested.type)) return false;
+  const earlier = (await runs.since(since, machine)).filter((run) => [event.type, order?.type].includes(builtinTypeOf(run.event)));
+  const [last] = earlier;
+  const outcome = last && outcomeOfRun(last);
+  // If the last repair was refused and a person has restarted the machine since, it is checked at once.
+  const isOvertaken = last && outcome?.status === "refused" && Date.parse(last.updatedAt) < bootAt;
+  // A person's no was about the reboot. A label that stayed for ever would hide every later request.
+  const isDeclined = outcome && isEndedByPerson(outcome) && !isFulfilled;
+  if (last && !isOvertaken && (isDeclined || now - Date.parse(last.updatedAt) < restMs(outcome?.status, earlier.length))) return false;
+  if (isFault && outcome?.code === "unknown-gpu") return false;
+  if (outcome?.status === "observed" && (await trustNow(machine, settings, inventory, undefined)).set === "observe") return false;
+  // The id is stable, so workers that reach the same decision publish only one event.
+  await bus.publish(event, data, { id: stableId(event.type, machine, since, last?.run ?? ""), source: `lightsout/${site}/${source}` });
+  return true;
+}
+
+/** The pause before the next run: none after one that was interrupted or left work to do. Otherwise it doubles each time, up to a day. */
+const restMs = (ended: RunStatus | undefined, count: number): number =>
+  count <= 3 && (ended === "ok" || ended === "superseded" || ended === "observed") ? 0 : Math.min(5 * minuteMs * 2 ** (count - 1), dayMs);

@@ -1,0 +1,67 @@
+import {
+  type ActVerb,
+  builtinTypeOf,
+  createRecords,
+  createRuns,
+  type EventStore,
+  isSickRepair,
+  lastAct,
+  outcomeOf,
+  readJournal,
+  switchesOff,
+} from "#events";
+import type { Diagnosis } from "#adapters/operator/port.ts";
+import { type Attempt, attemptsFor, type RepairRecord, repairKey } from "../rules/repair.ts";
+
+/** What the store keeps for the repairs of sick machines. Each change may be repeated. */
+export interface Repairs {
+  of(machine: string): Promise<RepairRecord | undefined>;
+  /** Notes an attempt, and forgets those for an earlier cause. */
+  note(machine: string, cause: string, attempt: Attempt): Promise<void>;
+  /** What was tried for this cause. A power cycle that another function has done since it began is noted first. */
+  triedFor(machine: string, diagnosis: Pick<Diagnosis, "cause" | "causeSince">): Promise<readonly Attempt[]>;
+}
+
+export function createRepairs(store: EventStore): Repairs {
+  const records = createRecords<RepairRecord>(store.kv, "seen");
+  const of: Repairs["of"] = async (machine) => (await records.get(repairKey(machine)))?.value;
+  const note: Repairs["note"] = async (machine, cause, attempt) => {
+    await records.change(repairKey(machine), (record) => {
+      const attempts = attemptsFor(record, cause);
+      const isNoted = attempts.some(({ level, run }) => level === attempt.level && run === attempt.run);
+      return isNoted ? undefined : { cause, attempts: [...attempts, attempt] };
+    });
+  };
+  return {
+    of,
+    note,
+    async triedFor(machine, { cause, causeSince }) {
+      for (const { at, run, wasOn } of await startsSince(store, machine, Date.parse(causeSince), isSickRepair)) {
+        if (wasOn) await note(machine, cause, { level: "power-cycle", run, at, byOther: true });
+      }
+      return attemptsFor(await of(machine), cause);
+    },
+  };
+}
+
+/** A run has switched a machine on. */
+interface Start {
+  readonly run: string;
+  readonly at: number;
+  readonly verb: ActVerb;
+  /** The same run had switched it off. */
+  readonly wasOn: boolean;
+}
+
+/** The runs that have switched the machine on since this time, except those for these events. */
+export async function startsSince(store: EventStore, machine: string, since: number, except: (type: string) => boolean): Promise<Start[]> {
+  const others = (await createRuns(store).since(since, machine)).filter(({ event }) => !except(builtinTypeOf(event)));
+  const found = others.map(async ({ run, subject }) => {
+    const { entries } = await readJournal(store, subject);
+    const act = lastAct(entries, (verb) => verb === "mains-on") ?? lastAct(entries, (verb) => verb === "power-on");
+    const outcome = act && outcomeOf(entries, act);
+    if (!act || outcome?.result !== "done" || outcome.at < since) return [];
+    return [{ run, at: outcome.at, verb: act.verb, wasOn: lastAct(entries, switchesOff) !== undefined }];
+  });
+  return (await Promise.all(found)).flat();
+}

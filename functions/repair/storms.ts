@@ -1,0 +1,31 @@
+import type { Diagnosis } from "#adapters/operator/port.ts";
+import { createStorms, type RuntimeContext, type Storm, type Storms } from "#events";
+import type { Ports } from "../define.ts";
+import { fromPicture, readOutage } from "../recovery/outage.ts";
+import { nextStorms, stormsIn } from "../rules/storms.ts";
+
+/** What of the runtime is needed to tell storms. */
+export type StormRuntime = Pick<RuntimeContext, "clock" | "picture" | "specs" | "store">;
+type Sources = Pick<Ports, "inventory" | "cluster" | "policy">;
+
+/** The groups in which too many machines are sick for one cause, or were until recently. */
+export const sickStorms = ({ store }: StormRuntime): Storms => createStorms(store, "storms.sick");
+
+/** The groups in which too many machines are sick for one cause now. Held machines do not count, nor do those that are not for a repair. */
+export async function stormyGroups(diagnoses: ReadonlyMap<string, Diagnosis>, runtime: StormRuntime, ports: Sources): Promise<string[]> {
+  if (diagnoses.size < 2) return [];
+  const { meant } = await readOutage(ports.cluster.seen()?.nodes ?? [], await fromPicture(runtime, ports.inventory));
+  const sick = meant.filter(({ name }) => (diagnoses.get(name)?.remedy?.level ?? "hands") !== "hands");
+  const byCause = Map.groupBy(sick, ({ name }) => `${diagnoses.get(name)?.code}/${diagnoses.get(name)?.subject}`);
+  return [...new Set([...byCause.values()].flatMap((lost) => stormsIn({ meant, lost }, ports.policy.storm)))];
+}
+
+/** Notes the storms of these diagnoses, so that every worker knows them until their cooldown is over. */
+export async function keepSickStorms(
+  diagnoses: ReadonlyMap<string, Diagnosis>,
+  runtime: StormRuntime,
+  ports: Sources,
+): Promise<readonly Storm[]> {
+  const groups = await stormyGroups(diagnoses, runtime, ports);
+  return await sickStorms(runtime).change((before) => nextStorms(before, groups, runtime.clock.now(), ports.policy.storm.cooldownMs));
+}
